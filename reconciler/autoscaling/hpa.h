@@ -44,6 +44,8 @@ struct hpa_pass {
     const struct tt_kind *kind; /* of the target */
     yyjson_val *spec, *metrics;
     struct hpa_counts counts;
+    bool can_wake;           /* a connection to a Service wakes the target */
+    bool has_connections;    /* such a Service is not idle */
     bool is_outdated;        /* pods have changed since the replicas were listed */
     struct tt_object object; /* holds the new status */
 };
@@ -51,11 +53,15 @@ struct hpa_pass {
 /* Lists the target's replicas into run->memory. */
 int hpa_list_replicas(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
 
+/* Sets run->can_wake and run->has_connections from the Activators of the namespace. */
+int hpa_read_activators(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
+
 /* The combined proposal of all metrics. Strings are in the pass's arena or static. */
 struct hpa_measurement {
     int64_t replicas;          /* the largest proposal; -1: no metric is known */
     const char *metric;        /* describes the metric with that proposal */
     bool is_partial;           /* a ready replica has no sample */
+    bool has_total;            /* an Object or External metric is known */
     struct hpa_reason failure; /* of the first unknown metric; reason NULL: none */
     yyjson_mut_val *statuses;  /* status.currentMetrics */
 };

@@ -319,6 +319,24 @@ static struct tt_scaling_decision apply_bounds(const struct hpa_pass *run, int64
                                      : (struct tt_scaling_decision){.count = desired};
 }
 
+/* Returns the decision without a scale-in that connections or incomplete metrics forbid. */
+static struct hpa_decision limit_scale_in(const struct hpa_pass *run,
+                                          const struct hpa_measurement *measured, int64_t stored,
+                                          struct hpa_decision decision)
+{
+    if (decision.replicas == 0 && run->has_connections) {
+        decision.replicas = 1;
+    }
+    if (decision.replicas < stored && run->is_outdated && !measured->is_partial) {
+        decision.replicas = stored; /* until the next list of pods */
+    } else if (decision.replicas < stored && measured->is_partial) {
+        decision.replicas = stored;
+        decision.able = (struct hpa_reason){
+            "ScaleDownDeferred", "not scaling down until every ready replica has a valid metric"};
+    }
+    return decision;
+}
+
 static void decide_by_metrics(struct hpa_pass *run, const struct hpa_measurement *measured,
                               struct outcome *outcome)
 {
@@ -342,18 +360,15 @@ static void decide_by_metrics(struct hpa_pass *run, const struct hpa_measurement
         running > stored && measured->replicas > running && running <= most ? running : stored;
     struct hpa_decision decision = hpa_decide(run->spec, &run->memory->history, from,
                                               measured->replicas, run->pass->monotonic_ms);
-    if (decision.replicas < stored && run->is_outdated && !measured->is_partial) {
-        decision.replicas = stored; /* until the next list of pods */
-    } else if (decision.replicas < stored && measured->is_partial) {
-        decision.replicas = stored;
-        decision.able = (struct hpa_reason){
-            "ScaleDownDeferred", "not scaling down until every ready replica has a valid metric"};
-    }
+    decision = limit_scale_in(run, measured, stored, decision);
     outcome->is_decided = true;
     outcome->desired = decision.replicas;
     outcome->why = decision.replicas > stored
                        ? tt_arena_printf(arena, "%s above target", measured->metric)
                        : "All metrics below target";
+    if (measured->replicas == 0 && decision.replicas > stored) {
+        outcome->why = "its Service has connections";
+    }
     outcome->able = condition_of("AbleToScale", true, decision.able.reason, decision.able.message);
     outcome->limited = condition_of("ScalingLimited", decision.is_limited, decision.limited.reason,
                                     decision.limited.message);

@@ -295,6 +295,11 @@ static bool measure(struct reading *reading, yyjson_val *metric, struct hpa_meas
         return false;
     }
     if (proposal.problem == NULL) {
+        /* An idle replica still uses resources, so connections decide about the last one. */
+        if (type->is_per_replica && proposal.replicas == 1 && reading->run->can_wake) {
+            proposal.replicas = 0;
+        }
+        all->has_total |= !type->is_per_replica;
         all->is_partial |= proposal.is_partial;
         all->metric = proposal.replicas > all->replicas ? title : all->metric;
         all->replicas = proposal.replicas > all->replicas ? proposal.replicas : all->replicas;
@@ -315,6 +320,10 @@ static bool measure(struct reading *reading, yyjson_val *metric, struct hpa_meas
 
 int hpa_measure(struct hpa_pass *run, struct hpa_measurement *ret_measurement, struct tt_err *err)
 {
+    int r = hpa_read_activators(run, err);
+    if (r != TT_OK) {
+        return r;
+    }
     struct hpa_sample *samples =
         tt_arena_alloc(run->pass->arena, (run->memory->replica_count + 1) * sizeof *samples);
     *ret_measurement =
@@ -327,6 +336,9 @@ int hpa_measure(struct hpa_pass *run, struct hpa_measurement *ret_measurement, s
         if (samples == NULL || !measure(&reading, metric, ret_measurement)) {
             return TT_TOO_LARGE(err, "the autoscaler's metrics");
         }
+    }
+    if (ret_measurement->replicas == 0 && !run->can_wake && !ret_measurement->has_total) {
+        ret_measurement->replicas = 1; /* nothing would start the target again */
     }
     return TT_OK;
 }

@@ -198,3 +198,30 @@ int hpa_list_replicas(struct hpa_pass *run, struct tt_err *err)
     const struct tt_pass_search search = {&pods, needle_of(run), add_pod, &listing};
     return tt_pass_search(run->pass, &search, err);
 }
+
+static int read_activator(void *ctx, const struct tt_view *activator, struct tt_err *err)
+{
+    struct hpa_pass *run = ctx;
+    (void)err; /* cannot fail */
+    run->can_wake = true;
+    run->has_connections |= !tt_str_eq_c(tt_view_str(activator, "spec.phase"), "Idle");
+    return TT_OK;
+}
+
+int hpa_read_activators(struct hpa_pass *run, struct tt_err *err)
+{
+    if (tt_json_get_i64(run->spec, "minReplicas", 1) > 0 || run->kind->schema != NULL) {
+        return TT_OK;
+    }
+    const struct tt_object_ref all = {TT_STR("network.tutti.dev"), TT_STR("activators"),
+                                      run->view.ref.ns, TT_STR("")};
+    /* Only an entry of spec.targets has this form. */
+    const char *entry =
+        tt_arena_printf(run->pass->arena, "\"%.*s/%.*s\"", TT_STR_ARG(run->kind->kind),
+                        TT_STR_ARG(run->target.ref.name));
+    if (entry == NULL) {
+        return TT_TOO_LARGE(err, "the pass");
+    }
+    const struct tt_pass_search search = {&all, tt_str_c(entry), read_activator, run};
+    return tt_pass_search(run->pass, &search, err);
+}
