@@ -21,7 +21,8 @@ NODES = "/api/v1/nodes"
 PROVIDER = """#!/bin/sh
 name=$(sed 's/.*"name":"\\([^"]*\\)".*/\\1/')
 notice=$(cat "${0%/*}/notice-$name" 2>/dev/null)
-echo '{"address": "192.0.2.7", "refreshes": true, "interruptionTime": "'"$notice"'"}'
+echo '{"address": "192.0.2.7", "refreshes": true, "stops": true,
+"interruptionTime": "'"$notice"'"}'
 """
 CORES = {"small": 2, "large": 8}
 PRICES = [
@@ -254,6 +255,25 @@ class Kubelets(PoolTest):
         self.assertNotIn("unschedulable", self.items(NODES)["foreign"]["spec"])
         self.patch(self.pool_path, spec={"nodeDrainTimeoutSeconds": 0})
         self.until("the drain times out", lambda: not self.servers())
+
+    def test_member_is_drained_before_a_bound_stops_it(self):
+        def states():
+            return sorted(one["status"]["powerState"] for one in self.servers().values())
+
+        bounds = f"/apis/cost.tutti.dev/v1/namespaces/{self.ns}/scalingbounds"
+        self.create_pool(replicas=2)
+        self.until("two members serve", lambda: self.status().get("serving") == 2)
+        self.until("the nodes are labelled", lambda: all(
+            "annotations" in self.items(NODES)[name]["metadata"] for name in self.servers()))
+        self.deploy("web", 2, "200m")
+        self.until("each node runs a pod", lambda: len(set(self.running("web"))) == 2)
+        self.create(bounds, "cap", spec={
+            "targetRef": {"kind": "ServerPool", "name": "n1"}, "max": 1, "reason": "test"})
+        self.until("a member is stopped", lambda: states() == ["Running", "Stopped"])
+        self.assertEqual(len(set(self.running("web"))), 1)
+        self.cluster.call("DELETE", f"{bounds}/cap")
+        self.until("its node accepts pods again", lambda: not any(
+            self.items(NODES)[name]["spec"].get("unschedulable") for name in self.servers()))
 
     def test_invalid_pools_are_rejected(self):
         for spec, field in (

@@ -17,40 +17,21 @@
 
 enum { TT_POOL_AUTOSCALED_LOCATIONS_MAX = 16 };
 
-static inline struct tt_str tt_node_annotation(yyjson_val *node, const char *name)
-{
-    return tt_json_str_of(yyjson_obj_get(tt_json_get(node, "metadata.annotations"), name));
-}
+/* Returns the value of an object's annotation, or "". */
+struct tt_str tt_node_annotation(yyjson_val *node, const char *name);
 
 /* Returns how long the drain of one of the pool's nodes may take. */
-static inline uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool)
-{
-    return (uint64_t)tt_json_get_i64(pool, "spec.nodeDrainTimeoutSeconds", 900) * 1000;
-}
+uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool);
 
 /* Returns the size of a pool before its ScalingBounds apply: spec.replicas, or more if the node
  * autoscaler requests it. Until the autoscaler has decided, the pool keeps its serving members. */
-static inline int64_t tt_pool_size(yyjson_val *pool)
-{
-    int64_t least = tt_json_get_i64(pool, "spec.replicas", 0);
-    int64_t most = tt_json_get_i64(pool, "spec.nodeAutoscaling.maxReplicas", 0);
-    int64_t size = tt_json_get_i64(pool, "status.nodeAutoscaling.replicas",
-                                   tt_json_get_i64(pool, "status.serving", 0));
-    size = size < most ? size : most;
-    return size > least ? size : least;
-}
+int64_t tt_pool_size(yyjson_val *pool);
 
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
  * spec.additionalLocations. Returns NULL past the last one. */
-static inline yyjson_val *tt_pool_location(yyjson_val *pool, size_t index)
-{
-    return index == 0 ? tt_json_get(pool, "spec.server")
-                      : yyjson_arr_get(tt_json_get(pool, "spec.additionalLocations"), index - 1);
-}
+yyjson_val *tt_pool_location(yyjson_val *pool, size_t index);
 
-static inline bool tt_server_is_spot(yyjson_val *spec)
-{
-    return yyjson_equals_str(yyjson_obj_get(spec, "purchaseOption"), "Spot");
-}
+/* Reports whether a Server spec requests spot capacity. */
+bool tt_server_is_spot(yyjson_val *spec);
 
 #endif

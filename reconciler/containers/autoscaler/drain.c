@@ -2,8 +2,8 @@
  *
  *   joined → labelled → cordoned → pods evicted → Drained → Server deleted → Node deleted
  *
- * A member is drained when it is Leaving or chosen for consolidation. An interrupted member is only
- * cordoned until its replacement serves and it is Leaving, or until the interruption is imminent.
+ * A member is drained when it is Leaving, is chosen for consolidation, or stops while others run.
+ * An interrupted member is only cordoned until it is Leaving or the interruption is imminent.
  * Evictions that a PodDisruptionBudget forbids are retried; the pool controller bounds the wait. */
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/condition.h"
@@ -27,7 +27,10 @@ size_t drain_count(const struct node_info *node)
 static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_node *member)
 {
     uint64_t interruption_ms;
-    if (pool_node_is(member, "Leaving") ||
+    bool is_drained = member->node != NULL &&
+                      tt_node_annotation(member->node->view.root, TT_NODE_DRAIN_ANNOTATION).len > 0;
+    if (pool_node_is(member, "Leaving") || (pool_node_is(member, "Stopping") && pool->size > 0) ||
+        (pool_node_is(member, "Stopped") && is_drained) ||
         tt_str_eq(tt_json_mut_get_str(pool->next, "draining.name"), member->name) ||
         tt_str_eq(tt_json_mut_get_str(pool->next, "removing"), member->name)) {
         return GOAL_DRAINED;

@@ -44,11 +44,13 @@ static void load_result(const struct pool *pool, struct member *member, yyjson_v
     member->failure = tt_json_get_str(source, "failure");
 }
 
-/* Reports whether the member has been leaving for longer than its node may take to drain. */
+/* Reports whether the member has been leaving or stopping for longer than a drain may take. */
 static bool is_drain_overdue(const struct pool *pool, yyjson_val *known)
 {
     uint64_t since_ms;
-    return tt_str_eq_c(tt_json_get_str(known, "step"), pool_step_names[POOL_LEAVING]) &&
+    struct tt_str step = tt_json_get_str(known, "step");
+    return (tt_str_eq_c(step, pool_step_names[POOL_LEAVING]) ||
+            tt_str_eq_c(step, pool_step_names[POOL_STOPPING])) &&
            tt_time_parse(tt_json_get_str(known, "since"), &since_ms) &&
            since_ms + tt_pool_drain_timeout_ms(pool->view.root) <= pool->pass->now_ms;
 }
@@ -96,7 +98,11 @@ int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known
     if (tt_str_starts(tt_json_get_str(known, "step"), TT_STR("St"))) {
         member->is_health_known =
             true; /* Stopping, Stopped or Starting: earlier results are void */
-        return TT_OK;
+        bool is_ready, is_stopping = tt_str_eq_c(tt_json_get_str(known, "step"),
+                                                 pool_step_names[POOL_STOPPING]);
+        return is_stopping && member->check.has_agent
+                   ? check_agent(pool, member, known, &is_ready, err)
+                   : TT_OK;
     }
     bool has_port = member->check.port > 0, is_good = true;
     int r = member->check.has_agent ? check_agent(pool, member, known, &is_good, err) : TT_OK;

@@ -84,7 +84,9 @@ int pool_sync_power(struct pool *pool, const struct member *member, struct tt_er
                    ? TT_OK
                    : tt_pass_delete(pool->pass, &member->backend, -1, err);
     }
-    if (should_stop == tt_server_should_stop(member->server.root)) {
+    /* When the whole pool stops, its pods may have nowhere to go. */
+    bool awaits_drain = should_stop && member->has_undrained_node && pool->replicas > 0;
+    if (awaits_drain || should_stop == tt_server_should_stop(member->server.root)) {
         return TT_OK;
     }
     int r = tt_pass_edit(pool->pass, &member->server, &object, err);
