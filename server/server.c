@@ -413,6 +413,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
     const struct tt_domain_env env = {.cluster = common.cluster,
                                       .ca_bundle = server->ca_bundle,
                                       .metrics = server->metric_store,
+                                      .webhooks = server->webhooks,
                                       .pod_cidr = server->options.pods,
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,

@@ -11,6 +11,7 @@
 
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/autoscaled.h"
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 
@@ -85,6 +86,22 @@ static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc
     return r == TT_OK && !set_local_fields(input, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
 }
 
+/* Keeps a replica count that an autoscaler at the site owns, unless the hub assigns no replicas. */
+static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *doc,
+                           yyjson_mut_val *merged, struct tt_err *err)
+{
+    yyjson_doc *live = NULL;
+    if (tt_str_find_str(input->live, TT_STR(TT_AUTOSCALER_ANNOTATION)) < 0 ||
+        tt_json_get_i64(input->desired, "spec.replicas", 1) == 0) {
+        return TT_OK;
+    }
+    int r = tt_json_read(input->arena, input->live, &live, err);
+    return r != TT_OK || tt_autoscaled_keep(input->kind, input->arena, yyjson_doc_get_root(live),
+                                            doc, merged)
+               ? r
+               : TT_TOO_LARGE(err, "the object");
+}
+
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
                  yyjson_mut_doc *desired_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
 {
@@ -105,7 +122,8 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
     }
     *ret_merged = merged;
-    return tt_applied_merge(input->kind->type, doc, merged, last, desired, err);
+    int r = tt_applied_merge(input->kind->type, doc, merged, last, desired, err);
+    return r == TT_OK ? keep_autoscaled(input, doc, merged, err) : r;
 }
 
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,

@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/autoscaled.h"
 #include "model/object/condition.h"
 #include "model/object/placeholder.h"
 #include "model/object/renames.h"
@@ -32,6 +33,7 @@ struct run {
     uint64_t report_hash;      /* hash of the whole report */
     char message[MESSAGE_MAX]; /* reason for a rejection or ReplicaFailure */
     int64_t replicas, ready;   /* pod counts, for workloads */
+    bool is_autoscaled;        /* an autoscaler at the site owns the count */
     bool is_new;               /* the object is being created */
     bool is_cached;            /* using the cached object */
     bool is_settled;           /* the object has reached its desired state */
@@ -95,6 +97,7 @@ static bool is_status_changed(const struct run *run, int64_t generation)
            tt_json_get_i64(status, "replicas", 0) != run->replicas ||
            tt_json_get_i64(status, "readyReplicas", 0) != run->ready ||
            yyjson_is_true(yyjson_obj_get(status, "settled")) != run->is_settled ||
+           yyjson_is_true(yyjson_obj_get(status, "autoscaled")) != run->is_autoscaled ||
            !tt_str_eq_c(tt_json_get_str(status, "state"), run->state) ||
            !tt_str_eq_c(tt_json_get_str(status, "message"), run->message);
 }
@@ -110,6 +113,7 @@ static void write_report(const struct run *run, int64_t generation, struct tt_bu
     tt_json_c(&json, "message", run->message);
     tt_json_i64(&json, "replicas", run->replicas);
     tt_json_i64(&json, "readyReplicas", run->ready);
+    tt_json_bool(&json, "autoscaled", run->is_autoscaled);
     tt_json_bool(&json, "settled", run->is_settled);
     tt_json_object_end(&json);
     tt_json_object_end(&json);
@@ -325,6 +329,7 @@ static void read_status(struct run *run, struct tt_str live)
     bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) ==
                        tt_json_get_i64(root, "metadata.generation", 0);
     run->replicas = tt_json_get_i64(root, "status.replicas", 0);
+    run->is_autoscaled = tt_autoscaler_of(root).len > 0;
     run->ready = tt_json_get_i64(root, "status.readyReplicas", 0);
     run->is_settled =
         end == TT_PLACED_APPLIED ||

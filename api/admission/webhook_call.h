@@ -24,6 +24,8 @@ struct tt_webhook_endpoint {
     uint16_t port;             /* of the Service */
     struct tt_str path;        /* on the Service; "" or starts with "/" */
     struct tt_str ca_pem;      /* CA bundle; "" for the system CAs */
+    bool is_scrape;            /* GET `path` without TLS instead, for a MetricSource */
+    struct tt_str pod;         /* replaces the Service; "" for none */
 };
 struct tt_webhook_call {
     struct tt_msg msg;            /* used by the current owner */

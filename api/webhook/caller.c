@@ -51,7 +51,8 @@ static void post_result(struct tt_webhook_call *call)
 static void log_failure(struct caller *caller, const struct tt_webhook_call *call)
 {
     uint64_t now = tt_loop_now_ms(caller->loop);
-    if (call->code != TT_OK && call->code != TT_EBUSY && now >= caller->next_log_ms) {
+    if (call->code != TT_OK && call->code != TT_EBUSY && !call->endpoint.is_scrape &&
+        now >= caller->next_log_ms) {
         caller->next_log_ms = now + LOG_INTERVAL_MS;
         TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook", TT_F_C("why", call->message));
     }

@@ -4,7 +4,7 @@
  * Service, TLS runs through the tunnel that the node's agent opens to the pod, so the agent cannot
  * read the traffic.
  * A URL's host must be allowed by the operator and is never a link-local or metadata address.
- * Redirects are not followed. */
+ * Redirects are not followed. A scrape is a plain GET through the same tunnel. */
 #include "api/webhook/exchange.h"
 
 #include <inttypes.h>
@@ -89,7 +89,9 @@ static void end(struct webhook_exchange *exchange, int code, const char *why)
     }
     exchange->is_ending = true;
     call->code = code;
-    if (code != TT_OK) {
+    if (code != TT_OK && call->endpoint.is_scrape) {
+        (void)tt_elide(tt_str_c(why), call->message, sizeof call->message);
+    } else if (code != TT_OK) {
         struct tt_str path = call->endpoint.path;
         TT_AUTO_FREE char *text = tt_xasprintf(
             "failed to call webhook: Post \"https://%s:%u%.*s?timeout=%" PRIu32 "s\": %s",
@@ -143,7 +145,8 @@ static void on_response(struct webhook_exchange *exchange)
         end(exchange, TT_ETOOLARGE, "the response is too large");
     } else if (status != HTTP_OK) {
         char text[128];
-        (void)snprintf(text, sizeof text, "the webhook responded with status %d", status);
+        (void)snprintf(text, sizeof text, "the %s responded with status %d",
+                       call->endpoint.is_scrape ? "pod" : "webhook", status);
         end(exchange, TT_EPROTO, text);
     } else {
         call->response = tt_str(copy, exchange->body.len);
@@ -167,6 +170,12 @@ static bool write_request(struct webhook_exchange *exchange)
     const struct tt_webhook_call *call = exchange->call;
     struct tt_buf *buf = &exchange->request;
     struct tt_str path = call->endpoint.path;
+    if (call->endpoint.is_scrape) {
+        tt_buf_printf(buf, "GET %s%.*s HTTP/1.1\r\nhost: %s:%u\r\nconnection: close\r\n\r\n",
+                      path.len > 0 && path.ptr[0] == '/' ? "" : "/", TT_STR_ARG(path),
+                      exchange->host, exchange->port);
+        return tt_buf_ok(buf);
+    }
     tt_buf_printf(buf, "POST %s%.*s?timeout=%" PRIu32 "s HTTP/1.1\r\n",
                   path.len > 0 && path.ptr[0] == '/' ? "" : "/", TT_STR_ARG(path),
                   call->timeout_ms / 1000);
@@ -193,6 +202,13 @@ static void send_more(struct webhook_exchange *exchange)
 
 static void advance(struct webhook_exchange *exchange, struct tt_str received)
 {
+    if (exchange->call->endpoint.is_scrape) {
+        tt_buf_str(&exchange->out, tt_buf_view(&exchange->request));
+        tt_buf_reset(&exchange->request);
+        send_more(exchange);
+        read_response(exchange, received);
+        return;
+    }
     TT_AUTO_BUF struct tt_buf plaintext;
     struct tt_err err;
     tt_err_init(&err);
@@ -274,7 +290,7 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     const struct tt_tls_pipe_config tls = {.request = tt_buf_view(&exchange->request),
                                            .server_name = exchange->host,
                                            .ca_pem = exchange->call->endpoint.ca_pem};
-    r = r ? r : tt_tls_pipe_new(&tls, &exchange->tls, &err);
+    r = r || exchange->call->endpoint.is_scrape ? r : tt_tls_pipe_new(&tls, &exchange->tls, &err);
     r = r ? r : tt_http_tunnel_open(config, &exchange->tunnel, &err);
     if (r == TT_OK) {
         exchange->open++;
@@ -296,9 +312,10 @@ static void connect_to_service(struct webhook_exchange *exchange)
     const char *port = tt_arena_printf(arena, "%u", place->port);
     const struct tt_pod_port_query query = {.version = tt_store_version(webhooks->store),
                                             .arena = arena,
-                                            .is_service = true,
+                                            .is_service = place->pod.len == 0,
                                             .ns = place->ns,
-                                            .name = place->service,
+                                            .name =
+                                                place->pod.len > 0 ? place->pod : place->service,
                                             .port = tt_str_c(port ? port : "0")};
     int r = tt_pod_port_find(&query, &target, &err);
     r = r ? r : tt_agent_endpoint_identity(webhooks->cluster, &target.agent, uri, &err);
@@ -398,13 +415,17 @@ struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_co
     exchange->resolve.data = exchange;
     exchange->port = call->endpoint.port > 0 ? call->endpoint.port : PORT_DEFAULT;
     exchange->response = tt_http_response_new(&events, exchange, false);
-    tt_buf_init(&exchange->request, HEAD_MAX + call->body.len);
+    tt_buf_init(&exchange->request, HEAD_MAX + call->endpoint.path.len + call->body.len);
     tt_buf_init(&exchange->out, OUT_MAX);
     tt_buf_init(&exchange->body, TT_WEBHOOK_RESPONSE_SIZE_MAX);
     tt_timer_init(&exchange->timer, config->loop, timed_out);
     tt_timer_start(&exchange->timer, call->timeout_ms, 0);
     bool is_url = call->endpoint.url.len > 0;
-    if (!is_url) {
+    if (call->endpoint.pod.len > 0) {
+        (void)snprintf(exchange->host, sizeof exchange->host, "%.*s",
+                       TT_STR_ARG(call->endpoint.pod));
+        connect_to_service(exchange);
+    } else if (!is_url) {
         (void)snprintf(exchange->host, sizeof exchange->host, "%.*s.%.*s.svc",
                        TT_STR_ARG(call->endpoint.service), TT_STR_ARG(call->endpoint.ns));
         connect_to_service(exchange);

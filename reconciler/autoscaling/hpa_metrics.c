@@ -7,6 +7,7 @@
 #include "model/object/selector.h"
 #include "model/schema/quantity.h"
 #include "reconciler/autoscaling/hpa.h"
+#include "reconciler/autoscaling/source_parse.h"
 
 /* The defaults of Kubernetes for excluding the CPU usage of starting pods. */
 enum { INITIALIZATION_MS = 300000, READINESS_DELAY_MS = 30000 };
@@ -144,7 +145,8 @@ static void add_series(void *ctx, const struct tt_series *series)
     struct hpa_sample *sample =
         reading->by_pod != NULL ? tt_map_get(reading->by_pod, object) : &reading->total;
     if (sample == NULL || (reading->object.len > 0 && !tt_str_eq(object, reading->object)) ||
-        (reading->selector != NULL && !tt_label_selector_imatch(reading->selector, labels))) {
+        (reading->selector != NULL && series->value > SOURCE_VALUE_FAILED &&
+         !tt_label_selector_imatch(reading->selector, labels))) {
         return;
     }
     double milli = series->value * 1000;

@@ -19,6 +19,7 @@ struct tt_effector;
 struct tt_install_options;
 struct tt_metric_store;
 struct tt_sandbox;
+struct tt_webhook_caller;
 
 /* The server's settings and services that constructors may use. */
 struct tt_domain_env {
@@ -31,6 +32,7 @@ struct tt_domain_env {
     const char *egress_hosts;                 /* in the format of tt_egress_allows; NULL: none */
     const struct tt_install_options *install; /* for Terraform providers */
     struct tt_metric_store *metrics;          /* model/metrics/store.h */
+    struct tt_webhook_caller *webhooks;       /* reaches pods; may be NULL */
 };
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */

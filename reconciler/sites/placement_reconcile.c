@@ -332,7 +332,8 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
 static int64_t replicas_of(const struct placement_pass *run,
                            const struct placement_binding *binding, const struct tt_view *view)
 {
-    return placement_has_local_replicas(local_of(run, binding))
+    return placement_has_local_replicas(local_of(run, binding)) ||
+                   yyjson_is_true(tt_json_get(view->root, "status.autoscaled"))
                ? tt_view_i64(view, "status.replicas", 0)
                : tt_json_mut_get_i64(binding->object, "spec.replicas", 0);
 }

@@ -4,8 +4,11 @@ usage of pods in place of an agent.
 
 Usage: autoscaler_test.py [unittest arguments]
 """
+import http.server
+import json
 import threading
 import unittest
+import urllib.parse
 
 from cluster import Cluster, run_tests, wait_for
 
@@ -14,6 +17,7 @@ WIDGETS = "/apis/example.com/v1/namespaces/default/widgets"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
 INFRA = "/apis/infra.tutti.dev/v1/namespaces/default"
+SOURCES = "/apis/cost.tutti.dev/v1/namespaces/default/metricsources"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 LONG_AGO = "2020-01-01T00:00:00Z"
@@ -34,6 +38,12 @@ DEFINITION = {
 def cpu(percent):
     return {"type": "Resource", "resource": {
         "name": "cpu", "target": {"type": "Utilization", "averageUtilization": percent}}}
+
+
+def external(name, **target):
+    kind = "Value" if "value" in target else "AverageValue"
+    return {"type": "External",
+            "external": {"metric": {"name": name}, "target": {"type": kind, **target}}}
 
 
 def autoscaler(name, kind="Widget", api="example.com/v1", **spec):
@@ -115,10 +125,34 @@ class Agent(threading.Thread):
         self.join()
 
 
+class Exporter(http.server.ThreadingHTTPServer):
+    """Serves `bodies` by path, and records the last Authorization header of each."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            path = urllib.parse.unquote(self.path)
+            self.server.tokens[path] = self.headers["Authorization"]
+            body = self.server.bodies.get(path)
+            self.send_response(500 if body is None else 200)
+            self.end_headers()
+            self.wfile.write(str(body).encode())
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.bodies, self.tokens = {}, {}
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
 class AutoscalerTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(1))
+        cls.exporter = cls.enterClassContext(Exporter())
+        cls.addClassCleanup(cls.exporter.shutdown)
+        cls.cluster = cls.enterClassContext(Cluster(1, options=("--egress", cls.exporter.url)))
         cls.call = cls.cluster.call
         cls.widgets = Widgets(cls.call)
         cls.agent = Agent(cls.cluster, cls.widgets)
@@ -235,6 +269,84 @@ class AutoscalerTest(unittest.TestCase):
         self.create(HPAS, {**autoscaler("both", minReplicas=2), "metadata": {"name": "second"}})
         self.assertIn("HPA both", self.wait_reason("second", "AmbiguousSelector"))
         self.assertEqual(self.widgets.size("both"), 1)
+
+    def add_source(self, name, user=None, **spec):
+        self.create(SOURCES, {"metadata": {"name": name}, "spec": {"intervalSeconds": 1, **spec}},
+                    user)
+
+    def wait_failure(self, name, text):
+        wait_for(f"the failure of {name}", lambda: text in str(
+            self.call("GET", f"{SOURCES}/{name}")["status"].get("conditions")))
+
+    def test_external_metric_scales_from_and_to_zero_but_not_when_absurd(self):
+        self.widgets.create("worker", 0)
+        self.exporter.bodies["/queue"] = '{"jobs": {"waiting": 25}}'
+        self.create("/api/v1/namespaces/default/secrets",
+                    {"metadata": {"name": "queue"}, "stringData": {"token": "open"}})
+        self.add_source("queue", http={"url": f"{self.exporter.url}/queue", "secretRef": {
+            "name": "queue"}, "valuePath": "jobs.waiting"})
+        self.create(HPAS, autoscaler("worker", minReplicas=0, behavior=AT_ONCE,
+                                     metrics=[external("queue", averageValue="10")]))
+        self.wait_size("worker", 3)
+        self.assertEqual(self.exporter.tokens["/queue"], "Bearer open")
+        for body, problem in ((None, "no MetricSource"), ('{"jobs": {"waiting": "NaN"}}', "negat")):
+            self.exporter.bodies["/queue"] = body
+            wait_for(problem,
+                     lambda: problem in self.wait_reason("worker", "FailedGetExternalMetric"))
+            self.assertEqual(self.widgets.size("worker"), 3)
+        self.exporter.bodies["/queue"] = '{"jobs": {"waiting": 0}}'
+        self.wait_size("worker", 0)
+
+    def test_prometheus_query_feeds_pods_and_object_metrics(self):
+        self.widgets.create("api", 2)
+        self.widgets.create("door", 1)
+        self.exporter.bodies["/api/v1/query?query=rate(hits[1m]) > 0"] = json.dumps({"data": {
+            "resultType": "vector", "result": [
+                {"metric": labels, "value": [1, value]} for labels, value in (
+                    ({"pod": "api-0"}, "10"), ({"pod": "api-1"}, "20"), ({"pod": "other"}, "900"),
+                    ({"service": "door"}, "20"))]}})
+        self.add_source("hits", prometheus={"url": self.exporter.url,
+                                            "query": "rate(hits[1m]) > 0"})
+        metric = {"name": "hits"}
+        self.create(HPAS, autoscaler("api", metrics=[{"type": "Pods", "pods": {
+            "metric": metric, "target": {"type": "AverageValue", "averageValue": "10"}}}]))
+        self.create(HPAS, autoscaler("door", metrics=[{"type": "Object", "object": {
+            "metric": metric, "target": {"type": "Value", "value": "10"},
+            "describedObject": {"kind": "Service", "name": "door"}}}]))
+        self.wait_size("api", 3)
+        self.wait_size("door", 2)
+
+    def test_workflow_backlog(self):
+        workflows = "/apis/workflow.tutti.dev/v1/namespaces/default"
+        self.widgets.create("painter", 0)
+        self.create(f"{workflows}/activities", {"metadata": {"name": "paint"}})
+        self.create(f"{workflows}/statemachines", {"metadata": {"name": "house"}, "spec": {
+            "definition": json.dumps({"StartAt": "A", "States": {"A": {
+                "Type": "Task", "End": True,
+                "Resource": "arn:aws:states:us-east-1:111111111111:activity:paint"}}})}})
+        for name in "ab":
+            self.create(f"{workflows}/executions",
+                        {"metadata": {"name": name}, "spec": {"stateMachine": "house"}})
+        self.add_source("paint", workflow={"activity": "paint"})
+        self.add_source("house", metric="paint", workflow={"stateMachine": "house"})
+        self.create(HPAS, autoscaler("painter", minReplicas=0,
+                                     metrics=[external("paint", averageValue="1")]))
+        self.wait_size("painter", 4)
+
+    def test_source_needs_egress_and_the_permissions_of_its_author(self):
+        self.create(f"{RBAC}/roles", {"metadata": {"name": "sources"}, "rules": [
+            {"apiGroups": ["cost.tutti.dev"], "resources": ["metricsources"], "verbs": ["*"]}]})
+        self.create(f"{RBAC}/rolebindings", {
+            "metadata": {"name": "sources"}, "roleRef": {"kind": "Role", "name": "sources"},
+            "subjects": [{"kind": "User", "name": "bob"}]})
+        self.add_source("outside", http={"url": "http://127.0.0.1:1/"})
+        self.add_source("thief", "bob", http={"url": f"{self.exporter.url}/thief",
+                                              "secretRef": {"name": "queue"}})
+        self.add_source("spy", "bob", pods={"selector": {}, "port": 80})
+        self.wait_failure("outside", "--egress")
+        self.wait_failure("thief", "cannot get secrets queue")
+        self.wait_failure("spy", "cannot get pods/proxy")
+        self.assertNotIn("/thief", self.exporter.tokens)
 
     def test_invalid_specs_name_their_field(self):
         for field, spec in {"spec.maxReplicas": {"minReplicas": 11},

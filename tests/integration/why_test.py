@@ -145,6 +145,8 @@ CASES = [
     Case("PodDisruptionBudget", "blank", "has no selector", spec(minAvailable=1)),
     Case("HorizontalPodAutoscaler", "web", "is not scaling: .*check apiVersion",
          spec(scaleTargetRef={"kind": "Deployment", "name": "web"}, maxReplicas=2)),
+    Case("MetricSource", "queue", "add the host to the servers' --egress",
+         spec(http={"url": "https://example.com"})),
     Case("Namespace", "held", "example.com/hold", HELD, is_deleted=True),
     # Networking
     Case("Service", "web", UNSCHEDULED, spec(selector={"app": "web"}, ports=[{"port": 80}])),

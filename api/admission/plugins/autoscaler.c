@@ -1,5 +1,5 @@
-/* Records the author of a HorizontalPodAutoscaler, whose permissions its controller uses. The
- * controller checks them before it acts, because the target's kind may not be defined yet. */
+/* Records the author of a HorizontalPodAutoscaler or MetricSource, whose permissions its controller
+ * uses. The controller checks them each time it acts; an autoscaler's target may not exist yet. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 
@@ -35,7 +35,8 @@ static int autoscaler_status_update(struct tt_admission *admission, struct tt_ob
 
 const struct tt_admission_plugin admission_autoscaler_plugin = {
     .name = "HorizontalPodAutoscaler",
-    .resources = {ADMISSION_RESOURCE("autoscaling", "horizontalpodautoscalers")},
+    .resources = {ADMISSION_RESOURCE("autoscaling", "horizontalpodautoscalers"),
+                  ADMISSION_RESOURCE("cost.tutti.dev", "metricsources")},
     .on_create = admission_record_author,
     .on_update = autoscaler_update,
     .on_status_update = autoscaler_status_update,

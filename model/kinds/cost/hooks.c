@@ -8,7 +8,8 @@ static const struct tt_kind_hooks kinds[] = {
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_idle, kinds_validate_schedule,
-                                                   kinds_validate_price, NULL};
+                                                   kinds_validate_price, kinds_validate_source,
+                                                   NULL};
 
 const struct tt_area kinds_area_cost = {
     .kinds = kinds,

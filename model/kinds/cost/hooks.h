@@ -11,5 +11,6 @@
 extern const struct tt_rule kinds_validate_schedule[];
 extern const struct tt_rule kinds_validate_idle[];
 extern const struct tt_rule kinds_validate_price[];
+extern const struct tt_rule kinds_validate_source[];
 
 #endif

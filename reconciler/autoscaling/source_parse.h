@@ -1,0 +1,36 @@
+/* Extracts series from the responses that a MetricSource receives. Source: the Prometheus text
+ * exposition format 0.0.4, and the instant queries of the Prometheus HTTP API.
+ *
+ * Ownership: series and their labels, which are JSON objects, live in the list's arena.
+ * Thread: one per list.
+ * Errors: messages never quote the response, because they are shown in the status. */
+#ifndef RECONCILER_AUTOSCALING_SOURCE_PARSE_H
+#define RECONCILER_AUTOSCALING_SOURCE_PARSE_H
+
+#include "model/metrics/store.h"
+
+enum { SOURCE_SERIES_MAX = 2000 };
+/* The value of a pod whose scrape failed. It makes a total unknown, whatever its labels. */
+#define SOURCE_VALUE_FAILED (-1e300)
+
+struct series_list {
+    struct tt_arena *arena;
+    struct tt_str name;      /* of every series */
+    struct tt_series *items; /* NULL, or SOURCE_SERIES_MAX of them */
+    size_t count;
+};
+/* Appends a series, copying `labels`. A value that is not finite becomes -1, which is absurd. */
+int series_add(struct series_list *list, struct tt_str labels, double value,
+               struct tt_err *err) TT_MUST_USE;
+/* Appends the samples of the metric `family` in the text format, or a body that is just a number.
+ * Sets their label "pod" unless `pod` is empty. */
+int series_parse_text(struct series_list *list, struct tt_str body, struct tt_str family,
+                      struct tt_str pod, struct tt_err *err) TT_MUST_USE;
+/* Appends the vector or scalar that a Prometheus query returned. */
+int series_parse_query(struct series_list *list, struct tt_str body,
+                       struct tt_err *err) TT_MUST_USE;
+/* Appends the number at the dotted `path` of a JSON body. */
+int series_parse_json(struct series_list *list, struct tt_str body, const char *path,
+                      struct tt_err *err) TT_MUST_USE;
+
+#endif
