@@ -6,7 +6,9 @@ Usage: autoscaler_test.py [unittest arguments]
 """
 import http.server
 import json
+import ssl
 import threading
+import time
 import unittest
 import urllib.parse
 
@@ -111,13 +113,16 @@ class Agent(threading.Thread):
         cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
         self.start()
 
+    def sample(self):
+        return dict(self.usage)
+
     def run(self):
         with self.cluster.client(user="n1") as client:
             while not self.stopped.wait(self.interval_s):
                 client.try_call("POST", "/tutti/v1/metrics/nodes/n1", [
                     ["default", pod, self.widgets.uids[pod], 500, None, None,
                      [["main", milli * 10**6, 50 << 20, 0]]]
-                    for pod, milli in dict(self.usage).items()])
+                    for pod, milli in self.sample().items()])
                 self.count += 1
 
     def stop(self):
@@ -133,16 +138,31 @@ class Exporter(http.server.ThreadingHTTPServer):
             path = urllib.parse.unquote(self.path)
             self.server.tokens[path] = self.headers["Authorization"]
             body = self.server.bodies.get(path)
+            body = body() if callable(body) else body
+            self.server.count += 1
             self.send_response(500 if body is None else 200)
             self.end_headers()
             self.wfile.write(str(body).encode())
 
+        def do_POST(self):
+            """Opens a tunnel as an agent does, and responds as the pod."""
+            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\n"
+                             b"Connection: Upgrade\r\nUpgrade: tcp\r\n\r\n")
+            tunnel, self.raw_requestline = self.path, self.rfile.readline()
+            self.parse_request()
+            self.path = tunnel + self.path
+            self.do_GET()
+
         def log_message(self, *_):
             pass
 
-    def __init__(self):
+    def __init__(self, identity=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
-        self.bodies, self.tokens = {}, {}
+        if identity:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(f"{identity}.crt", f"{identity}.key")
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.bodies, self.tokens, self.count = {}, {}, 0
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -315,6 +335,29 @@ class AutoscalerTest(unittest.TestCase):
             "describedObject": {"kind": "Service", "name": "door"}}}]))
         self.wait_size("api", 3)
         self.wait_size("door", 2)
+
+    def test_scraped_counters_become_rates_and_a_silent_pod_prevents_scale_in(self):
+        def counter(rate):
+            return lambda: f'# TYPE hits counter\nhits{{pod="x"}} {time.monotonic() * rate} 1\n'
+
+        agent = self.enterContext(Exporter(f"{self.cluster.pki}/n1"))
+        self.addCleanup(agent.shutdown)
+        self.call("PATCH", "/api/v1/nodes/n1/status", {"status": {
+            "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": agent.server_port}}}}, MERGE)
+        self.widgets.create("shop", 3)
+        for i in range(2):
+            agent.bodies[f"/connect/default/shop-{i}/80/metrics"] = counter(0)
+        self.add_source("shop", rate=True, pods={
+            "selector": {"matchLabels": {"app": "shop"}}, "port": 80, "series": "hits"})
+        self.create(HPAS, autoscaler("shop", maxReplicas=5, behavior=AT_ONCE, metrics=[{
+            "type": "Pods", "pods": {"metric": {"name": "shop"},
+                                     "target": {"type": "AverageValue", "averageValue": "10"}}}]))
+        self.wait_reason("shop", "ScaleDownDeferred")
+        self.wait_failure("shop", "pod shop-2: the pod responded with status 500")
+        self.assertEqual(self.widgets.size("shop"), 3)
+        agent.bodies["/connect/default/shop-0/80/metrics"] = counter(1000)
+        self.wait_size("shop", 5)
 
     def test_workflow_backlog(self):
         workflows = "/apis/workflow.tutti.dev/v1/namespaces/default"
