@@ -132,6 +132,14 @@ static void local_fields_are_owned_by_the_site(void **state)
         assert_true(yyjson_mut_set_int(tt_json_mut_get(live, "spec.replicas"), 5));
         assert_int_equal(deliver(arena, kind, true, &live), DELIVER_NOTHING);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 5);
+        /* An autoscaler at the site owns the count too. */
+        yyjson_mut_doc *doc = tt_json_new(arena);
+        yyjson_mut_val *scaled = tt_json_copy(doc, live);
+        assert_true(tt_json_set_str(doc, scaled, "metadata.uid", TT_STR("u")));
+        assert_true(tt_json_put_str(doc, tt_json_mut_get(scaled, "metadata.annotations"),
+                                    TT_STR("tutti.dev/autoscaler"), TT_STR("web/u")));
+        assert_int_equal(deliver(arena, kind, false, &scaled), DELIVER_REPLACE);
+        assert_int_equal(tt_json_mut_get_i64(scaled, "spec.replicas", 0), 5);
         /* The hub reclaims the field. */
         assert_int_equal(deliver(arena, kind, false, &live), DELIVER_REPLACE);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
