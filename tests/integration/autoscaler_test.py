@@ -4,6 +4,7 @@ usage of pods in place of an agent.
 
 Usage: autoscaler_test.py [unittest arguments]
 """
+import contextlib
 import http.server
 import json
 import ssl
@@ -12,7 +13,7 @@ import time
 import unittest
 import urllib.parse
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import Cluster, Unknown, run_tests, wait_for
 
 HPAS = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
 WIDGETS = "/apis/example.com/v1/namespaces/default/widgets"
@@ -119,10 +120,11 @@ class Agent(threading.Thread):
     def run(self):
         with self.cluster.client(user="n1") as client:
             while not self.stopped.wait(self.interval_s):
-                client.try_call("POST", "/tutti/v1/metrics/nodes/n1", [
-                    ["default", pod, self.widgets.uids[pod], 500, None, None,
-                     [["main", milli * 10**6, 50 << 20, 0]]]
-                    for pod, milli in self.sample().items()])
+                with contextlib.suppress(Unknown):
+                    client.try_call("POST", "/tutti/v1/metrics/nodes/n1", [
+                        ["default", pod, self.widgets.uids[pod], 500, None, None,
+                         [["main", milli * 10**6, 50 << 20, 0]]]
+                        for pod, milli in self.sample().items()])
                 self.count += 1
 
     def stop(self):
@@ -141,6 +143,7 @@ class Exporter(http.server.ThreadingHTTPServer):
             body = body() if callable(body) else body
             self.server.count += 1
             self.send_response(500 if body is None else 200)
+            self.send_header("Content-Length", len(str(body)))
             self.end_headers()
             self.wfile.write(str(body).encode())
 
@@ -161,6 +164,7 @@ class Exporter(http.server.ThreadingHTTPServer):
         if identity:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(f"{identity}.crt", f"{identity}.key")
+            context.set_alpn_protocols(["http/1.1"])
             self.socket = context.wrap_socket(self.socket, server_side=True)
         self.bodies, self.tokens, self.count = {}, {}, 0
         self.url = f"http://127.0.0.1:{self.server_port}"

@@ -14,7 +14,7 @@ import threading
 import time
 import urllib.parse
 
-from cluster import HANG_S, ROOT, Client, free_ports, wait_for
+from cluster import HANG_S, ROOT, Client, Unknown, free_ports, wait_for
 
 GROUPS = {"metrics.k8s.io": ("pods", "PodMetrics"),
           "external.metrics.k8s.io": ("queue", "ExternalMetricValueList")}
@@ -108,8 +108,7 @@ class Kubernetes(contextlib.ExitStack):
                    f"--service-account-signing-key-file={pki}/s1.key",
                    "--disable-admission-plugins=ServiceAccount")
         self.client = self.enter_context(Client(self.port, self.cluster.context("admin")))
-        wait_for("kube-apiserver", lambda: getattr(self.client.try_call(
-            "GET", "/api/v1/namespaces/default"), "code", 0) == 200, HANG_S, 0.5)
+        wait_for("kube-apiserver", self.is_ready, HANG_S, 0.5)
         self.serve_metrics()
         with open(f"{self.dir}/kubeconfig", "w", encoding="utf-8") as handle:
             json.dump({"current-context": "c", "contexts": [
@@ -118,6 +117,11 @@ class Kubernetes(contextlib.ExitStack):
                                                        "certificate-authority": f"{pki}/ca.crt"}}],
                 "users": [{"name": "u", "user": {"client-certificate": f"{pki}/admin.crt",
                                                  "client-key": f"{pki}/admin.key"}}]}, handle)
+
+    def is_ready(self):
+        with contextlib.suppress(Unknown):
+            return self.client.try_call("GET", "/api/v1/namespaces/default").code == 200
+        return False
 
     def start_autoscaler(self):
         """Starts the controller manager. It discovers kinds at its start, so define them first."""

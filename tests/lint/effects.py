@@ -23,6 +23,7 @@ READERS = {
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
          "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
+         "reconciler/autoscaling", "model/kinds/workloads/autoscaler_v1",
          "api/auth", "api/routes", "api/serve",
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
          "model/kinds/infra/node_pool",

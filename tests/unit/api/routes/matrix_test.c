@@ -210,6 +210,8 @@ static const struct resource_row resource_rows[] = {
     {"cost.tutti.dev/budgets/status", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/idlepolicies", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/idlepolicies/status", "", "glw", "glw", "", ""},
+    {"cost.tutti.dev/metricsources", "", "glw", "glw", "", ""},
+    {"cost.tutti.dev/metricsources/status", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/pricebooks", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/scalingbounds", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/scalingbounds/status", "", "glw", "glw", "", ""},

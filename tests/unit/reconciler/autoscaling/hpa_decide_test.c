@@ -33,9 +33,12 @@ static void per_replica_proposals_are_conservative(void **state)
         for (size_t k = 0; k < 4; k++) {
             int64_t usage = cases[i].usage[k];
             samples[k] = (struct hpa_sample){usage == UNREADY   ? HPA_SAMPLE_UNREADY
-                                             : usage == MISSING ? HPA_SAMPLE_MISSING : HPA_SAMPLE_KNOWN, usage, 100};
+                                             : usage == MISSING ? HPA_SAMPLE_MISSING
+                                                                : HPA_SAMPLE_KNOWN,
+                                             usage, 100};
         }
-        struct hpa_proposal proposal = hpa_propose_per_replica(&target, cases[i].current, samples, 4);
+        struct hpa_proposal proposal =
+            hpa_propose_per_replica(&target, cases[i].current, samples, 4);
         if ((proposal.problem != NULL ? -1 : proposal.replicas) != cases[i].expected) {
             fail_msg("%s: %lld", cases[i].what, (long long)proposal.replicas);
         }
@@ -61,7 +64,8 @@ static int64_t run(const char *spec, struct hpa_history *history, uint64_t *now_
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(arena, tt_str_c(spec), &doc, NULL), TT_OK);
     for (uint64_t end_ms = *now_ms + seconds * SECOND; *now_ms < end_ms; *now_ms += 200) {
-        int64_t next = hpa_decide(yyjson_doc_get_root(doc), history, current, proposed, *now_ms).replicas;
+        int64_t next =
+            hpa_decide(yyjson_doc_get_root(doc), history, current, proposed, *now_ms).replicas;
         if (next != current) {
             hpa_history_change(history, next - current, *now_ms);
         }
@@ -98,7 +102,8 @@ static void percent_policy_leaves_zero(void **state)
     (void)state;
     assert_int_equal(run("{\"maxReplicas\":9,\"behavior\":{\"scaleUp\":{\"policies\":"
                          "[{\"type\":\"Percent\",\"value\":100,\"periodSeconds\":60}]}}}",
-                         &history, &now_ms, 0, 5, 10), 1);
+                         &history, &now_ms, 0, 5, 10),
+                     1);
 }
 
 static void full_history_never_scales_in_early(void **state)
