@@ -4,7 +4,7 @@
 
 #include "model/schema/quantity.h"
 
-enum { DEFAULT_WINDOW_S = 300, DEFAULT_PERIOD_S = 15, DEFAULT_STEP = 4, PERIOD_MAX_MS = 1800000 };
+enum { DEFAULT_WINDOW_S = 300, DEFAULT_PERIOD_S = 15, DEFAULT_STEP = 4, WINDOW_MAX_MS = 3600000 };
 
 static int64_t min_of(int64_t a, int64_t b)
 {
@@ -167,15 +167,19 @@ struct hpa_proposal hpa_propose_total(const struct hpa_target *target,
 
 /* ---- history ---- */
 
-/* Appends a point. A full series first merges the two neighbours that are closest in time into one
- * at the later time, which can only delay a change. */
+/* Appends a point and drops those that no window or period covers. A full series first merges the
+ * two neighbours that span the least time into one at the later time, which delays changes. */
 static void append(struct hpa_series *series, int64_t value, uint64_t now_ms, bool is_sum)
 {
     __typeof__(&series->points[0]) points = series->points;
+    while (series->count > 0 && now_ms - points[0].at_ms > WINDOW_MAX_MS) {
+        memmove(points, points + 1, --series->count * sizeof *points);
+    }
     if (series->count == HPA_SERIES_MAX) {
-        size_t at = 0;
-        for (size_t i = 1; i + 1 < series->count; i++) {
-            if (points[i + 1].at_ms - points[i].at_ms < points[at + 1].at_ms - points[at].at_ms) {
+        size_t at = 1;
+        for (size_t i = 2; i + 1 < series->count; i++) {
+            if (points[i + 1].at_ms - points[i - 1].at_ms <
+                points[at + 1].at_ms - points[at - 1].at_ms) {
                 at = i;
             }
         }
@@ -214,11 +218,7 @@ void hpa_history_recommend(struct hpa_history *history, int64_t replicas, uint64
 
 void hpa_history_change(struct hpa_history *history, int64_t change, uint64_t now_ms)
 {
-    struct hpa_series *series = &history->changes;
-    while (series->count > 0 && now_ms - series->points[0].at_ms > PERIOD_MAX_MS) {
-        memmove(series->points, series->points + 1, --series->count * sizeof series->points[0]);
-    }
-    append(series, change, now_ms, true);
+    append(&history->changes, change, now_ms, true);
 }
 
 /* ---- behavior ---- */

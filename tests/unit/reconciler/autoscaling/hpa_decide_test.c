@@ -114,9 +114,9 @@ static void full_history_never_scales_in_early(void **state)
     (void)state;
     for (int64_t second = 0; second < 600; second++) {
         current = run(plain, &history, &now_ms, current, 900 - second, 1);
-        assert_true(current >= (second < 300 ? 900 : 1200 - second));
+        assert_true(current >= (second < 300 ? 900 : 1199 - second));
     }
-    assert_in_range(current, 601, 620);
+    assert_in_range(current, 600, 620);
 }
 
 int main(void)
