@@ -286,7 +286,7 @@ def discover(cluster):
     kinds = {}
     for version in versions:
         for resource in cluster.call("GET", prefix(version))["resources"]:
-            if "/" not in resource["name"] and "get" in resource["verbs"]:
+            if "/" not in resource["name"] and "watch" in resource["verbs"]:
                 kinds.setdefault(resource["kind"], (version, resource))
     return kinds
 
