@@ -40,6 +40,7 @@ static void read_resource(struct ctl_resources *resources, struct tt_str group,
     iter = yyjson_arr_iter_with(yyjson_obj_get(from, "verbs"));
     while ((name = yyjson_arr_iter_next(&iter)) != NULL) {
         resource->has_list = resource->has_list || tt_str_eq_c(tt_json_str_of(name), "list");
+        resource->is_stored = resource->is_stored || tt_str_eq_c(tt_json_str_of(name), "watch");
     }
     iter = yyjson_arr_iter_with(yyjson_obj_get(from, "categories"));
     while ((name = yyjson_arr_iter_next(&iter)) != NULL) {

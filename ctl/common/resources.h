@@ -19,6 +19,7 @@ struct ctl_resource {
     bool in_all;     /* category "all" */
     bool has_drift;  /* category "infrastructure" or "terraform" */
     bool has_list;   /* false for create-only kinds such as reviews */
+    bool is_stored;  /* it can be watched, unlike reviews and metrics */
 };
 
 struct ctl_resources;

@@ -166,7 +166,7 @@ static void write_names(const struct ctl_resource *type, yyjson_val *list, struc
 static bool is_listed(const struct ctl_resources *resources, size_t index)
 {
     const struct ctl_resource *type = ctl_resources_at(resources, index);
-    bool is_shown = type->namespaced && type->has_list && !tt_str_eq_c(type->plural, "events");
+    bool is_shown = type->namespaced && type->is_stored && !tt_str_eq_c(type->plural, "events");
     for (size_t i = 0; is_shown && i < index; i++) {
         const struct ctl_resource *earlier = ctl_resources_at(resources, i);
         is_shown =

@@ -172,7 +172,7 @@ static int list_all(struct ctl_prune *prune, const struct ctl_prune_run *run, st
     for (size_t n = 0; r == TT_OK && tt_map_next(prune->namespaces, &n, &ns, &value);) {
         for (size_t i = 0; r == TT_OK && i < ctl_resources_count(run->resources); i++) {
             const struct ctl_resource *resource = ctl_resources_at(run->resources, i);
-            if (resource->namespaced && resource->has_list) {
+            if (resource->namespaced && resource->is_stored) {
                 r = list_one(prune, run, resource, ns, err);
             }
         }
