@@ -11,6 +11,7 @@ import random
 import sys
 import time
 
+import metrics_load
 from clusters import ROOT, BenchError
 from common import RESULTS, Results, options, progress, run
 
@@ -74,6 +75,7 @@ def main():
     results = Results("autoscaling")
     results.add("load step to decision", own, other, "ms")
     results.add_bar("slowest decision", [max(own)], 1000, "ms", rounds=steps)
+    metrics_load.add_rows(results, arguments.quick)
     results.table()
 
 
