@@ -229,10 +229,16 @@ class AutoscalerTest(unittest.TestCase):
         self.assertLess(len(versions), 4)
         self.assertEqual(self.widgets.size("calm"), 2)
 
-    def test_idle_cpu_scales_to_zero(self):
+    def test_idle_cpu_scales_to_zero_only_if_something_can_wake_the_target(self):
         self.widgets.create("nap", 1)
         self.agent.usage = {"nap-0": 1}
         self.create(HPAS, autoscaler("nap", minReplicas=0, metrics=[cpu(50)], behavior=AT_ONCE))
+        self.wait_reason("nap", "ValidMetricFound")
+        self.assertEqual(self.widgets.size("nap"), 1)
+        self.exporter.bodies["/nap"] = 0
+        self.add_source("nap", http={"url": f"{self.exporter.url}/nap"})
+        self.call("PATCH", f"{HPAS}/nap",
+                  {"spec": {"metrics": [cpu(50), external("nap", value="1")]}}, MERGE)
         self.wait_size("nap", 0)
 
     def test_acts_with_the_permissions_of_its_author(self):
