@@ -312,7 +312,7 @@ static void create_manifest(struct fuzz *fuzz, yyjson_val *manifest)
 static int create_any(struct fuzz *fuzz, struct tt_pass *pass)
 {
     const struct tt_kind *kind = tt_kinds_at(pass->kinds, below(fuzz, tt_kinds_count(pass->kinds)));
-    if (kind->is_other_version || tt_str_find_str(kind->verbs, TT_STR("list")) < 0) {
+    if (kind->is_other_version || tt_str_find_str(kind->verbs, TT_STR("watch")) < 0) {
         return TT_EINVALID; /* not stored */
     }
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
