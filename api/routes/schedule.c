@@ -3,6 +3,7 @@
 
 #include "api/admission/context.h"
 #include "api/admission/cost/schedule_targets.h"
+#include "api/admission/scaling.h"
 #include "api/admission/seal.h"
 #include "api/routes/cost.h"
 #include "api/serve/worker.h"
@@ -20,7 +21,8 @@ yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admi
         !tt_str_eq_c(object->kind->group, TT_COST_GROUP) || tt_object_namespace(object).len == 0) {
         return NULL;
     }
-    TT_AUTO(tt_prices) prices = api_prices_new(admission->version);
+    TT_AUTO(tt_prices)
+    prices = api_plan_prices_new(rq, admission->version, tt_object_namespace(object));
     yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     const struct tt_schedule_query query = {.version = admission->version,
                                             .arena = admission->arena,
@@ -31,9 +33,16 @@ yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admi
                                             .now_ms = admission->now_ms,
                                             .text = open_item,
                                             .ctx = rq->worker->api->config.sealer};
+    /* A plan does not run the Schedule's own admission, and the saving describes its targets. */
+    struct tt_admission requester = {.version = admission->version,
+                                     .arena = admission->arena,
+                                     .subject = &rq->subject,
+                                     .rbac = api_rbac_index(rq->worker),
+                                     .kinds = rq->kinds};
     struct tt_calendar calendar;
     struct tt_schedule_targets targets;
     return query.spec != NULL &&
+                   tt_authorize_schedule(&requester, query.ns, query.spec, NULL) == TT_OK &&
                    tt_calendar_read(query.arena, query.spec, NULL, &calendar, NULL) == TT_OK &&
                    tt_schedule_find_targets(&query, &targets, NULL) == TT_OK
                ? tt_schedule_saving(object->doc, &calendar, &targets)

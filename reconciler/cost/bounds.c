@@ -133,7 +133,9 @@ int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
     if (slot->view.item == NULL) {
         return skip_rejected(pass, slot, create_bound(pass, slot, bound, err), err);
     }
-    if (!is_owned(&slot->view, slot->owner)) {
+    /* The author of a weaker bound may not update a Safety bound. */
+    if (!is_owned(&slot->view, slot->owner) ||
+        (slot->stored.source == TT_SOURCE_SAFETY && bound->source != TT_SOURCE_SAFETY)) {
         return tt_pass_delete(pass, &slot->view, -1, err); /* the next pass creates it again */
     }
     int r = tt_pass_edit(pass, &slot->view, &object, err);

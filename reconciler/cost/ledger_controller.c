@@ -11,6 +11,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/cost/scaling.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/ledger_usage.h"
 #include "reconciler/engine/cost/prices.h"
@@ -22,6 +23,7 @@
 #define TERRAFORM "terraform.tutti.dev"
 #define INFRA     "infra.tutti.dev"
 enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
+enum { STACK_SIZE_MAX = 63 + 1 + 253 /* NAMESPACE/NAME */ };
 enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
 
 struct ledger_controller {
@@ -46,6 +48,14 @@ struct entry {
 static bool has_value(const struct entry *entry, const char *dotted, const char *value)
 {
     return tt_str_eq_c(tt_view_str(&entry->view, dotted), value);
+}
+
+/* Returns the Stack that manages the object, or "". Clients can set the annotation to any text. */
+static struct tt_str stack_of(yyjson_val *object)
+{
+    struct tt_str stack = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
+    return stack.len <= STACK_SIZE_MAX ? stack : TT_STR("");
 }
 
 /* Reports whether the pod or Job has a controller whose account covers it, without parsing it. */
@@ -112,10 +122,47 @@ static void read_volume(struct entry *entry)
     entry->is_billed_elsewhere = has_value(entry, "status.phase", "Bound");
 }
 
+/* Returns the namespace whose join token admitted the node, or "". */
+static struct tt_str node_owner(struct tt_pass *pass, struct tt_str name)
+{
+    const struct tt_item *row = NULL;
+    return tt_pass_row(pass, TT_STR("name-owners"), name, &row, NULL) == TT_OK && row != NULL
+               ? row->value.bytes
+               : TT_STR("");
+}
+
+/* Reports whether a Server and a Node of the same name are one machine. The name alone proves
+ * nothing, because any tenant can choose it. */
+static bool is_same_machine(struct tt_pass *pass, const struct tt_view *server,
+                            const struct tt_view *node)
+{
+    if (server->root == NULL || node->root == NULL) {
+        return false;
+    }
+    struct tt_str address = tt_view_str(server, "status.address");
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(node->root, "status.addresses"));
+    for (yyjson_val *one; address.len > 0 && (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        if (tt_str_eq(tt_json_get_str(one, "address"), address)) {
+            return true;
+        }
+    }
+    return tt_namespace_is_system(server->ref.ns) ||
+           tt_str_eq(node_owner(pass, node->ref.name), server->ref.ns);
+}
+
 static void read_node(struct entry *entry)
 {
+    struct tt_str name = entry->view.ref.name;
+    const struct tt_str namespaces[] = {node_owner(entry->pass, name),
+                                        tt_str_c(tt_map_get(entry->self->servers, name))};
     entry->state.running = 1;
-    entry->is_billed_elsewhere = tt_map_get(entry->self->servers, entry->view.ref.name) != NULL;
+    for (size_t i = 0; i < 2 && !entry->is_billed_elsewhere; i++) {
+        const struct tt_object_ref ref = {TT_STR(INFRA), TT_STR("servers"), namespaces[i], name};
+        struct tt_view server;
+        entry->is_billed_elsewhere = ref.ns.len > 0 &&
+                                     tt_pass_get(entry->pass, &ref, &server, NULL) == TT_OK &&
+                                     is_same_machine(entry->pass, &server, &entry->view);
+    }
 }
 
 static void read_provider_kind(struct entry *entry)
@@ -151,14 +198,14 @@ static void read_server(struct entry *entry)
         other.root != NULL) {
         entry->desired = exists;
         entry->decision = tt_scaling_decide(other.root, tt_view_i64(&other, "spec.replicas", 1));
-        entry->target.stack = tt_json_str_of(
-            yyjson_obj_get(tt_json_get(other.root, "metadata.annotations"), TT_STACK_ANNOTATION));
+        entry->target.stack = stack_of(other.root);
         if (yyjson_obj_size(tt_json_get(other.root, "metadata.labels")) > 0) {
             entry->target.labels = tt_json_get(other.root, "metadata.labels");
         }
     }
     ref = (struct tt_object_ref){TT_STR(""), TT_STR("nodes"), TT_STR(""), entry->view.ref.name};
-    if (tt_pass_get(entry->pass, &ref, &other, NULL) == TT_OK && other.item != NULL) {
+    if (tt_pass_get(entry->pass, &ref, &other, NULL) == TT_OK &&
+        is_same_machine(entry->pass, &entry->view, &other)) {
         entry->target.class = TT_COST_NODE;
     }
 }
@@ -222,8 +269,8 @@ static void enqueue_all(struct tt_observer *observer, const struct billable *bil
     }
 }
 
-/* Pairs a new or deleted Server or Node with the other of the same name, so that the machine is
- * billed once. */
+/* Pairs a changed Server or Node with the other of the same name, so that the machine is billed
+ * once. */
 static void observe_machine(struct ledger_controller *self, const struct tt_change *change,
                             const struct tt_object_ref *ref, bool is_server,
                             struct tt_observer *observer)
@@ -291,8 +338,7 @@ static void observe(struct tt_controller *controller, const struct tt_change *ch
         }
         return;
     }
-    if ((change->item == NULL || change->prev == NULL) &&
-        (billable->read == read_server || billable->read == read_node)) {
+    if (billable->read == read_server || billable->read == read_node) {
         observe_machine(self, change, ref, billable->read == read_server, observer);
     }
     if (tt_ledger_is_enabled(observer->version) &&
@@ -394,8 +440,7 @@ static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass
     if (entry.view.root != NULL) {
         entry.target.owner = entry.view.item->key;
         entry.target.labels = tt_json_get(entry.view.root, "metadata.labels");
-        entry.target.stack = tt_json_str_of(yyjson_obj_get(
-            tt_json_get(entry.view.root, "metadata.annotations"), TT_STACK_ANNOTATION));
+        entry.target.stack = stack_of(entry.view.root);
         entry.is_billed_elsewhere = billable->may_be_covered && is_covered(entry.view.item);
         billable->read(&entry);
     }

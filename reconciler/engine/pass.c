@@ -676,8 +676,10 @@ int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view, struct tt_e
 
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt_err *err)
 {
-    struct tt_admission admission = {
-        .version = pass->version, .arena = pass->arena, .now_ms = pass->now_ms};
+    struct tt_admission admission = {.version = pass->version,
+                                     .arena = pass->arena,
+                                     .deputy = pass->deputy,
+                                     .now_ms = pass->now_ms};
     int r = tt_admit_removal(&admission, ref, err);
     return r == TT_OK ? rely_on_all(pass, &admission, err) : r;
 }

@@ -128,6 +128,15 @@ class Cost(unittest.TestCase):
                                   cwd=packages)  # fmt: skip
             self.assertIn("Validation succeeded", done.stdout, done.stderr)
 
+    def test_oversized_stack_annotation_is_not_recorded(self):
+        for name, size in (("a", 2000), ("b", 100000)):
+            item = deployment(name, 1)
+            item["metadata"]["annotations"] = {"infra.tutti.dev/stack": "a/" + "x" * size}
+            self.cluster.call("POST", f"/apis/apps/v1/namespaces/{self.ns}/deployments", item,
+                              codes=(201,))  # fmt: skip
+        self.wait_rate(1)
+        self.assertEqual([g["name"] for g in self.report("--by", "stack")["groups"]], ["(none)"])
+
     def test_reports_and_budgets_need_permissions(self):
         def bind(name, role_kind):
             self.apply({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",

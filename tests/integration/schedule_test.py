@@ -19,7 +19,9 @@ from ctl_test import Ctl
 
 COST = "cost.tutti.dev/v1"
 GROUPS = {"Deployment": "apps/v1", "StatefulSet": "apps/v1", "CronJob": "batch/v1",
-          "Job": "batch/v1", "Stack": "infra.tutti.dev/v1", "Schedule": COST, "ScalingBound": COST,
+          "StateMachine": "workflow.tutti.dev/v1", "Execution": "workflow.tutti.dev/v1",
+          "Budget": COST, "Job": "batch/v1",
+          "Stack": "infra.tutti.dev/v1", "Schedule": COST, "ScalingBound": COST,
           "Role": "rbac.authorization.k8s.io/v1", "RoleBinding": "rbac.authorization.k8s.io/v1"
           }  # fmt: skip
 MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -350,6 +352,117 @@ class Schedules(unittest.TestCase):
         self.call("DELETE", "RoleBinding", "scale")
         self.wait_reason("Schedule", "night", "Paused")
         self.run_pods("web")
+
+    def allow(self, role):
+        self.call("POST", "RoleBinding", "", {
+            "metadata": {"name": "ann"}, "roleRef": role,
+            "subjects": [{"kind": "User", "name": "ann"}]})  # fmt: skip
+
+    def test_workflow_cannot_lift_a_safety_bound(self):
+        self.allow({"kind": "ClusterRole", "name": "edit"})
+        target = {"kind": "Deployment", "name": "web"}
+        for name, action, source, outcome in [
+            ("a", "apply", "Safety", "Failed"), ("b", "delete", "Safety", "Failed"),
+            ("c", "apply", "Override", "Succeeded"), ("d", "delete", "Override", "Succeeded"),
+        ]:  # fmt: skip
+            self.create(make("ScalingBound", name, targetRef=target, max=0, source=source))
+            task = {"Type": "Task", "Resource": f"object:{action}", "End": True,
+                    "Parameters": make("ScalingBound", name, source="Idle")}  # fmt: skip
+            definition = json.dumps({"StartAt": "t", "States": {"t": task}})
+            self.create(make("StateMachine", name, definition=definition),
+                        make("Execution", name, stateMachine=name), user="ann")  # fmt: skip
+            wait_for("the end", lambda name=name: self.status("Execution", name).get("phase")
+                     in ("Failed", "Succeeded"))  # fmt: skip
+            with self.subTest(name):
+                self.assertEqual(self.status("Execution", name)["phase"], outcome)
+        self.assertEqual(self.send("DELETE", "ScalingBound", "b", user="ann").code, 403)
+
+    def test_override_replaces_safety_in_a_stack(self):
+        self.allow({"kind": "ClusterRole", "name": "edit"})
+        stop = {"targetRef": {"kind": "Stack", "name": "shop"}, "max": 0}
+        self.create(make("Stack", "shop", resources=[{"name": "web", "object": workload("web")}]),
+                    make("ScalingBound", "a", source="Safety", **stop))  # fmt: skip
+        self.create(make("ScalingBound", "b", reason="asleep", **stop), user="ann")
+        self.wait_reason("Deployment", "web", "Safety")
+        self.call("DELETE", "ScalingBound", "a")
+        self.wait_reason("Deployment", "web", "asleep")
+
+    def test_cost_kinds_alone_reveal_no_spending(self):
+        rule = {"apiGroups": ["cost.tutti.dev"], "resources": ["budgets", "schedules"],
+                "verbs": ["*"]}  # fmt: skip
+        self.call("POST", "Role", "", {"metadata": {"name": "r"}, "rules": [rule]})
+        self.allow({"kind": "Role", "name": "r"})
+        self.create(workload("web"))
+        with self.cluster.client(user="ann") as client:
+            plan = client.call("POST", "/tutti/v1/plan",
+                               {"namespace": self.ns, "objects": [schedule()]})  # fmt: skip
+        self.assertEqual(plan.code, 200)
+        self.assertNotIn("existing object", plan.text)
+        budget = self.send("POST", "Budget", "", make("Budget", "b", amount=1), user="ann")
+        self.assertEqual(budget.code, 403)
+        self.assertIn("costreports", budget.text)
+
+
+@unittest.skipUnless(FAKETIME, "the package faketime is not installed")
+class Failover(unittest.TestCase):
+    def test_leader_fails_at_window_boundaries(self):
+        cluster = self.enterContext(Cluster(count=3))
+        clock = f"{cluster.dir}/clock"
+        # All steps stay within the 24 hours of the certificates.
+        hour = (int(time.time()) // 3600 + 1) * 3600
+
+        def step(at):
+            with open(f"{clock}.new", "w", encoding="ascii") as file:
+                file.write(f"{at - time.time():+.3f}")
+            os.replace(f"{clock}.new", clock)
+
+        def start(server):
+            with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
+                                 FAKETIME_TIMESTAMP_FILE=clock,
+                                 FAKETIME_DONT_FAKE_MONOTONIC="1"):  # fmt: skip
+                server.start()
+
+        def create(path, item):
+            cluster.call("POST", path, item, codes=(201, 409))
+
+        def wait_rate(hourly):
+            wait_for(f"a rate of {hourly}",
+                     lambda: cluster.call("GET", report)["monthlyRate"] == hourly * 730)
+
+        def local(hours):
+            return time.strftime("%H:%M", time.gmtime(hour + hours * 3600))
+
+        cluster.context("admin").verify_flags |= NO_CHECK_TIME
+        step(hour)
+        began = time.time()
+        for server in cluster.servers.values():
+            server.kill()
+        for server in cluster.servers.values():
+            start(server)
+        report = "/tutti/v1/cost?namespace=default"
+        price = {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 1}
+        create(f"/apis/{COST}/pricebooks", {"metadata": {"name": "p"}, "spec": {"prices": [price]}})
+        create("/apis/apps/v1/namespaces/default/deployments", workload("web"))
+        create(f"/apis/{COST}/namespaces/default/schedules",
+               schedule(opens=local(4), closes=local(2)))  # fmt: skip
+        wait_rate(1)
+        for hours, rate in ((2, 0), (4, 1)):
+            leader = cluster.leader()
+            step(hour + hours * 3600)
+            leader.kill()
+            wait_rate(rate)
+            start(leader)
+            leader.wait_ready()
+        step(hour + 5 * 3600 + 1800)
+        rows = cluster.call("GET", f"{report}&view=savings&by=hour")["groups"]
+        slack_s = time.time() - began + 1  # the clock also runs between the steps
+        self.assertEqual([row["start"][11:16] for row in rows], [local(i) for i in range(6)])
+        for row, running_s in zip(rows, (3600, 3600, 0, 0, 3600, 1800)):
+            self.assertAlmostEqual(row["runningSeconds"], running_s, delta=slack_s, msg=rows)
+        self.assertEqual([row["baselineSeconds"] for row in rows[1:5]], [3600] * 4)
+        bounds = cluster.call("GET", f"/apis/{COST}/namespaces/default/scalingbounds")
+        self.assertEqual(len(bounds["items"]), 1)
+        cluster.wait_equal()
 
 
 if __name__ == "__main__":

@@ -111,21 +111,36 @@ static int authorize_bound(void *ctx, struct tt_err *err)
                                       tt_json_mut_get_str(spec, "targetRef.name"), err);
 }
 
-static int bound_delete(struct tt_admission *admission, struct tt_object *bound,
-                        const struct tt_delete_options *options, struct tt_err *err)
+/* Authorizes the writer, a client or a deputy, to create, change or delete the bound. */
+static int authorize_writer(struct tt_admission *admission, const struct tt_object *bound,
+                            struct tt_err *err)
 {
-    (void)options;
-    return authorize_bound(&(struct write){admission, bound}, err);
+    return admission_run_as(admission, bound, authorize_bound, &(struct write){admission, bound},
+                            err);
+}
+
+static int bound_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
+                         struct tt_err *err)
+{
+    yyjson_val *stored = NULL;
+    int r = admission_find(admission, ref, &stored, err);
+    if (r != TT_OK || stored == NULL) {
+        return r;
+    }
+    struct tt_object bound = {.doc = tt_json_new(admission->arena)};
+    bound.root = yyjson_val_mut_copy(bound.doc, stored);
+    return bound.root != NULL ? authorize_writer(admission, &bound, err)
+                              : TT_TOO_LARGE(err, "the request");
 }
 
 static int bound_update(struct tt_admission *admission, struct tt_object *bound,
                         const struct tt_object *old, struct tt_err *err)
 {
-    int r = old != NULL ? authorize_bound(&(struct write){admission, old}, err) : TT_OK;
+    int r = old != NULL ? authorize_writer(admission, old, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
-    r = admission_run_as(admission, bound, authorize_bound, &(struct write){admission, bound}, err);
+    r = authorize_writer(admission, bound, err);
     return r != TT_OK ? r : admission_record_author(admission, bound, err);
 }
 
@@ -139,13 +154,22 @@ const struct tt_admission_plugin admission_scaling_bound_plugin = {
     .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, TT_SCALING_BOUNDS)},
     .on_create = bound_create,
     .on_update = bound_update,
-    .on_delete = bound_delete,
+    .check_unused = bound_removal,
 };
 
 static int authorize_schedule(void *ctx, struct tt_err *err)
 {
     const struct write *write = ctx;
     yyjson_mut_val *spec = yyjson_mut_obj_get(write->object->root, "spec");
+    const struct tt_object_ref reports = {TT_STR(TT_COST_GROUP), TT_STR("costreports"),
+                                          tt_object_namespace(write->object), TT_STR("")};
+    if (tt_str_eq_c(write->object->kind->kind, "Budget") && write->admission->subject != NULL &&
+        !admission_allows_verb(write->admission, "get", &reports)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "a Budget shows spending, which requires permission to get "
+                       "costreports.cost.tutti.dev in %.*s",
+                       TT_STR_ARG(reports.ns));
+    }
     yyjson_val *frozen = spec != NULL ? admission_freeze(write->admission, spec) : NULL;
     return spec != NULL && frozen == NULL
                ? TT_TOO_LARGE(err, "the request")

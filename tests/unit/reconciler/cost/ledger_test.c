@@ -220,9 +220,15 @@ static void server_that_is_a_node_is_billed_once(void **state)
     world_create(world, "v1", "Node", "",
                  "{\"metadata\":{\"name\":\"db\",\"labels\":{\"node.kubernetes.io/instance-type\":"
                  "\"n\"}}}");
+    set_status(world, world_ref("", "nodes", "", "db"),
+               "{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.0.0.1\"}]}");
+    /* A tenant's Server that only has the name hides neither the node's cost nor its own. */
     create_server(world, "big");
     world->now_ms += TT_HOUR_MS;
-    expect(world, SPENDING, "\"assets\":3.600000000,\"workloads\":0.000000000,\"idle\":3.6");
+    expect(world, SPENDING, "\"assets\":13.600000000,\"workloads\":3.600000000,\"idle\":10.0");
+    set_server(world, "{" EXISTS ",\"address\":\"10.0.0.1\"}");
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING, "\"assets\":17.200000000");
 }
 
 static void account_of_another_controller_closes_with_its_owner_and_expires(void **state)
