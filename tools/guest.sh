@@ -8,7 +8,7 @@
 # is unpacked into .cache, not installed.
 
 GUEST_MODULES=(failover net_failover virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev
-    virtio_pci virtio_net virtio_blk cdrom isofs) # in dependency order
+    virtio_pci virtio_net virtio_blk cdrom isofs button evdev) # in dependency order
 
 guest_install() {
     need_idle machines libvirtd libvirtd.service
@@ -42,6 +42,9 @@ starts=$(head -c 64 /dev/vda | tr -dc x)x
 printf x | dd of=/dev/vda bs=1 seek=$((${#starts} - 1)) conv=notrunc,fsync 2>/dev/null
 mount -t iso9660 -o ro /dev/vdb /seed
 { echo "${#starts}" && cat /seed/meta-data /seed/user-data; } >/www/index.html
+for input in /dev/input/event*; do # one of them is the power button
+    (dd if="$input" of=/dev/null bs=24 count=1 && poweroff -f) &
+done
 ip link set lo up
 ip link set eth0 up
 udhcpc -i eth0 -s /lease

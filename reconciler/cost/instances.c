@@ -340,6 +340,19 @@ static yyjson_mut_val *plan(struct fleet *fleet, bool *ret_is_changing)
     return actions;
 }
 
+static bool has_service(yyjson_val *aws, const char *service)
+{
+    yyjson_val *services = yyjson_obj_get(aws, "services"), *item;
+    size_t i, count;
+    yyjson_arr_foreach(services, i, count, item)
+    {
+        if (yyjson_equals_str(item, service)) {
+            return true;
+        }
+    }
+    return yyjson_arr_size(services) == 0;
+}
+
 /* Sends `actions` and lists the instances again: at once if the actions are new, and otherwise once
  * the last run is `poll_ms` old. */
 static int poll_aws(struct fleet *fleet, const char *name, const struct tt_effect_row *last,
@@ -362,12 +375,12 @@ static int poll_aws(struct fleet *fleet, const char *name, const struct tt_effec
         .timeout_ms = TIMEOUT_MS,
         .request = TT_JSON_BUILD(doc,
                                  "{do: %, target: %, region: %, secret: {namespace: %, name: %},"
-                                 " input: {tags: %, services: %?, actions: %}}",
+                                 " input: {tags: %, ec2: %, rds: %, actions: %}}",
                                  TT_IN("power instances"), TT_IN(aws),
                                  TT_IN(tt_json_get_str(aws, "region")), TT_IN(fleet->view->ref.ns),
                                  TT_IN(tt_json_get_str(aws, "credentialsSecretRef.name")),
                                  TT_IN(yyjson_obj_get(aws, "tags")),
-                                 TT_IN(yyjson_obj_get(aws, "services")), TT_IN(actions))};
+                                 TT_IN(has_service(aws, "EC2")), TT_IN(has_service(aws, "RDS")), TT_IN(actions))};
     return effect.request != NULL ? tt_effect_begin(fleet->pass, fleet->view, &effect, err)
                                   : TT_TOO_LARGE(err, "the schedule status");
 }

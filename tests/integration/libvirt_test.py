@@ -276,6 +276,12 @@ class Guests(unittest.TestCase):
         self.call("POST", "firewallrules", {**rule, "metadata": {"name": "more"}, "spec": {
             "servers": {}, "ports": [22], "from": ["10.201.0.128/25"]}})  # fmt: skip
         wait_for("the neighbour is let in", lambda: self.is_reachable(address), 60)
+        self.cluster.ctl("sleep", "stack/shop", "--until", "1h")
+        wait_for("it is stopped", lambda: self.call("GET", "servers/web")["status"]["powerState"]
+                 == "Stopped", 120)  # fmt: skip
+        self.assertIn("shut off", self.hypervisor.virsh("domstate", uid))
+        self.cluster.ctl("wake", "stack/shop", "--until", "1h")
+        wait_for("it boots from the same disk", lambda: self.page(address)[0] == 3, 120)
         self.call("DELETE", "stacks/shop")
         wait_for("it is gone", lambda: not self.hypervisor.machines(), 60)
         wait_for("its disks, too", lambda: not self.hypervisor.virsh("vol-list", "disks").strip())

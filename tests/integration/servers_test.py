@@ -494,6 +494,13 @@ class RealMachines(ServerTest):
         self.assertEqual(printed.stdout, "web\n")
         self.assertNotIn(mac_addresses("tutti-netns")[0], mac_addresses("master", "tutti-netns"),
                          "the bridge would change its address when this server goes")  # fmt: skip
+        subprocess.run([*ssh, ">/kept"], timeout=HANG_S, check=True)
+        self.change(f"{PATH}/web", powerState="Stopped")
+        wait_for("it is stopped", lambda: self.ready(manifest)[1] == "Stopped")
+        self.assertEqual(subprocess.run(ssh, capture_output=True, timeout=HANG_S).returncode, 255)
+        self.change(f"{PATH}/web", powerState="Running")
+        wait_for("it is ready again", lambda: self.ready(manifest)[0] == "True", 90)
+        subprocess.run([*ssh[:-1], "test -s /kept"], timeout=HANG_S, check=True)
         self.check_firewall(address)
         self.remove(manifest)
         self.assertFalse(os.path.exists(f"/run/tutti-netns/{uid}"))

@@ -110,12 +110,18 @@ class Providers(ProvidersTest):
 
         self.cluster.call("PATCH", f"{GROUP}/{path}", {"metadata": {"labels": {"night": "off"}}},
                           headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        self.cluster.call("POST", "/apis/cost.tutti.dev/v1/pricebooks", {
+            "apiVersion": "cost.tutti.dev/v1", "kind": "PriceBook", "metadata": {"name": "files"},
+            "spec": {}}, codes=(201,))  # fmt: skip
         closed = {"start": f"{later:%H}:00", "end": f"{later:%H}:30"}
         schedule("closed", "content", closed)
         wait_for("it is stopped", lambda: state() == [("night", "Stopped")])
         self.assertEqual(self.read("night"), "off")
         self.assertEqual(self.call("GET", path)["spec"]["arguments"]["content"], "on")
         self.wait_ready(path)
+        wait_for("the ledger books the saving", lambda: any(
+            row["decision"] == "Schedule/closed" and row["baselineSeconds"] > row["runningSeconds"]
+            for row in self.cluster.call("GET", "/tutti/v1/cost?view=savings")["groups"]))
         schedule("open", "content", {"start": "00:00", "end": "24:00"})
         wait_for("the open window wins", lambda: self.read("night") == "on")
         self.cluster.call("DELETE", f"{schedules}/open")
@@ -127,6 +133,7 @@ class Providers(ProvidersTest):
         self.assertEqual((self.read("night"), self.read("off")), ("on", None))
         self.cluster.call("DELETE", f"{schedules}/closed")
         self.wait_ready(path)
+        self.cluster.call("DELETE", "/apis/cost.tutti.dev/v1/pricebooks/files")
         self.remove(path)
 
     def test_a_plan_reports_replacements(self):

@@ -1,4 +1,5 @@
-/* Lists, starts and stops existing EC2 and RDS instances that have the input's `tags`.
+/* Lists, starts and stops existing EC2 and RDS instances that have the input's `tags`. The flags
+ * `ec2` and `rds` select the services.
  *
  *   DescribeInstances ... → DescribeDBInstances ... → one request per entry of `actions` → done
  *
@@ -104,19 +105,6 @@ static const char *state_of(struct tt_str status)
         }
     }
     return "Running";
-}
-
-static bool has_service(struct aws_work *work, const char *service)
-{
-    yyjson_val *services = yyjson_obj_get(aws_input(work), "services"), *item;
-    size_t i, count;
-    yyjson_arr_foreach(services, i, count, item)
-    {
-        if (yyjson_equals_str(item, service)) {
-            return true;
-        }
-    }
-    return yyjson_arr_size(services) == 0;
 }
 
 /* ---- acting ---- */
@@ -240,7 +228,7 @@ static void on_databases(struct aws_work *work, const struct aws_response *respo
 
 static void list_databases(struct aws_work *work, struct tt_str page)
 {
-    if (!has_service(work, "RDS")) {
+    if (!yyjson_is_true(yyjson_obj_get(aws_input(work), "rds"))) {
         act(work);
         return;
     }
@@ -315,7 +303,7 @@ void aws_power(struct aws_work *work)
     }
     fleet->count = fleet->next = 0;
     *aws_state(work) = fleet;
-    if (has_service(work, "EC2")) {
+    if (yyjson_is_true(yyjson_obj_get(aws_input(work), "ec2"))) {
         list_machines(work, TT_STR(""));
     } else {
         list_databases(work, TT_STR(""));
