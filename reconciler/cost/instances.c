@@ -379,8 +379,8 @@ static int poll_aws(struct fleet *fleet, const char *name, const struct tt_effec
                                  TT_IN("power instances"), TT_IN(aws),
                                  TT_IN(tt_json_get_str(aws, "region")), TT_IN(fleet->view->ref.ns),
                                  TT_IN(tt_json_get_str(aws, "credentialsSecretRef.name")),
-                                 TT_IN(yyjson_obj_get(aws, "tags")),
-                                 TT_IN(has_service(aws, "EC2")), TT_IN(has_service(aws, "RDS")), TT_IN(actions))};
+                                 TT_IN(yyjson_obj_get(aws, "tags")), TT_IN(has_service(aws, "EC2")),
+                                 TT_IN(has_service(aws, "RDS")), TT_IN(actions))};
     return effect.request != NULL ? tt_effect_begin(fleet->pass, fleet->view, &effect, err)
                                   : TT_TOO_LARGE(err, "the schedule status");
 }

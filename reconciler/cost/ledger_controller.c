@@ -25,6 +25,7 @@
 enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
 enum { STACK_SIZE_MAX = 63 + 1 + 253 /* NAMESPACE/NAME */ };
 enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
+enum { NESTING_MAX = 32 /* of Stacks */ };
 
 struct ledger_controller {
     struct tt_controller controller;
@@ -350,13 +351,33 @@ static void observe(struct tt_controller *controller, const struct tt_change *ch
 
 /* ---- Reconciling ---- */
 
+/* Follows a bound that Stacks have passed on back to its source. Returns false if a Stack's stop
+ * has ended, so that the bound only waits for a dependency. */
+static bool find_source(const struct entry *entry, struct tt_scaling_bound *bound)
+{
+    for (size_t i = 0; i < NESTING_MAX && tt_str_starts(bound->owner, TT_STR("Stack/")); i++) {
+        const struct tt_object_ref ref = {TT_STR(INFRA), TT_STR("stacks"), entry->view.ref.ns,
+                                          tt_str_skip(bound->owner, strlen("Stack/"))};
+        struct tt_view stack;
+        if (tt_pass_get(entry->pass, &ref, &stack, NULL) != TT_OK) {
+            return false;
+        }
+        struct tt_scaling_decision decision = tt_scaling_decide(stack.root, bound->max == 0);
+        if (!decision.is_bounded) {
+            return false;
+        }
+        *bound = decision.winner;
+    }
+    return true;
+}
+
 /* Sets the baseline and the decision. A decision lasts until the target has returned to its own
  * count, so that the baseline has no gap while it starts. */
 static void set_baseline(struct entry *entry, const struct tt_ledger_state *before)
 {
     struct tt_ledger_state *state = &entry->state;
-    const struct tt_scaling_bound *winner = &entry->decision.winner;
-    if (entry->decision.is_bounded) {
+    struct tt_scaling_bound *winner = &entry->decision.winner;
+    if (entry->decision.is_bounded && (find_source(entry, winner) || before->decision.len == 0)) {
         state->decision = winner->owner.len > 0
                               ? winner->owner
                               : tt_str_c(tt_arena_printf(entry->pass->arena, "ScalingBound/%.*s",

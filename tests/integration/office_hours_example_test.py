@@ -23,6 +23,7 @@ class OfficeHoursExample(unittest.TestCase):
                 tiers = re.findall(rf"(?m)^{day} {hour:02}:\S+  (\w+) +{phase}$", output)
                 self.assertEqual(" ".join(tiers), order, output)
         self.assertEqual(len(re.findall(r"(?m)^\S+ +50\.\d+ h +50\.\d+ h$", output)), 3, output)
+        self.assertEqual(len(re.findall(r"(?m)% +Schedule/office-hours$", output)), 4, output)
         self.assertRegex(output, r"(?m)^saved 70\.\d+ %")
 
 
