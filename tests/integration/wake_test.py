@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import sys
+import time
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -16,6 +17,9 @@ from surge import ACTIVATORS, PODS, Surge  # noqa: E402
 
 BOUNDS = "/apis/cost.tutti.dev/v1/namespaces/default/scalingbounds"
 POLICIES = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies"
+SCHEDULES = "/apis/cost.tutti.dev/v1/namespaces/default/schedules"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+AUTOSCALERS = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 # Drops every SYN that a client retransmits, so that only the held packet can connect. The set
 # remembers connections whose first SYN has left.
@@ -142,6 +146,31 @@ class WakeTest(unittest.TestCase):
         self.cluster.call("DELETE", f"{BOUNDS}/stop")
         self.surge.wait_asleep("capped")
 
+    def test_schedule_wakes_on_request_only_in_its_window(self):
+        self.surge.apply_sleeper("office", 30009)
+        self.cluster.call("DELETE", f"{AUTOSCALERS}/office")
+        self.cluster.call("PATCH", f"{DEPLOYMENTS}/office", {
+            "metadata": {"labels": {"hours": "office"}}, "spec": {"replicas": 1}}, MERGE)
+        later = time.strftime("%H", time.gmtime(time.time() + 6 * 3600))
+        closed = {"windows": [{"start": f"{later}:00", "end": f"{later}:30"}]}
+        self.cluster.call("POST", SCHEDULES, {"metadata": {"name": "office"}, "spec": {
+            "timeZone": "UTC", "start": "OnRequest", **closed,
+            "targets": [{"selector": {"matchLabels": {"hours": "office"}}}]}}, codes=(201,))
+
+        def wait_closed():
+            wait_for("the workload is stopped", lambda: self.surge.phase("office") == "Refused"
+                     and not self.surge.pods("office"), HANG_S, 0.1)  # fmt: skip
+
+        wait_closed()
+        self.assert_refused(30009)
+        self.cluster.call("PATCH", f"{SCHEDULES}/office",
+                          {"spec": {"windows": [{"start": "00:00", "end": "24:00"}]}}, MERGE)
+        self.surge.wait_asleep("office")
+        self.surge.wait_held("office")
+        self.assertEqual(self.surge.fetch("n1", 30009), "office\n")
+        self.cluster.call("PATCH", f"{SCHEDULES}/office", {"spec": closed}, MERGE)
+        wait_closed()
+
     def test_connection_is_refused_if_no_pod_becomes_ready(self):
         self.surge.apply_sleeper("broken", 30005, "exec sleep 1000", hold=3)
         self.assert_refused(30005)
@@ -161,7 +190,7 @@ class WakeTest(unittest.TestCase):
 
     def test_running_pods_are_reachable_while_the_servers_are_down(self):
         self.surge.apply_sleeper("steady", 30007, idle=3)
-        self.cluster.call("PATCH", "/apis/apps/v1/namespaces/default/deployments/steady/scale",
+        self.cluster.call("PATCH", f"{DEPLOYMENTS}/steady/scale",
                           {"spec": {"replicas": 1}}, MERGE)  # fmt: skip
         self.assertEqual(self.surge.fetch("n1", 30007), "steady\n")
         wait_for("the Service is idle", lambda: self.surge.phase("steady") == "Idle", HANG_S, 0.1)

@@ -22,6 +22,7 @@ ACTIVATORS = "/apis/network.tutti.dev/v1/namespaces/default/activators"
 PORT = 30080
 MANY = 4  # pods
 CLIENTS = 4
+REQUESTS = 1000
 
 
 class Surge:
@@ -152,6 +153,9 @@ def play(surge):
         report("the first connections have woken it")
         wait_for(f"{MANY} pods have responded", lambda: len(set(load.responses)) >= MANY, HANG_S)
         report("the autoscaler has followed the load")
+        wait_for("the surge has ended", lambda: len(load.responses) >= REQUESTS or load.failed,
+                 2 * HANG_S, 0.1)  # fmt: skip
+        report(f"{REQUESTS} requests have been served, and the load falls")
     wait_for("one pod", lambda: load.request("n1") or len(surge.pods()) == 1, 2 * HANG_S, 1)
     report("one request per second keeps one pod")
     wait_for("the idle time has passed", lambda: surge.phase() != "Active", HANG_S)
