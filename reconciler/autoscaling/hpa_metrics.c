@@ -297,10 +297,6 @@ static bool measure(struct reading *reading, yyjson_val *metric, struct hpa_meas
         return false;
     }
     if (proposal.problem == NULL) {
-        /* An idle replica still uses resources, so connections decide about the last one. */
-        if (type->is_per_replica && proposal.replicas == 1 && reading->run->can_wake) {
-            proposal.replicas = 0;
-        }
         all->has_total |= !type->is_per_replica;
         all->is_partial |= proposal.is_partial;
         all->metric = proposal.replicas > all->replicas ? title : all->metric;

@@ -5,6 +5,8 @@ Each round doubles the CPU usage of a new workload's pods at a random moment, an
 replica count changes. A simulated agent reports to tutti at the real agent's interval, with the
 usage averaged over that interval. Kubernetes runs with its defaults, but its metrics API has the
 new usage at once, so its figure omits the delays of the kubelet and metrics-server.
+
+Also measures what waking from zero adds to the start of a pod (wake.py), which needs root.
 """
 import os
 import random
@@ -20,6 +22,7 @@ os.environ.setdefault("TUTTI_BUILD", os.path.join(ROOT, "build"))
 from autoscaler_test import HPAS, Agent, Widgets, autoscaler, cpu  # noqa: E402
 from cluster import Cluster, wait_for  # noqa: E402
 from kube_peer import Kubernetes, find_programs  # noqa: E402
+from wake import measure_wake  # noqa: E402
 
 REPORT_S = 0.5
 SYNC_S = 15  # of kube-controller-manager
@@ -76,6 +79,7 @@ def main():
     results.add("load step to decision", own, other, "ms")
     results.add_bar("slowest decision", [max(own)], 1000, "ms", rounds=steps)
     metrics_load.add_rows(results, arguments.quick)
+    measure_wake(results, 3 if arguments.quick else 15)
     results.table()
 
 
