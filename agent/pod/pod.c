@@ -68,6 +68,7 @@ static void read_containers(struct pod *pod, const char *list,
         container->name = copy(pod->arena, tt_json_get_str(spec, "name"));
         container->image = copy(pod->arena, tt_json_get_str(spec, "image"));
         container->spec = spec;
+        container->desired = container->allocated = tt_size_of(spec);
         container->is_sidecar = container->is_init && tt_pod_is_sidecar(spec);
     }
 }
@@ -152,6 +153,15 @@ size_t pod_find(const struct pod *pod, struct tt_str container)
 bool pod_quantity(const struct pod_container *container, const char *kind, const char *name,
                   int64_t *ret_value)
 {
+    const int64_t *amounts =
+        strcmp(kind, "limits") == 0 ? container->allocated.limits : container->allocated.requests;
+    for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
+        if (strcmp(name, tt_resource_name(i)) == 0 &&
+            tt_size_differs(&container->desired, &container->allocated, i)) {
+            *ret_value = amounts[i];
+            return amounts[i] > 0;
+        }
+    }
     yyjson_val *resources = yyjson_obj_get(container->spec, "resources");
     yyjson_val *value = yyjson_obj_get(yyjson_obj_get(resources, kind), name);
     struct tt_quantity quantity;

@@ -1,12 +1,13 @@
 /* A parsed Pod object: the desired state for everything that the agent does.
  *
- * Ownership: reference-counted and immutable; owns its JSON.
+ * Ownership: reference-counted and immutable, except for `allocated`; owns its JSON.
  * Thread: the agent's loop.
  * Errors: TT_EBADREQUEST for an object without a UID, name or containers. */
 #ifndef AGENT_POD_POD_H
 #define AGENT_POD_POD_H
 
 #include "lib/json/json.h"
+#include "model/kinds/autoscaling/pod_size.h"
 
 enum { POD_CONTAINERS_MAX = 64, POD_OBJECTS_MAX = 128 };
 
@@ -19,6 +20,8 @@ struct pod_container {
     bool is_init;      /* completes before later containers start */
     bool is_sidecar;   /* init container that keeps running */
     bool is_ephemeral; /* debug container; never restarted or awaited */
+    /* The size in the spec, and the size that the node has granted (sync_resize.c). */
+    struct tt_size desired, allocated;
 };
 enum pod_object_kind { POD_CONFIG_MAP, POD_SECRET, POD_RUNTIME_CLASS, POD_OBJECT_KINDS };
 struct pod_object {   /* in the pod's namespace, if namespaced */
@@ -63,7 +66,8 @@ size_t pod_find(const struct pod *pod, struct tt_str container);
  * regular and sidecar containers, and any one init container plus the sidecars that precede it. */
 struct pod_resources pod_requests(const struct pod *pod);
 /* Reads a container's resources.<kind>.<name>, where `kind` is "requests" or "limits", in
- * millicores for cpu and base units (bytes) otherwise. Returns false if it is absent or invalid. */
+ * millicores for cpu and base units (bytes) otherwise. Returns false if it is absent or invalid.
+ * For CPU and memory, this is the allocated amount. */
 bool pod_quantity(const struct pod_container *container, const char *kind, const char *name,
                   int64_t *ret_value);
 /* Returns the securityContext field `name` of the container, else of the pod, or NULL if neither

@@ -149,6 +149,37 @@ static const struct rt_container *last_terminated(const struct writer *w, size_t
     return end != NULL && end->state == RT_EXITED ? end : NULL;
 }
 
+static void write_amounts(struct tt_json_writer *json, const char *key, const int64_t *amounts)
+{
+    char text[TT_QUANTITY_TEXT_SIZE];
+    if (amounts[TT_CPU] == 0 && amounts[TT_MEMORY] == 0) {
+        return;
+    }
+    tt_json_object(json, key);
+    for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
+        if (amounts[i] > 0) {
+            tt_json_str(json, tt_resource_name(i), tt_amount_format(i, amounts[i], text));
+        }
+    }
+    tt_json_object_end(json);
+}
+
+static void write_size(struct writer *w, size_t index)
+{
+    const struct tt_size none = {.requests = {0}};
+    const struct tt_size *allocated = &w->in->pod->containers[index].allocated;
+    const struct tt_size *actual = w->in->containers[index].actual;
+    if (tt_size_equal(allocated, &none)) {
+        return;
+    }
+    actual = actual != NULL ? actual : allocated;
+    write_amounts(&w->json, "allocatedResources", allocated->requests);
+    tt_json_object(&w->json, "resources");
+    write_amounts(&w->json, "limits", actual->limits);
+    write_amounts(&w->json, "requests", actual->requests);
+    tt_json_object_end(&w->json);
+}
+
 static void write_container(struct writer *w, size_t index)
 {
     const struct pod_container *container = &w->in->pod->containers[index];
@@ -173,6 +204,7 @@ static void write_container(struct writer *w, size_t index)
     tt_json_c(&w->json, "containerID", id);
     tt_json_bool(&w->json, "started",
                  newest != NULL && newest->state == RT_RUNNING && w->in->containers[index].started);
+    write_size(w, index);
     tt_json_object_end(&w->json);
 }
 
@@ -303,8 +335,9 @@ static bool unready(const struct writer *w, struct tt_buf *text)
 /* Copies the conditions that others own (the scheduler's, readiness gates) unchanged. */
 static void write_other_conditions(struct writer *w)
 {
-    static const char *const own[] = {"PodReadyToStartContainers", "Initialized", "ContainersReady",
-                                      "Ready"};
+    static const char *const own[] = {"PodReadyToStartContainers", "Initialized",
+                                      "ContainersReady",           "Ready",
+                                      "PodResizePending",          "PodResizeInProgress"};
     size_t index;
     size_t count;
     yyjson_val *condition;
@@ -338,6 +371,29 @@ static void write_ready(struct writer *w, bool ready, const char *reason, const 
                     reason == NULL && is_terminating ? "PodIsTerminating" : reason, message);
 }
 
+static void write_resize_conditions(struct writer *w)
+{
+    const struct status_resize *resize = w->in->resize;
+    if (resize != NULL && resize->is_deferred) {
+        write_condition(w, "PodResizePending", true, "Deferred", resize->shortage);
+    }
+    if (resize != NULL && resize->is_in_progress) {
+        write_condition(w, "PodResizeInProgress", true, resize->error[0] != '\0' ? "Error" : NULL,
+                        resize->error);
+    }
+}
+
+/* Writes status.resize, which clients older than the resize conditions read. */
+static void write_resize(struct writer *w)
+{
+    const struct status_resize *resize = w->in->resize;
+    if (resize != NULL && (resize->is_deferred || resize->is_in_progress)) {
+        tt_json_c(&w->json, "resize", resize->is_deferred ? "Deferred" : "InProgress");
+    } else if (tt_json_get_str(w->in->pod->status, "resize").len > 0) {
+        tt_json_c(&w->json, "resize", NULL); /* the status is a merge patch */
+    }
+}
+
 static void write_conditions(struct writer *w)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -362,6 +418,7 @@ static void write_conditions(struct writer *w)
     const char *message = ready || ended || !tt_buf_ok(&text) ? NULL : text.ptr;
     write_condition(w, "ContainersReady", ready, reason, message);
     write_ready(w, ready, reason, message);
+    write_resize_conditions(w);
     tt_json_array_end(&w->json);
 }
 
@@ -411,6 +468,7 @@ void status_write(const struct status_input *input, struct tt_buf *buf)
     }
     write_addresses(&w);
     write_conditions(&w);
+    write_resize(&w);
     write_containers(&w, "initContainerStatuses", 0, input->pod->init_count);
     write_containers(&w, "containerStatuses", input->pod->init_count, input->pod->main_end);
     write_containers(&w, "ephemeralContainerStatuses", input->pod->main_end,

@@ -10,10 +10,17 @@
 #include "agent/pod/plan.h"
 
 struct status_container {
-    bool ready;          /* the readiness probe is passing */
-    bool started;        /* the startup probe has passed */
-    const char *reason;  /* start failure, e.g. "ErrImagePull"; or NULL */
-    const char *message; /* detail for reason; NULL or "" = none */
+    bool ready;                   /* the readiness probe is passing */
+    bool started;                 /* the startup probe has passed */
+    const char *reason;           /* start failure, e.g. "ErrImagePull"; or NULL */
+    const char *message;          /* detail for reason; NULL or "" = none */
+    const struct tt_size *actual; /* enforced by the runtime; NULL = the allocated size */
+};
+struct status_resize {
+    bool is_deferred;    /* the node lacks free resources for the desired size */
+    bool is_in_progress; /* the runtime does not enforce the allocated size yet */
+    char shortage[128];  /* why it is deferred */
+    char error[256];     /* of the last attempt to apply the size, or "" */
 };
 struct status_input {
     const struct pod *pod;                     /* borrowed */
@@ -22,6 +29,7 @@ struct status_input {
     const char *host_ip;                       /* borrowed */
     const char *rejected_reason;               /* e.g. "OutOfcpu"; NULL if admitted */
     const char *rejected_message;              /* used only with rejected_reason */
+    const struct status_resize *resize;        /* NULL = none */
     yyjson_val *previous;                      /* previous status; preserves transition times */
     uint64_t start_ms;                         /* wall time; startTime if there is none yet */
     uint64_t now_ms;                           /* wall time; for new transitions */

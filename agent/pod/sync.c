@@ -182,6 +182,9 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
                (pod->container_count - sp->container_count) * size);
         sp->container_count = pod->container_count;
     }
+    if (pod != NULL) {
+        sync_keep_sizes(sp, pod);
+    }
     pod_unref(sp->pod);
     sp->pod = pod;
     sp->pod_changes++;
@@ -604,6 +607,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
             sync_refresh_volumes(sp);
         }
         sync_check_pod(sp);
+        sync_resize_pod(sp);
         fill_records(sp, records);
     }
     const struct plan_input input = {.pod = sp->pod,

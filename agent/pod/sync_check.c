@@ -284,6 +284,7 @@ static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_co
     uint64_t now_ms = sync_mono_ms(sp->sync);
     (void)snprintf(slot->instance, sizeof slot->instance, "%s", container->id);
     slot->unhealthy_id[0] = '\0';
+    slot->restarts_to_resize = false;
     slot->reached = milestones_read(sp->sync->root, sp->pod, index, container->id);
     slot->started = spec_of(sp->pod, index, SYNC_CHECK_STARTUP) == NULL ||
                     (slot->reached & MILESTONE_STARTED) != 0;

@@ -50,6 +50,10 @@ struct sync_slot {
     char unhealthy_id[RT_ID_SIZE];         /* instance that failed liveness or startup, or "" */
     uint64_t unhealthy_grace_s;            /* grace period for stopping that instance */
     char backoff_id[RT_ID_SIZE];           /* instance of the last BackOff Event, or "" */
+    char sized_id[RT_ID_SIZE];             /* the instance that `actual` describes, or "" */
+    struct tt_size actual;                 /* the size that the runtime enforces for it */
+    uint64_t resize_retry_ms;              /* monotonic; backoff of a failed resize */
+    bool restarts_to_resize;               /* unhealthy_id was set because of resizePolicy */
 };
 struct sync_pod {
     struct sync *sync;            /* owner */
@@ -75,6 +79,7 @@ struct sync_pod {
     char rejected_message[160];   /* detail for rejected_reason */
     uint64_t start_ms;            /* wall time of the entry's creation */
     uint64_t pod_changes;         /* counts replacements of pod */
+    struct status_resize resize;  /* progress of an in-place resize */
     /* Status reporting: */
     uint64_t sent_hash;       /* hash of the inputs of `sent`; 0 = unknown */
     struct tt_buf sent;       /* latest status written or in flight */
@@ -196,6 +201,11 @@ void sync_check_pod(struct sync_pod *sp);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
 void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
+/* Sets the allocated sizes in `pod`, a new version of sp->pod, to those in force. */
+void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod);
+/* Allocates the desired sizes of the pod's containers if they fit, and starts applying the
+ * allocated sizes to running containers. sp->pod must not be NULL. */
+void sync_resize_pod(struct sync_pod *sp);
 void sync_checks_cancel(struct sync *sync);
 /* Starts rotating the logs of running containers that have reached 10 MiB: renames each to
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */

@@ -78,10 +78,12 @@ static void fill_containers(const struct sync_pod *sp, struct status_container *
         const struct sync_slot *slot = &sp->containers[i];
         bool of_sandbox = slot->reason[0] == '\0' && sp->sandbox.reason[0] != '\0';
         const struct sync_slot *why = of_sandbox ? &sp->sandbox : slot;
-        containers[i] = (struct status_container){.ready = slot->ready,
-                                                  .started = slot->started,
-                                                  .reason = why->reason[0] ? why->reason : NULL,
-                                                  .message = why->message};
+        containers[i] =
+            (struct status_container){.ready = slot->ready,
+                                      .started = slot->started,
+                                      .reason = why->reason[0] ? why->reason : NULL,
+                                      .message = why->message,
+                                      .actual = slot->sized_id[0] ? &slot->actual : NULL};
     }
 }
 
@@ -157,6 +159,7 @@ void sync_report(struct sync_pod *sp)
         .host_ip = sync->host_ip,
         .rejected_reason = sp->rejected_reason[0] != '\0' ? sp->rejected_reason : NULL,
         .rejected_message = sp->rejected_message,
+        .resize = &sp->resize,
         .previous = sp->previous != NULL ? sp->previous : sp->pod->status,
         .start_ms = sp->start_ms,
         .now_ms = sync_wall_ms(sync)};

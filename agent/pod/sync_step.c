@@ -211,8 +211,9 @@ static void record_stop(const struct step *step)
     const struct sync_slot *slot = &step->sp->containers[index];
     bool is_unhealthy = !step->pod->is_deleting && strcmp(slot->unhealthy_id, step->id) == 0;
     events_pod(events, subject_of(step), EVENTS_NORMAL, "Killing",
-               is_unhealthy ? "Container %s failed its probe, will be restarted"
-                            : "Stopping container %s",
+               is_unhealthy && !slot->restarts_to_resize
+                   ? "Container %s failed its probe, will be restarted"
+                   : "Stopping container %s",
                container_name(step));
 }
 

@@ -296,8 +296,8 @@ static int64_t oom_score(const struct pod *pod, const struct pod_container *cont
     return score < 3 ? 3 : score > 999 ? 999 : score;
 }
 
-static Tutti__Cri__LinuxContainerResources *resources(struct tt_arena *arena, const struct pod *pod,
-                                                      const struct pod_container *container)
+Tutti__Cri__LinuxContainerResources *cri_resources(struct tt_arena *arena, const struct pod *pod,
+                                                   const struct pod_container *container)
 {
     Tutti__Cri__LinuxContainerResources *limits = NEW(arena, Tutti__Cri__LinuxContainerResources,
                                                       tutti__cri__linux_container_resources__init);
@@ -496,7 +496,7 @@ Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
     out->tty = flag(container->spec, "tty");
     out->linux_ =
         NEW(arena, Tutti__Cri__LinuxContainerConfig, tutti__cri__linux_container_config__init);
-    out->linux_->resources = resources(arena, config->pod, container);
+    out->linux_->resources = cri_resources(arena, config->pod, container);
     out->linux_->security_context = security(arena, config);
     return out;
 }

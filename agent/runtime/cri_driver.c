@@ -1,6 +1,7 @@
 /* Each operation of the driver interface is a short chain of CRI calls:
  *   prepare  Status -> RunPodSandbox
  *   start    CreateContainer -> StartContainer
+ *   resize   UpdateContainerResources
  *   stop     StopContainer
  *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
  *   image    ImageStatus -> ListImages -> PullImage -> ImageStatus
@@ -260,6 +261,20 @@ static int start_container(struct cri_op *op, struct tt_err *err)
     op->next = created;
     return cri_op_first(op, CRI_RUNTIME "CreateContainer", &request.base,
                         &tutti__cri__container_id__descriptor, STEP_MS, err);
+}
+
+static int start_resize(struct cri_op *op, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    const struct pod *pod = op->call->container->pod;
+    Tutti__Cri__UpdateContainerResourcesRequest request;
+    tutti__cri__update_container_resources_request__init(&request);
+    request.container_id = op->id;
+    request.linux_ = cri_resources(arena, pod, &pod->containers[op->call->container->index]);
+    pids_limit_cgroup(pod->namespace, op->cgroup); /* its CPU weight is the containers' sum */
+    op->next = cri_op_end;
+    return cri_op_first(op, CRI_RUNTIME "UpdateContainerResources", &request.base,
+                        &tutti__cri__empty__descriptor, QUICK_MS, err);
 }
 
 /* ---- stop and remove ---- */
@@ -532,6 +547,8 @@ static int start_op(struct cri_op *op, struct tt_err *err)
         return start_prepare(op, err);
     case RT_START:
         return start_container(op, err);
+    case RT_RESIZE:
+        return start_resize(op, err);
     case RT_STOP:
         return start_stop(op, err);
     case RT_REMOVE_CONTAINER:

@@ -72,6 +72,7 @@ enum rt_verb {
     RT_EXEC,             /* id, command, timeout_ms -> exit_code, output */
     RT_IMAGE,            /* image, policy: ensures that the image is present */
     RT_REOPEN_LOG,       /* id: after its log file was renamed */
+    RT_RESIZE,           /* id, container (its pod and index): applies the allocated size */
     RT_SESSION,          /* id, session, command -> single-use url */
 };
 /* The kind of a streaming session. The runtime opens only the requested streams. */
@@ -94,7 +95,7 @@ struct rt_call {
     uint32_t attempt;                            /* RT_PREPARE */
     const char *log_directory;                   /* RT_PREPARE */
     const char *handler;                         /* RT_PREPARE: runtime handler; "" = default */
-    const struct rt_container_config *container; /* RT_START */
+    const struct rt_container_config *container; /* RT_START, RT_RESIZE */
     uint64_t grace_s;                            /* RT_STOP */
     const char *const *command;                  /* RT_EXEC, RT_SESSION */
     size_t command_count;

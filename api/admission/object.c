@@ -152,7 +152,8 @@ static struct tt_review update_review(const struct tt_object *object, const stru
 {
     static const char *const subresources[] = {[TT_PART_MAIN] = "",
                                                [TT_PART_STATUS] = "status",
-                                               [TT_PART_EPHEMERAL] = "ephemeralcontainers"};
+                                               [TT_PART_EPHEMERAL] = "ephemeralcontainers",
+                                               [TT_PART_RESIZE] = "resize"};
     return (struct tt_review){.operation = TT_REVIEW_UPDATE,
                               .kind = object->kind,
                               .subresource = tt_str_c(subresources[part]),

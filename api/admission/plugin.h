@@ -56,6 +56,9 @@ struct tt_admission_plugin {
     X(admission_pod_affinity_plugin)                                                               \
     X(admission_template_priority_plugin)                                                          \
     X(admission_limits_plugin)                                                                     \
+    X(admission_vpa_pod_plugin)                                                                    \
+    X(admission_vpa_plugin)                                                                        \
+    X(admission_resize_plugin)                                                                     \
     X(admission_pod_security_plugin)                                                               \
     X(admission_job_plugin)                                                                        \
     X(admission_autoscaler_plugin)                                                                 \

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/map.h"
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
 
 enum { SKUS_MAX = 200000, ARENA_MAX = 64 << 20, NAME_SIZE = 256 };
@@ -17,7 +18,8 @@ struct row {
     const char *provider, *region;
     uint64_t start_ms;
     int64_t price;
-    int64_t divisor; /* amount of the measure, times hours, that the price buys */
+    int64_t millicores, memory_bytes; /* of an instance type; 0: unknown */
+    int64_t divisor;                  /* amount of the measure, times hours, that the price buys */
     enum tt_price_measure measure;
     bool is_spot;
 };
@@ -144,6 +146,8 @@ static bool add_row(struct tt_prices *prices, yyjson_val *val)
     struct tt_str provider = text_of(val, "provider"), region = text_of(val, "region");
     struct row row = {.next = tt_map_get(prices->by_sku, sku),
                       .divisor = 1,
+                      .millicores = tt_amount_of(TT_CPU, val),
+                      .memory_bytes = tt_amount_of(TT_MEMORY, val),
                       .is_spot = tt_str_eq_c(text_of(val, "purchaseOption"), "Spot")};
     if (!tt_money_of(tt_json_get(val, "price"), &row.price) ||
         (start.len > 0 && !tt_price_date_parse(start, &row.start_ms))) {
@@ -236,6 +240,41 @@ static const struct row *find(const struct tt_prices *prices, const struct tt_pr
         }
     }
     return best;
+}
+
+bool tt_price_type(const struct tt_prices *prices, const struct tt_price_query *query,
+                   uint64_t at_ms, struct tt_instance_type *ret_type)
+{
+    const struct row *row = prices != NULL ? find(prices, query, query->sku, at_ms) : NULL;
+    if (row == NULL || row->millicores == 0 || row->memory_bytes == 0) {
+        return false;
+    }
+    *ret_type = (struct tt_instance_type){query->sku, row->millicores, row->memory_bytes, 0};
+    return tt_price(prices, query, at_ms, &ret_type->rate);
+}
+
+bool tt_price_cheapest_type(const struct tt_prices *prices, const struct tt_price_query *query,
+                            const struct tt_instance_type *needed, uint64_t at_ms,
+                            struct tt_instance_type *ret_type)
+{
+    struct tt_price_query other = *query;
+    struct tt_str family =
+        tt_str_head(query->sku, (size_t)(tt_str_find_str(query->sku, TT_STR(".")) + 1));
+    struct tt_instance_type type;
+    bool is_found = false;
+    void *rows;
+    for (size_t i = 0; prices != NULL && tt_map_next(prices->by_sku, &i, &other.sku, &rows);) {
+        if (!tt_str_starts(other.sku, family) || !tt_price_type(prices, &other, at_ms, &type) ||
+            type.millicores < needed->millicores || type.memory_bytes < needed->memory_bytes) {
+            continue;
+        }
+        if (!is_found || type.rate < ret_type->rate ||
+            (type.rate == ret_type->rate && tt_str_cmp(type.sku, ret_type->sku) < 0)) {
+            *ret_type = type;
+            is_found = true;
+        }
+    }
+    return is_found;
 }
 
 bool tt_price(const struct tt_prices *prices, const struct tt_price_query *query, uint64_t at_ms,
@@ -424,6 +463,8 @@ static bool price_server(const struct tt_prices *prices, yyjson_val *object, uin
 {
     yyjson_val *spec = tt_json_get(object, "spec"), *member = tt_json_get(spec, "server");
     struct tt_price_query query = tt_price_query_of_server(member != NULL ? member : spec);
+    struct tt_str resized = text_of(object, "status.instanceType");
+    query.sku = resized.len > 0 ? resized : query.sku;
     query.is_spot |= has_spot_label(object);
     return tt_price(prices, &query, at_ms, ret_rate);
 }

@@ -52,6 +52,19 @@ struct tt_price_query {
 bool tt_price(const struct tt_prices *prices, const struct tt_price_query *query, uint64_t at_ms,
               int64_t *ret_rate);
 
+struct tt_instance_type {
+    struct tt_str sku; /* borrowed */
+    int64_t millicores, memory_bytes, rate;
+};
+/* Stores the size and rate of the instance type in `query`. Returns false if either is unknown. */
+bool tt_price_type(const struct tt_prices *prices, const struct tt_price_query *query,
+                   uint64_t at_ms, struct tt_instance_type *ret_type);
+/* Stores the cheapest type with at least the `needed` size, or returns false. If query->sku has a
+ * family, such as "t3." in "t3.small", the result has the same, so that it runs the same image. */
+bool tt_price_cheapest_type(const struct tt_prices *prices, const struct tt_price_query *query,
+                            const struct tt_instance_type *needed, uint64_t at_ms,
+                            struct tt_instance_type *ret_type);
+
 /* Returns the query for a Server spec, or a ServerPool's template, which it borrows. With `aws` it
  * uses region and instanceType. Otherwise it uses `provider` and the settings region or location,
  * and instanceType, size, type or flavor. */

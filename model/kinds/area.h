@@ -49,6 +49,7 @@ struct tt_area {
 
 extern const struct tt_area kinds_area_core;
 extern const struct tt_area kinds_area_workloads;
+extern const struct tt_area kinds_area_autoscaling;
 extern const struct tt_area kinds_area_network;
 extern const struct tt_area kinds_area_storage;
 extern const struct tt_area kinds_area_auth;

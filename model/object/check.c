@@ -5,6 +5,7 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/crd.h"
 #include "model/crd/validate.h"
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/object/decode.h"
 #include "model/object/object.h"
 #include "model/schema/format.h"
@@ -224,6 +225,8 @@ int tt_object_validate_update(const struct tt_object *object, const struct tt_ob
         check_finalizers(object, old, ret_causes);
     } else if (part == TT_PART_EPHEMERAL) {
         kinds_validate_ephemeral(ret_causes, object->root, old->root);
+    } else if (part == TT_PART_RESIZE) {
+        tt_pod_validate_resize(ret_causes, object->root, old->root);
     }
     return finish_validation(object, ret_causes, err);
 }

@@ -515,6 +515,55 @@ static int update_ephemeral(struct tt_object *object, const struct tt_object *ol
     return update_main(object, old, err);
 }
 
+/* Copies resources and resizePolicy between the containers at the same position of two lists. */
+static int copy_sizes(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_mut_val *from,
+                      struct tt_err *err)
+{
+    static const char *const fields[] = {"resources", "resizePolicy"};
+    yyjson_mut_arr_iter sources = yyjson_mut_arr_iter_with(from);
+    yyjson_mut_val *container;
+    size_t i, n;
+    yyjson_mut_arr_foreach(to, i, n, container)
+    {
+        yyjson_mut_val *source = yyjson_mut_arr_iter_next(&sources);
+        if (yyjson_mut_arr_size(from) != n || !tt_str_eq(tt_json_mut_get_str(source, "name"),
+                                                         tt_json_mut_get_str(container, "name"))) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "spec: Forbidden: containers may not be added, removed, renamed or "
+                           "reordered on resize");
+        }
+        for (size_t k = 0; k < 2; k++) {
+            yyjson_mut_val *value = yyjson_mut_obj_get(source, fields[k]);
+            if (value == NULL) {
+                (void)tt_json_remove(container, tt_str_c(fields[k])); /* may be absent */
+            } else if (!tt_json_put(doc, container, tt_str_c(fields[k]),
+                                    tt_json_copy(doc, value))) {
+                return no_memory(err);
+            }
+        }
+    }
+    return TT_OK;
+}
+
+/* Resets everything to the stored values except the containers' resources and resizePolicy. */
+static int update_resize(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    yyjson_mut_val *root = tt_json_copy(object->doc, old->root);
+    if (root == NULL) {
+        return no_memory(err);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        int r = copy_sizes(object->doc, tt_json_mut_get(root, lists[i]),
+                           tt_json_mut_get(object->root, lists[i]), err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    object->root = root;
+    return update_main(object, old, err);
+}
+
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err)
 {
@@ -532,6 +581,7 @@ int tt_object_prepare_update(struct tt_object *object, const struct tt_object *o
     }
     return part == TT_PART_STATUS      ? update_status(object, old, err)
            : part == TT_PART_EPHEMERAL ? update_ephemeral(object, old, err)
+           : part == TT_PART_RESIZE    ? update_resize(object, old, err)
                                        : update_main(object, old, err);
 }
 

@@ -89,6 +89,7 @@ enum tt_object_part {
     TT_PART_MAIN,
     TT_PART_STATUS,
     TT_PART_EPHEMERAL, /* a Pod's ephemeral containers */
+    TT_PART_RESIZE,    /* the resources and resizePolicy of a Pod's containers */
 };
 /* Prepares `object` to replace the stored `old`, of the same kind, by copying from old what clients
  * may not change: uid, creationTimestamp, the deletion time and grace period, generation and

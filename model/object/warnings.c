@@ -26,7 +26,6 @@ static const struct tt_field_warning pod_spec_warnings[] = {
 
     {"containers.lifecycle.postStart.tcpSocket", NULL, TT_WARN_NO_EFFECT},
     {"containers.lifecycle.preStop.tcpSocket", NULL, TT_WARN_NO_EFFECT},
-    {"containers.resizePolicy", NULL, TT_WARN_NO_EFFECT},
     {"containers.resources.claims", NULL, TT_WARN_NO_EFFECT},
     {"containers.resources.limits.ephemeral-storage", NULL, TT_WARN_NO_LIMIT},
     {"containers.securityContext.appArmorProfile.type", "Localhost", BY_NODE},

@@ -12,5 +12,6 @@ extern const struct tt_domain tt_autoscaling_domain; /* defined in domain.c */
 
 struct tt_controller *tt_hpa_controller_new(const struct tt_domain_env *env);
 struct tt_controller *tt_metric_source_controller_new(const struct tt_domain_env *env);
+struct tt_controller *tt_vpa_controller_new(const struct tt_domain_env *env);
 
 #endif

@@ -7,6 +7,7 @@
  * loses the other's update. */
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/cost/resize.h"
 
 enum { BATCH_DELAY_MS = 100, RECHECK_MS = 10000, RESYNC_MS = 300000 };
 
@@ -127,8 +128,14 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
     return r;
 }
 
-/* Reports whether a change may release quota: any deletion, a pod that has terminated, or an update
- * of a Service. */
+/* Reports whether the pod may be charged for a size that its node has not released yet. */
+static bool is_resizing(const struct tt_item *pod)
+{
+    return tt_str_find_str(pod->value.bytes, TT_STR("\"PodResize")) >= 0;
+}
+
+/* Reports whether a change may release quota: any deletion, a pod that has terminated or was
+ * resized, or an update of a Service. */
 static bool releases_quota(const struct tt_change *change, const struct tt_object_ref *ref,
                            struct tt_observer *observer)
 {
@@ -143,7 +150,9 @@ static bool releases_quota(const struct tt_change *change, const struct tt_objec
     }
     struct tt_str phase =
         tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase"));
-    return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed") ||
+           tt_observe_is_resized(observer, change) || is_resizing(change->prev) ||
+           is_resizing(change->item);
 }
 
 static const struct tt_controller declaration = {

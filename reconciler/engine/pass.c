@@ -9,6 +9,7 @@
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
 
@@ -396,12 +397,12 @@ static int keep_side_writes(struct tt_pass *pass, const struct tt_admission *adm
 }
 
 static int admit_update(struct tt_admission *admission, struct tt_object *object,
-                        const struct tt_object *old, struct tt_err *err)
+                        const struct tt_object *old, enum tt_object_part part, struct tt_err *err)
 {
-    int r = tt_admit_prepare(admission, object, old, TT_PART_MAIN, err);
+    int r = tt_admit_prepare(admission, object, old, part, err);
     r = r ? r : tt_admit_update(admission, object, old, err);
-    r = r ? r : tt_object_validate_update(object, old, TT_PART_MAIN, admission->causes, err);
-    return r ? r : tt_admit_validate(admission, object, old, TT_PART_MAIN, err);
+    r = r ? r : tt_object_validate_update(object, old, part, admission->causes, err);
+    return r ? r : tt_admit_validate(admission, object, old, part, err);
 }
 
 static int rely_on_all(struct tt_pass *pass, const struct tt_admission *admission,
@@ -418,7 +419,7 @@ static int rely_on_all(struct tt_pass *pass, const struct tt_admission *admissio
  * `params` is set for a create; for an update it is NULL and `old` is set. */
 static int admit(struct tt_pass *pass, struct tt_object *object,
                  const struct tt_object_create *params, const struct tt_object *old,
-                 struct tt_err *err)
+                 enum tt_object_part part, struct tt_err *err)
 {
     struct tt_issues causes;
     tt_issues_init(&causes, pass->arena);
@@ -432,7 +433,7 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .extra_op_count = pass->side_write_count};
     memcpy(admission.extra_ops, pass->side_writes, sizeof pass->side_writes);
     int r = params != NULL ? tt_admit_create(&admission, object, params, err)
-                           : admit_update(&admission, object, old, err);
+                           : admit_update(&admission, object, old, part, err);
     if (r == TT_EPENDING) { /* continue, to collect further webhook requests */
         pass->is_pending = true;
         return TT_OK;
@@ -476,7 +477,7 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_st
         r = check_unwritten(pass, &requested, err);
     }
     if (r == TT_OK) {
-        r = admit(pass, &object, &params, NULL, err);
+        r = admit(pass, &object, &params, NULL, TT_PART_MAIN, err);
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r, "create %.*s", TT_STR_ARG(kind->kind));
@@ -568,22 +569,34 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
     return add_update(pass, view, object, &old, err);
 }
 
-int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
-                            struct tt_object *object, struct tt_err *err)
+static int update_admitted(struct tt_pass *pass, const struct tt_view *view,
+                           struct tt_object *object, enum tt_object_part part, struct tt_err *err)
 {
     struct tt_object old;
     struct checkpoint before;
     checkpoint_init(&before, pass);
     int r = tt_pass_edit_as(pass, view, object->kind, &old, err);
     if (r == TT_OK) {
-        r = tt_object_prepare_update(object, &old, TT_PART_MAIN, err);
+        r = tt_object_prepare_update(object, &old, part, err);
     }
     if (r == TT_OK && !tt_object_equal(object, &old)) {
-        r = admit(pass, object, NULL, &old, err);
+        r = admit(pass, object, NULL, &old, part, err);
     }
     r = r == TT_OK ? add_update(pass, view, object, &old, err)
                    : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
     return finish_admitted(pass, &before, r, err);
+}
+
+int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
+                            struct tt_object *object, struct tt_err *err)
+{
+    return update_admitted(pass, view, object, TT_PART_MAIN, err);
+}
+
+int tt_pass_resize(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                   struct tt_err *err)
+{
+    return update_admitted(pass, view, object, TT_PART_RESIZE, err);
 }
 
 /* Relies on the object if the pass has `before` earlier writes but added no status write. `r` is

@@ -95,11 +95,12 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
     yyjson_mut_val *input = TT_JSON_BUILD(
         doc,
         "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?,"
-        " purchaseOption: %?}",
+        " purchaseOption: %?, instanceType: %?}",
         TT_IN(tt_view_uid(&server->view)), TT_IN(server->view.ref.ns), TT_IN(server->view.ref.name),
         TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
         TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")),
-        TT_IN(yyjson_obj_get(spec, "purchaseOption")));
+        TT_IN(yyjson_obj_get(spec, "purchaseOption")),
+        TT_IN(tt_view_str(&server->view, "status.instanceType")));
     bool is_refresh = strcmp(verb, "look") == 0;
     bool has_rules =
         is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;

@@ -760,10 +760,10 @@ class Operations(ApiTest):
         self.assertEqual(
             seen,
             {"status", "scale", "log", "binding", "eviction", "finalize", "token", "exec",
-             "attach", "portforward", "proxy", "ephemeralcontainers"},
+             "attach", "portforward", "proxy", "ephemeralcontainers", "resize"},
         )  # fmt: skip
-        response = self.call("POST", "/api/v1/namespaces/default/pods/p/resize")
-        self.rejected(response, 404, "NotFound", "does not serve pods/resize")
+        response = self.call("POST", "/api/v1/namespaces/default/pods/p/freeze")
+        self.rejected(response, 404, "NotFound", "does not serve pods/freeze")
 
     def test_openapi_supports_etags(self):
         url = self.call("GET", "/openapi/v3").json["paths"]["api/v1"]["serverRelativeURL"]

@@ -187,8 +187,14 @@ class Servers(AwsTest):
         wait_for("it is stopped", lambda: self.ready(SERVERS, "night")[1] == "Stopped")
         self.assertEqual(self.aws.instances(uid), [(machine, "stopped")])
         self.assertNotIn("drift", self.get(SERVERS, "night")["status"])
+        # A VerticalPodAutoscaler chooses another type in this way.
+        chosen = {"status": {"instanceType": "t3.nano"}}
+        self.cluster.call("PATCH", f"{SERVERS}/night/status", chosen,
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.change(SERVERS, "night", powerState="Running")
         self.wait_ready(SERVERS, "night")
+        root = self.aws.ec2("DescribeInstances", InstanceId_1=machine)
+        self.assertEqual(root.findtext(".//instanceType"), "t3.nano")
         self.assertEqual(self.aws.instances(uid), [(machine, "running")])
         self.remove(SERVERS, "night")
 

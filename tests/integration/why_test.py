@@ -148,6 +148,8 @@ CASES = [
          spec(scaleTargetRef={"kind": "Deployment", "name": "web"}, maxReplicas=2)),
     Case("MetricSource", "queue", "add the host to the servers' --egress",
          spec(http={"url": "https://example.com"})),
+    Case("VerticalPodAutoscaler", "web", "does not exist; correct spec.targetRef",
+         spec(targetRef={"kind": "Deployment", "name": "typo"})),
     Case("Namespace", "held", "example.com/hold", HELD, is_deleted=True),
     # Networking
     Case("Service", "web", UNSCHEDULED, spec(selector={"app": "web"}, ports=[{"port": 80}])),

@@ -18,7 +18,8 @@ import sys
 # The folders, or single source files without ".c", that are eligible to read the fields of a kind.
 READERS = {
     "PodSpec": ["agent/pod", "agent/probes", "agent/runtime", "agent/server", "agent/volumes",
-                "reconciler/containers", "api/admission", "model/kinds/core/pod_account"],
+                "reconciler/containers", "api/admission", "model/kinds/core/pod_account",
+                "model/kinds/autoscaling/pod_size"],
     "": ["agent", "reconciler/containers", "reconciler/core",
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
          "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
@@ -28,7 +29,8 @@ READERS = {
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
          "model/kinds/infra/node_pool",
          "model/kinds/storage/volume", "model/cost", "reconciler/cost",
-         "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
+         "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions",
+         "model/kinds/autoscaling/vpa", "reconciler/autoscaling"],
 }  # fmt: skip
 # Maps a code fragment to the name of the parent field that it accesses.
 ACCESSORS = {
@@ -36,6 +38,8 @@ ACCESSORS = {
     "pod_apparmor(": "securityContext",
     "->spec": "containers",
     "->taints": "taints",
+    "container->policy": "containerPolicies",
+    "tt_size_needs_restart(": "containers",
     "pool->settings": "nodeAutoscaling",
     "].spec": "containers",
     "collect_source(": "volumes",
@@ -112,6 +116,10 @@ SATISFIED = {
     "RuntimeClass.scheduling.tolerations": "they become those of the pod",
     "Node.spec.taints.value": "compared as part of the taint",
     "PodSpec.securityContext.fsGroupChangePolicy": "equivalent for new volumes",
+    "VerticalPodAutoscaler.spec.updatePolicy.updateMode": "only Off and Initial differ",
+    "VerticalPodAutoscaler.spec.updatePolicy.evictionRequirements": "no pod is evicted",
+    "VerticalPodAutoscaler.spec.updatePolicy.evictAfterOOMSeconds": "likewise",
+    "VerticalPodAutoscaler.spec.recommenders": "there is a single one",
     "ConfigMap.immutable": "validation rejects changes",
     "Secret.immutable": "validation rejects changes",
     "Secret.stringData": "becomes data when it is written",
@@ -134,6 +142,7 @@ READ_WITHOUT_EFFECT = {
     "PodSpec.containers.securityContext.seLinuxOptions.level": "likewise",
     "PodSpec.affinity": "read only to match ResourceQuota scopes",
     "PodSpec.priorityClassName": "likewise",
+    "PodSpec.containers.resources.claims": "read only to reject a resize",
     "PodSpec.resources": "those of containers are read",
     "PodSpec.containers.lifecycle.postStart.tcpSocket": "that of probes is read",
     "PodSpec.containers.resources.limits.ephemeral-storage": "exposed to containers, not enforced",

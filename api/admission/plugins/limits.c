@@ -6,6 +6,8 @@
  * 3. Check min, max and ratio of every range, for each container and for the whole pod.
  *
  * Failure: 403 for the first violation, with the message of Kubernetes. */
+#include "api/admission/plugins/limits.h"
+
 #include "api/admission/plugin.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/quota_usage.h"
@@ -218,6 +220,15 @@ static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *er
     return r;
 }
 
+int admission_check_limits(struct tt_admission *admission, struct tt_object *pod,
+                           struct tt_err *err)
+{
+    const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
+                                         .ns = tt_object_namespace(pod)};
+    struct limits limits = {.admission = admission, .pod = pod};
+    return admission_each(admission, &ranges, check_bounds, &limits, err);
+}
+
 static int limits_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
 {
     const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
@@ -229,7 +240,7 @@ static int limits_create(struct tt_admission *admission, struct tt_object *pod, 
         (void)tt_json_remove_path(pod->root, "status.qosClass");
         r = tt_object_default(pod, err);
     }
-    return r == TT_OK ? admission_each(admission, &ranges, check_bounds, &limits, err) : r;
+    return r == TT_OK ? admission_check_limits(admission, pod, err) : r;
 }
 
 const struct tt_admission_plugin admission_limits_plugin = {

@@ -26,6 +26,7 @@ static const struct api_operation operations[] = {
     {TT_VERB_GET, NULL, NULL, handle_get},
     {TT_VERB_GET, "status", NULL, handle_get},
     {TT_VERB_GET, "ephemeralcontainers", NULL, handle_get},
+    {TT_VERB_GET, "resize", NULL, handle_get},
     {TT_VERB_GET, "approval", NULL, handle_get},
 };
 const struct api_feature api_get_feature = {.name = "get", API_OPERATIONS(operations)};

@@ -1,6 +1,6 @@
 /* Handles PUT and PATCH of an object and of its subresources: status (also named approval), a Pod's
- * ephemeral containers, and a Namespace's finalizers. Also handles server-side apply, a PATCH that
- * creates the object if it is absent.
+ * ephemeral containers and resize, and a Namespace's finalizers. Also handles server-side apply,
+ * a PATCH that creates the object if it is absent.
  *
  * Happy path: the stored object is loaded, and the new one is decoded (PUT) or patched from a copy.
  * Fields that clients may not change are taken from the old object. An unchanged object is not
@@ -20,6 +20,7 @@ static enum tt_object_part part_of(const struct api_request *rq)
     return tt_str_eq_c(rq->path.subresource, "status")                ? TT_PART_STATUS
            : tt_str_eq_c(rq->path.subresource, "approval")            ? TT_PART_STATUS
            : tt_str_eq_c(rq->path.subresource, "ephemeralcontainers") ? TT_PART_EPHEMERAL
+           : tt_str_eq_c(rq->path.subresource, "resize")              ? TT_PART_RESIZE
                                                                       : TT_PART_MAIN;
 }
 
@@ -342,10 +343,12 @@ static const struct api_operation operations[] = {
     {TT_VERB_UPDATE, "status", NULL, handle_update},
     {TT_VERB_UPDATE, "finalize", NULL, handle_update},
     {TT_VERB_UPDATE, "ephemeralcontainers", NULL, handle_update},
+    {TT_VERB_UPDATE, "resize", NULL, handle_update},
     {TT_VERB_UPDATE, "approval", NULL, handle_update},
     {TT_VERB_PATCH, NULL, NULL, handle_patch},
     {TT_VERB_PATCH, "status", NULL, handle_patch},
     {TT_VERB_PATCH, "ephemeralcontainers", NULL, handle_patch},
+    {TT_VERB_PATCH, "resize", NULL, handle_patch},
     {TT_VERB_PATCH, "approval", NULL, handle_patch},
 };
 const struct api_feature api_update_feature = {.name = "update", API_OPERATIONS(operations)};

@@ -172,6 +172,28 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     return any;
 }
 
+/* Raises *amount to what the containers still hold while a resize is incomplete, because a process
+ * can keep the kernel from lowering its memory limit. */
+static void raise_to_actual(yyjson_val *pod, const char *list, struct tt_str name,
+                            struct tt_quantity *amount)
+{
+    static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
+    struct tt_quantity one, sum = {.nano = 0};
+    yyjson_val *status;
+    size_t i, n;
+    for (size_t k = 0; k < 2 && tt_json_get_str(pod, "status.resize").len > 0; k++) {
+        yyjson_arr_foreach(tt_json_get(pod, lists[k]), i, n, status)
+        {
+            if (tt_json_get(status, "state.running") != NULL &&
+                read_quantity(yyjson_obj_get(yyjson_obj_get(status, "resources"), list), name,
+                              &one)) {
+                tt_quota_add(&sum, &one);
+            }
+        }
+    }
+    *amount = tt_quantity_cmp(&sum, amount) > 0 ? sum : *amount;
+}
+
 static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantity *ret)
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
@@ -188,6 +210,7 @@ static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantit
     /* Zero if unspecified. */
     (void)tt_pod_amount(yyjson_obj_get(pod, "spec"), is_limit ? "limits" : "requests", resource,
                         ret);
+    raise_to_actual(pod, is_limit ? "limits" : "requests", resource, ret);
 }
 
 static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt_quantity *ret)

@@ -10,6 +10,7 @@
 #include "model/object/keys.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
+#include "reconciler/engine/cost/resize.h"
 
 enum { NODES_MAX = 1 << 16, PODS_MAX = 1 << 22, NODE_SIZE_MAX = 8 << 20 };
 enum { MISSING_NODES_MAX = 256 };
@@ -298,6 +299,9 @@ static bool keeps_charge(const struct pod_info *pod, struct tt_observer *observe
         return false;
     }
     struct tt_str node = tt_observe_node(observer, change->item, change->prev);
+    if (tt_list_empty(&pod->link) && tt_observe_is_resized(observer, change)) {
+        return false;
+    }
     return tt_str_eq_c(node, pod->node->name) && keeps_labels(observer, change) &&
            !is_finished(tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase")));
 }

@@ -87,6 +87,7 @@ void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
                                                  state_of(xml_text(item, "instanceState.name")),
                                              .private_address = xml_text(item, "privateIpAddress"),
                                              .public_address = xml_text(item, "ipAddress"),
+                                             .type = xml_text(item, "instanceType"),
                                              .launch_time = xml_text(item, "launchTime")};
             struct aws_instance *best = is_alive(&one) ? &ret->kept : &ret->dead;
             int order = tt_str_cmp(one.launch_time, best->launch_time);
@@ -169,6 +170,27 @@ static bool is_spot(struct aws_work *work)
     return tt_str_eq_c(tt_json_get_str(aws_input(work), "purchaseOption"), "Spot");
 }
 
+/* Returns the instance type that a VerticalPodAutoscaler has chosen, or else that of the spec. */
+static struct tt_str type_of(yyjson_val *input)
+{
+    struct tt_str chosen = tt_json_get_str(input, "instanceType");
+    return chosen.len > 0 ? chosen : tt_json_get_str(input, "aws.instanceType");
+}
+
+/* Starts a stopped instance, after changing its type if another one was chosen. */
+static void start(struct aws_work *work, const struct aws_instance *instance)
+{
+    struct tt_str chosen = tt_json_get_str(aws_input(work), "instanceType");
+    if (chosen.len == 0 || tt_str_eq(chosen, instance->type)) {
+        act_on(work, "StartInstances", instance->id);
+        return;
+    }
+    aws_query(work, "ec2", "ModifyInstanceAttribute");
+    aws_put(work, instance->id, "InstanceId");
+    aws_put(work, chosen, "InstanceType.Value");
+    aws_send(work, "InvalidInstanceID.NotFound IncorrectInstanceState", wait_and_describe);
+}
+
 static void run(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
@@ -181,7 +203,7 @@ static void run(struct aws_work *work)
                         machine->dead[0] != '\0' ? "." : "", machine->dead);
     aws_query(work, "ec2", "RunInstances");
     aws_put(work, tt_json_get_str(input, "aws.imageId"), "ImageId");
-    aws_put(work, tt_json_get_str(input, "aws.instanceType"), "InstanceType");
+    aws_put(work, type_of(input), "InstanceType");
     aws_put(work, TT_STR("1"), "MinCount");
     aws_put(work, TT_STR("1"), "MaxCount");
     aws_put(work, tt_str_head(tt_str(token, (size_t)size), 64), "ClientToken");
@@ -329,7 +351,7 @@ static void handle_live(struct aws_work *work, const struct aws_instance *instan
         if (is_refresh) {
             report_down(work, instance->id, "is stopped");
         } else {
-            act_on(work, "StartInstances", instance->id);
+            start(work, instance);
         }
         break;
     case AWS_INSTANCE_PENDING:

@@ -21,6 +21,7 @@ struct aws_instance {
     enum aws_instance_state state;
     struct tt_str private_address; /* may be empty */
     struct tt_str public_address;  /* may be empty */
+    struct tt_str type;            /* such as "t3.small" */
     struct tt_str launch_time;     /* sorts chronologically as text */
 };
 struct aws_instances {

@@ -181,6 +181,7 @@ static void sim_run(struct sim *sim, struct rt_call *call)
         break;
     case RT_IMAGE:
     case RT_REOPEN_LOG:
+    case RT_RESIZE:
         break;
     }
     call->done(call, NULL);

@@ -1,0 +1,227 @@
+/* Resizes containers in place. A size goes through three stages: desired (the spec), allocated (it
+ * fits on the node; new instances start with it) and actual (the runtime enforces it). CPU and
+ * memory are allocated independently, because the scheduler reuses a decrease at once.
+ *
+ * The allocation changes only while no step of the pod is running or unobserved, so an instance
+ * that appears has the allocated size. After a restart, the agent reads the sizes from the status.
+ *
+ * Failure: an increase that does not fit is deferred, and a failed update is retried. */
+#include <stdio.h>
+
+#include "agent/pod/sync_internal.h"
+
+enum { RETRY_MS = 5000 };
+
+struct resize {
+    struct sync_pod *sp; /* pinned: counted in sp->steps */
+    struct pod *pod;     /* referenced */
+    struct rt_container_config config;
+    struct rt_call call;
+    struct tt_size size;
+    char id[RT_ID_SIZE];
+};
+
+/* Returns the container's entry in the pod's status if it has a size, otherwise NULL. */
+static yyjson_val *reported(const struct pod *pod, size_t index)
+{
+    const char *list = index < pod->init_count ? "initContainerStatuses" : "containerStatuses";
+    yyjson_val *status;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(pod->status, list), i, n, status)
+    {
+        if (tt_str_eq_c(tt_json_get_str(status, "name"), pod->containers[index].name)) {
+            return yyjson_obj_get(status, "resources") != NULL ? status : NULL;
+        }
+    }
+    return NULL;
+}
+
+void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod)
+{
+    bool is_known = sp->is_admitted && sp->pod != NULL && sp->pod->main_end == pod->main_end;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        yyjson_val *status = is_known ? NULL : reported(pod, i);
+        if (is_known) {
+            pod->containers[i].allocated = sp->pod->containers[i].allocated;
+        } else if (status != NULL) {
+            pod->containers[i].allocated = tt_size_of(status);
+        }
+    }
+}
+
+static int64_t requested(const struct pod *pod, enum tt_resource resource)
+{
+    struct pod_resources requests = pod_requests(pod);
+    return resource == TT_CPU ? requests.cpu_milli : requests.memory;
+}
+
+/* Returns the amount of a resource that the node has not allocated to other pods. */
+static int64_t available(const struct sync_pod *sp, enum tt_resource resource)
+{
+    const struct sync_limits *limits = &sp->sync->config.limits;
+    int64_t left = resource == TT_CPU ? limits->cpu_milli : limits->memory;
+    size_t cursor = 0;
+    struct tt_str uid;
+    void *value;
+    while (tt_map_next(sp->sync->pods, &cursor, &uid, &value)) {
+        const struct sync_pod *other = value;
+        if (other != sp && other->pod != NULL && other->rejected_reason[0] == '\0' &&
+            !other->pod->is_finished &&
+            (other->is_admitted || sync_observed(sp->sync, other).sandbox_count > 0)) {
+            left -= requested(other->pod, resource);
+        }
+    }
+    return left;
+}
+
+/* Allocates the desired amounts of a resource, or records in `state` that they do not fit. */
+static void allocate(struct sync_pod *sp, enum tt_resource resource, struct status_resize *state)
+{
+    struct pod *pod = sp->pod;
+    struct tt_size before[POD_CONTAINERS_MAX];
+    int64_t held = requested(pod, resource);
+    for (size_t i = 0; i < pod->main_end; i++) {
+        struct pod_container *container = &pod->containers[i];
+        before[i] = container->allocated;
+        container->allocated.requests[resource] = container->desired.requests[resource];
+        container->allocated.limits[resource] = container->desired.limits[resource];
+    }
+    int64_t needed = requested(pod, resource);
+    int64_t left = needed > held ? available(sp, resource) : needed;
+    if (needed <= left) {
+        sp->volumes_stale = sp->has_files; /* for the downward API */
+        sp->pod_changes++;
+        sync_requeue_all(sp->sync); /* a deferred resize may fit now */
+        return;
+    }
+    for (size_t i = 0; i < pod->main_end; i++) {
+        pod->containers[i].allocated = before[i];
+    }
+    state->is_deferred = true;
+    (void)snprintf(state->shortage, sizeof state->shortage,
+                   "Node didn't have enough resource: %s, requested: %lld, free: %lld",
+                   tt_resource_name(resource), (long long)needed, (long long)left);
+}
+
+static void allocate_all(struct sync_pod *sp, struct status_resize *state)
+{
+    bool is_busy = false, differs[TT_RESOURCES] = {false};
+    for (size_t i = 0; i < sp->pod->main_end; i++) {
+        const struct pod_container *container = &sp->pod->containers[i];
+        is_busy |= sync_slot_busy(sp->sync, &sp->containers[i]);
+        for (enum tt_resource k = 0; k < TT_RESOURCES; k++) {
+            differs[k] |= tt_size_differs(&container->desired, &container->allocated, k);
+        }
+    }
+    state->is_deferred &= is_busy;
+    for (enum tt_resource k = 0; k < TT_RESOURCES; k++) {
+        if (differs[k] && !is_busy) {
+            allocate(sp, k, state);
+        }
+    }
+}
+
+static void resized(struct rt_call *call, const struct tt_err *err)
+{
+    struct resize *resize = call->ctx;
+    struct sync_pod *sp = resize->sp;
+    struct sync *sync = sp->sync;
+    struct sync_slot *slot = &sp->containers[resize->config.index];
+    if (err != NULL) {
+        (void)tt_err_format(err, sp->resize.error, sizeof sp->resize.error); /* may truncate */
+        slot->resize_retry_ms = sync_mono_ms(sync) + RETRY_MS;
+    } else if (strcmp(slot->sized_id, resize->id) == 0) {
+        slot->actual = resize->size;
+    }
+    slot->running = false;
+    sp->pod_changes++;
+    sp->steps--;
+    sync->steps--;
+    pod_unref(resize->pod);
+    tt_free(resize);
+    if (sync->closing) {
+        sync_free_when_done(sync);
+    } else {
+        sync_requeue(sp, 0);
+    }
+}
+
+/* Starts changing the actual size of a running container to the allocated size. */
+static void actuate(struct sync_pod *sp, size_t index)
+{
+    const struct pod_container *container = &sp->pod->containers[index];
+    struct sync_slot *slot = &sp->containers[index];
+    if (sync_slot_busy(sp->sync, slot) || slot->unhealthy_id[0] != '\0' || sp->sync->closing ||
+        sync_mono_ms(sp->sync) < slot->resize_retry_ms) {
+        return;
+    }
+    if (tt_size_needs_restart(container->spec, &slot->actual, &container->allocated)) {
+        memcpy(slot->unhealthy_id, slot->sized_id, sizeof slot->unhealthy_id);
+        slot->unhealthy_grace_s = sp->pod->grace_s;
+        slot->restarts_to_resize = true;
+        return;
+    }
+    struct resize *resize = TT_NEW(struct resize);
+    resize->sp = sp;
+    resize->size = container->allocated;
+    resize->config = (struct rt_container_config){.pod = sp->pod, .index = index};
+    memcpy(resize->id, slot->sized_id, sizeof resize->id);
+    resize->call = (struct rt_call){.verb = RT_RESIZE,
+                                    .id = resize->id,
+                                    .container = &resize->config,
+                                    .done = resized,
+                                    .ctx = resize};
+    if (rt_start(sp->sync->config.driver, &resize->call, NULL) != TT_OK) {
+        tt_free(resize); /* retried after the next snapshot */
+        return;
+    }
+    resize->pod = pod_ref(sp->pod);
+    slot->running = true;
+    sp->steps++;
+    sp->sync->steps++;
+}
+
+/* Records the running instance of a container, if any, and the size that it has. */
+static void note_instance(struct sync_pod *sp, const struct rt_pod *observed, size_t index)
+{
+    const struct pod_container *container = &sp->pod->containers[index];
+    const struct rt_container *newest = rt_pod_container(observed, tt_str_c(container->name), 0);
+    struct sync_slot *slot = &sp->containers[index];
+    if (newest == NULL || newest->state == RT_EXITED) {
+        slot->sized_id[0] = '\0';
+    } else if (strcmp(slot->sized_id, newest->id) != 0) {
+        yyjson_val *status = reported(sp->pod, index);
+        bool is_reported =
+            tt_str_ends(tt_json_get_str(status, "containerID"), tt_str_c(newest->id));
+        (void)snprintf(slot->sized_id, sizeof slot->sized_id, "%s", newest->id);
+        slot->actual = is_reported ? tt_size_of(status) : container->allocated;
+    }
+}
+
+void sync_resize_pod(struct sync_pod *sp)
+{
+    const struct pod *pod = sp->pod;
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    struct status_resize *state = &sp->resize;
+    bool was_deferred = state->is_deferred;
+    if (pod->is_deleting || pod->is_finished || sp->rejected_reason[0] != '\0') {
+        return;
+    }
+    for (size_t i = 0; i < pod->main_end; i++) {
+        note_instance(sp, &observed, i);
+    }
+    allocate_all(sp, state);
+    state->is_in_progress = false;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        const struct sync_slot *slot = &sp->containers[i];
+        if (slot->sized_id[0] != '\0' &&
+            !tt_size_equal(&slot->actual, &pod->containers[i].allocated)) {
+            state->is_in_progress = true;
+            actuate(sp, i);
+        }
+    }
+    if (!state->is_in_progress) {
+        state->error[0] = '\0';
+    }
+    sp->pod_changes += state->is_deferred != was_deferred;
+}

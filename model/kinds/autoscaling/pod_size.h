@@ -1,0 +1,43 @@
+/* The CPU and memory of a container, and the rules for resizing them in place (pods/resize).
+ * Source: Kubernetes, "Resize CPU and Memory Resources assigned to Containers".
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: an absent, invalid or negative amount reads as 0. */
+#ifndef MODEL_KINDS_AUTOSCALING_POD_SIZE_H
+#define MODEL_KINDS_AUTOSCALING_POD_SIZE_H
+
+#include "lib/json/json.h"
+#include "model/schema/quantity.h"
+
+enum tt_resource { TT_CPU, TT_MEMORY, TT_RESOURCES }; /* in millicores and in bytes */
+/* Amounts saturate here, so that sums over all containers of a node cannot overflow. */
+#define TT_AMOUNT_MAX (INT64_C(1) << 48)
+
+struct tt_size {
+    int64_t requests[TT_RESOURCES], limits[TT_RESOURCES]; /* 0: not set */
+};
+
+/* Returns "cpu" or "memory". */
+const char *tt_resource_name(enum tt_resource resource);
+int64_t tt_amount_parse(enum tt_resource resource, struct tt_str quantity);
+/* Returns the amount of a resource in a resource list, such as `requests`. */
+int64_t tt_amount_of(enum tt_resource resource, yyjson_val *list);
+/* Writes an amount as a canonical quantity to `out` and returns it. */
+struct tt_str tt_amount_format(enum tt_resource resource, int64_t amount,
+                               char out[TT_QUANTITY_TEXT_SIZE]);
+/* Returns the size in the `resources` of a container or of a container status. */
+struct tt_size tt_size_of(yyjson_val *container);
+struct tt_size tt_size_of_mut(yyjson_mut_val *container);
+/* Reports whether the request or the limit of a resource differs. */
+bool tt_size_differs(const struct tt_size *a, const struct tt_size *b, enum tt_resource resource);
+bool tt_size_equal(const struct tt_size *a, const struct tt_size *b);
+/* Reports whether the container's resizePolicy requires a restart to go from size `a` to `b`. */
+bool tt_size_needs_restart(yyjson_val *container, const struct tt_size *a, const struct tt_size *b);
+
+/* Reports whether any container of two versions of a pod differs in its resources. */
+bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old);
+/* Validates the resize of the stored pod `old` to `pod`, and adds a cause for each error. */
+void tt_pod_validate_resize(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
+
+#endif

@@ -1,0 +1,194 @@
+/* Sizes a Server from the usage of its Node. A new instance type is recorded in the Server's status
+ * only while the Server is stopped, and the provider applies it at the next start.
+ *
+ * Failure: if the smaller machine is saturated, the previous type returns at the next stop. If it
+ * does not start, the previous type returns at once. */
+#include "model/kinds/infra/power.h"
+#include "reconciler/autoscaling/vpa.h"
+
+enum { SATURATED_PERCENT = 90, WINDOW_MS_MIN = 240000, HOLD_MS = 8 * 86400 * 1000 };
+
+/* Reports whether the Node runs on the Server, whose name any tenant can choose. */
+static bool has_address(const struct tt_view *node, const struct tt_view *server)
+{
+    struct tt_str address = tt_view_str(server, "status.address");
+    yyjson_val *entry;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(node->root, "status.addresses"), i, n, entry)
+    {
+        if (address.len > 0 && tt_str_eq(address, tt_json_get_str(entry, "address"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int vpa_observe_server(struct vpa_pass *vpa, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""),
+                                      vpa->target.ref.name};
+    const struct tt_metrics_target target = {TT_STR(""), ref.name, TT_STR("")};
+    struct tt_view node;
+    struct tt_metrics metrics;
+    int r = tt_pass_get(vpa->pass, &ref, &node, err);
+    if (r != TT_OK || node.root == NULL || !has_address(&node, &vpa->target)) {
+        vpa_report(vpa, true, "NoMetrics",
+                   "no Node has the Server's name and address; run the node agent on the machine");
+        return r;
+    }
+    vpa->workload = (struct tt_workload_ref){TT_STR(""), TT_STR("Node"), ref.name};
+    vpa_add_container(vpa, TT_STR("machine"), NULL);
+    /* A shorter window is dominated by the machine's start. */
+    if (tt_metric_store_get(vpa->metrics, &target, TT_METRICS_WINDOW_MAX_MS, &metrics) &&
+        metrics.window_ms >= WINDOW_MS_MIN) {
+        vpa->containers[0].has_live = true;
+        vpa->containers[0].live = metrics.usage;
+    }
+    return TT_OK;
+}
+
+static int set_type(struct vpa_pass *vpa, struct tt_str type, struct tt_err *err)
+{
+    struct tt_object server;
+    int r = tt_pass_edit(vpa->pass, &vpa->target, &server, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    vpa->is_full |= !tt_json_set_str(server.doc, server.root, "status.instanceType", type);
+    tt_pass_event(vpa->pass, &vpa->target, TT_EVENT_NORMAL, "Resized",
+                  "VerticalPodAutoscaler %.*s changed the instance type to %.*s",
+                  TT_STR_ARG(vpa->view->ref.name), TT_STR_ARG(type));
+    return tt_pass_update_status(vpa->pass, &vpa->target, &server, err);
+}
+
+static void record(struct vpa_pass *vpa, struct tt_str type, struct tt_str previous)
+{
+    yyjson_mut_doc *doc = vpa->object.doc;
+    vpa_set(vpa, "status.rollout.instanceType", yyjson_mut_strncpy(doc, type.ptr, type.len));
+    vpa_set(vpa, "status.rollout.previousInstanceType",
+            yyjson_mut_strncpy(doc, previous.ptr, previous.len));
+}
+
+static bool has_failed_to_start(const struct vpa_pass *vpa)
+{
+    return tt_str_eq_c(tt_json_get_str(tt_view_condition(&vpa->target, "Ready"), "reason"),
+                       "StartFailed");
+}
+
+/* Returns why the change from `previous` to `current` must be undone, or NULL. */
+static const char *find_regression(const struct vpa_pass *vpa,
+                                   const struct tt_instance_type *current,
+                                   const struct tt_instance_type *previous)
+{
+    const struct tt_resource_usage *live = &vpa->containers[0].live;
+    if (has_failed_to_start(vpa)) {
+        return "the machine did not start";
+    }
+    if (current->millicores < previous->millicores &&
+        live->cpu_nanocores / 10000 > (uint64_t)current->millicores * SATURATED_PERCENT) {
+        return "the machine's CPU was saturated";
+    }
+    return current->memory_bytes < previous->memory_bytes &&
+                   live->memory_bytes > (uint64_t)current->memory_bytes * SATURATED_PERCENT / 100
+               ? "the machine's memory was saturated"
+               : NULL;
+}
+
+/* Watches the latest change. Returns true while a rollback keeps the previous type. */
+static bool watch(struct vpa_pass *vpa, const struct tt_prices *prices, struct tt_price_query query,
+                  const struct tt_instance_type *current)
+{
+    struct tt_instance_type previous;
+    query.sku = tt_view_str(vpa->view, "status.rollout.previousInstanceType");
+    const char *cause =
+        vpa->phase == VPA_APPLIED && tt_price_type(prices, &query, vpa->pass->now_ms, &previous)
+            ? find_regression(vpa, current, &previous)
+            : NULL;
+    if (cause != NULL) {
+        vpa_enter(vpa, VPA_ROLLED_BACK, TT_STR(""), cause);
+        record(vpa, current->sku, query.sku);
+        tt_pass_event(vpa->pass, vpa->view, TT_EVENT_WARNING, "RolledBack",
+                      "Restoring the instance type %.*s at the next start: %s",
+                      TT_STR_ARG(query.sku), cause);
+    }
+    return vpa->phase == VPA_ROLLED_BACK && vpa->pass->now_ms - vpa->phase_ms < HOLD_MS;
+}
+
+static int apply(struct vpa_pass *vpa, const struct tt_instance_type *current,
+                 const struct tt_instance_type *best, struct tt_err *err)
+{
+    int64_t history_s =
+        tt_view_i64(vpa->view, "spec.updatePolicy.minHistorySeconds", VPA_HISTORY_S);
+    bool is_smaller =
+        best->millicores < current->millicores || best->memory_bytes < current->memory_bytes;
+    if (tt_str_eq(best->sku, current->sku) ||
+        (is_smaller && (int64_t)vpa->containers[0].estimate.history_s < history_s)) {
+        return TT_OK;
+    }
+    if (!tt_server_is_stopped(vpa->target.root)) {
+        vpa_report(vpa, false, "AwaitingStop",
+                   "the instance type changes while the Server is stopped");
+        return TT_OK;
+    }
+    vpa_enter(vpa, VPA_APPLIED, TT_STR(""), "");
+    record(vpa, best->sku, current->sku);
+    return set_type(vpa, best->sku, err);
+}
+
+/* Publishes the cheapest type that fits the estimate. Returns false if there is none. */
+static bool choose(struct vpa_pass *vpa, const struct tt_prices *prices,
+                   const struct tt_price_query *query, const struct tt_instance_type *current,
+                   struct tt_instance_type *ret_best)
+{
+    const int64_t *target = vpa->containers[0].estimate.target;
+    const struct tt_instance_type needed = {
+        .millicores = target[TT_CPU] > 0 ? target[TT_CPU] : current->millicores,
+        .memory_bytes = target[TT_MEMORY] > 0 ? target[TT_MEMORY] : current->memory_bytes};
+    char text[TT_MONEY_TEXT_SIZE];
+    if (!vpa->containers[0].has_estimate) {
+        return false;
+    }
+    if (!tt_price_cheapest_type(prices, query, &needed, vpa->pass->now_ms, ret_best)) {
+        *ret_best = *current;
+        vpa_report(vpa, true, "NoInstanceType",
+                   "no PriceBook has a type of this family that is large enough");
+    }
+    int64_t saving = tt_money_scale(current->rate - ret_best->rate, TT_HOURS_PER_MONTH, 1);
+    vpa_set(vpa, "status.recommendation.instanceType",
+            yyjson_mut_strncpy(vpa->object.doc, ret_best->sku.ptr, ret_best->sku.len));
+    vpa_set(vpa, "status.recommendation.monthlySaving",
+            yyjson_mut_strcpy(vpa->object.doc, tt_arena_printf(vpa->pass->arena, "%s %s",
+                                                               tt_money_format(saving, 2, text),
+                                                               tt_prices_currency(prices))));
+    return true;
+}
+
+int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err)
+{
+    const struct tt_prices *prices = tt_price_cache_get(vpa->prices, vpa->pass->version);
+    struct tt_price_query query = tt_price_query_of_server(tt_json_get(vpa->target.root, "spec"));
+    struct tt_str chosen = tt_view_str(&vpa->target, "status.instanceType");
+    struct tt_str previous = tt_view_str(vpa->view, "status.rollout.previousInstanceType");
+    struct tt_instance_type current, best;
+    query.sku = chosen.len > 0 ? chosen : query.sku;
+    if (!tt_price_type(prices, &query, vpa->pass->now_ms, &current)) {
+        vpa_report(vpa, true, "Unpriced",
+                   "no PriceBook has the price, cpu and memory of the instance type \"%.*s\"",
+                   TT_STR_ARG(query.sku));
+        return TT_OK;
+    }
+    bool has_best = choose(vpa, prices, &query, &current, &best);
+    if (!vpa->may_act) {
+        return TT_OK;
+    }
+    if (tt_json_get(vpa->target.root, "spec.aws") == NULL) {
+        vpa_report(vpa, true, "ConfigUnsupported",
+                   "only EC2 instances can be resized; set updateMode to Off");
+        return TT_OK;
+    }
+    if (!watch(vpa, prices, query, &current)) {
+        return has_best ? apply(vpa, &current, &best, err) : TT_OK;
+    }
+    bool is_down = tt_server_is_stopped(vpa->target.root) || has_failed_to_start(vpa);
+    return is_down && !tt_str_eq(previous, current.sku) ? set_type(vpa, previous, err) : TT_OK;
+}

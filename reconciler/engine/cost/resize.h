@@ -1,0 +1,19 @@
+/* In-place resizes of pods, for controllers.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the engine's loop.
+ * Errors: as documented per function. */
+#ifndef RECONCILER_ENGINE_COST_RESIZE_H
+#define RECONCILER_ENGINE_COST_RESIZE_H
+
+#include "reconciler/engine/controller.h"
+
+/* Reports whether an update of a pod changes its containers, as a resize does. */
+bool tt_observe_is_resized(struct tt_observer *observer, const struct tt_change *change);
+/* Adds a resize of the pod to the resources in the edited copy `object`, with the admission of
+ * pods/resize. Returns TT_EINVALID if the pod cannot be resized in place, and TT_EFORBIDDEN if a
+ * quota, a LimitRange, a policy or the node's size prevents it. */
+int tt_pass_resize(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                   struct tt_err *err) TT_MUST_USE;
+
+#endif

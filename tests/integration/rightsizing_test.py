@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""Tests in-place resize and the VerticalPodAutoscaler with real containers.
+
+Usage: rightsizing_test.py [--seed N] [unittest arguments]
+"""
+import sys
+import unittest
+
+from cluster import SKIP, Cluster, run_tests, wait_for
+from containers_test import PODS, container, pod
+from nodes import Nodes, skip_reason
+
+NS = "/api/v1/namespaces/default"
+VPAS = "/apis/autoscaling.k8s.io/v1/namespaces/default/verticalpodautoscalers"
+RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+PATCH = {"Content-Type": "application/strategic-merge-patch+json"}
+IDLE = "trap exit TERM; sleep 1000 & wait"
+# Prints the memory limit and the CPU quota on cgroup v1 or v2.
+LIMITS = """cd /sys/fs/cgroup; cat memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us 2>/dev/null ||
+cat memory.max cpu.max"""
+
+
+def size(cpu, memory, cpu_limit, memory_limit):
+    return {"requests": {"cpu": cpu, "memory": memory},
+            "limits": {"cpu": cpu_limit, "memory": memory_limit}}  # fmt: skip
+
+
+def status_of(pod_object):
+    return (pod_object["status"].get("containerStatuses") or [{}])[0]
+
+
+SMALL = size("10m", "16Mi", "500m", "32Mi")
+
+
+class Rightsizing(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.node = cls.enterClassContext(Nodes(cls.cluster, 1))["n1"]
+
+    def create(self, path, body):
+        return self.cluster.call("POST", path, body, codes=(201,))
+
+    def wait(self, name, what, condition):
+        def check():
+            found = self.cluster.call("GET", f"{PODS}/{name}")
+            return condition(found) and found
+
+        return wait_for(f"pod {name}: {what}", check)
+
+    def start(self, name, resources=SMALL, **more):
+        self.create(PODS, pod(name, container(IDLE, resources=resources, **more)))
+        return self.wait(name, "runs", lambda p: status_of(p).get("ready"))
+
+    def resize(self, name, resources, code=200, path="/resize"):
+        body = {"spec": {"containers": [{"name": "main", "resources": resources}]}}
+        with self.cluster.client() as client:
+            response = client.call("PATCH", f"{PODS}/{name}{path}", body, PATCH)
+        self.assertEqual(response.code, code, response.text)
+        return response.text
+
+    def wait_size(self, name, resources):
+        return self.wait(name, f"has {resources}", lambda p: "resize" not in p["status"]
+                         and status_of(p).get("ready")
+                         and status_of(p).get("resources") == resources)  # fmt: skip
+
+    def limits(self, pod_object):
+        container_id = status_of(pod_object)["containerID"].rpartition("/")[2]
+        return self.node.execute(container_id, "sh", "-c", LIMITS).split()[:2]
+
+    def test_resize_changes_the_cgroup_and_restarts_only_by_policy(self):
+        policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
+        self.start("live")
+        self.start("policy", resizePolicy=policy)
+        larger = size("20m", "24Mi", "700m", "64Mi")
+        for name, restarts in (("live", 0), ("policy", 1)):
+            self.resize(name, larger)
+            resized = self.wait_size(name, larger)
+            self.assertEqual(status_of(resized)["restartCount"], restarts)
+            self.assertEqual(self.limits(resized), [str(64 << 20), "70000"])
+        self.node.agent.stop()
+        self.resize("live", SMALL)
+        self.node.agent.start()
+        self.assertEqual(self.limits(self.wait_size("live", SMALL)), [str(32 << 20), "50000"])
+
+    def test_invalid_resizes_are_rejected(self):
+        self.start("fixed")
+        self.assertIn("QOS Class", self.resize("fixed", size("1", "32Mi", "1", "32Mi"), 422))
+        self.assertIn("cannot be removed", self.resize("fixed", {"limits": {"cpu": None}}, 422))
+        storage = {"limits": {"ephemeral-storage": "1Gi"}}
+        self.assertIn("only cpu and memory", self.resize("fixed", storage, 422))
+        self.assertIn("allocatable", self.resize("fixed", size("9k", "16Mi", "9k", "32Mi"), 403))
+        self.resize("fixed", {"limits": {"cpu": "1"}}, 422, path="")
+        quota = {"metadata": {"name": "q"}, "spec": {"hard": {"limits.memory": "4Gi"}}}
+        self.create(f"{NS}/resourcequotas", quota)
+        self.addCleanup(self.cluster.call, "DELETE", f"{NS}/resourcequotas/q")
+
+        def used():
+            status = self.cluster.call("GET", f"{NS}/resourcequotas/q").get("status", {})
+            return status.get("used", {}).get("limits.memory")
+
+        before = wait_for("the quota's usage", used)
+        self.assertIn("exceeded quota", self.resize("fixed", {"limits": {"memory": "5Gi"}}, 403))
+        self.resize("fixed", {"limits": {"memory": "1Gi"}})
+        self.assertNotEqual(used(), before)
+        self.resize("fixed", SMALL)
+        wait_for("the quota is released", lambda: used() == before)
+
+    def test_increase_is_deferred_until_it_fits(self):
+        self.start("grows")
+        cpu = self.cluster.call("GET", "/api/v1/nodes/n1")["status"]["allocatable"]["cpu"]
+        most = f"{(int(cpu[:-1]) if cpu.endswith('m') else int(cpu) * 1000) * 6 // 10 + 1}m"
+        large = size(most, "16Mi", most, "32Mi")
+        self.start("holder", large)
+        self.resize("grows", large)
+        deferred = self.wait("grows", "deferred", lambda p: p["status"].get("resize") == "Deferred")
+        self.assertEqual(status_of(deferred)["resources"], SMALL)
+        self.resize("holder", SMALL)
+        self.wait_size("grows", large)
+        self.resize("grows", SMALL)
+        self.start("newcomer", large)  # the scheduler has released both decreases
+        self.resize("newcomer", SMALL)
+
+    def test_vpa_needs_the_permission_to_resize(self):
+        self.cluster.issue("user", "bob")
+        rule = {"apiGroups": ["autoscaling.k8s.io"], "resources": ["*"], "verbs": ["*"]}
+        self.create(f"{RBAC}/roles", {"metadata": {"name": "vpa"}, "rules": [rule]})
+        self.create(f"{RBAC}/rolebindings", {
+            "metadata": {"name": "vpa"}, "roleRef": {"kind": "Role", "name": "vpa"},
+            "subjects": [{"kind": "User", "name": "bob"}]})  # fmt: skip
+        vpa = {"metadata": {"name": "bob"}, "spec": {"targetRef": {"kind": "Job", "name": "x"}}}
+        with self.cluster.client(user="bob") as bob:
+            wait_for("the refusal", lambda: "pods/resize" in bob.call("POST", VPAS, vpa).text)
+            vpa["spec"]["updatePolicy"] = {"updateMode": "Off"}
+            self.assertEqual(bob.call("POST", VPAS, vpa).code, 201)
+
+    def test_vpa_rolls_back_after_an_oom_kill(self):
+        original = size("25m", "128Mi", "1", "128Mi")
+        labels = {"app": "web"}
+        # PID 1 needs 60 MB as soon as its limit drops below 100 MB.
+        script = f"""trap exit TERM; limit() {{ ({LIMITS}) | head -1; }}
+while [ $(limit) -gt 100000000 ]; do sleep 1; done; exec dd if=/dev/zero of=/dev/null bs=60M"""
+        spec = pod("web", container(script, resources=original))["spec"]
+        self.create("/apis/apps/v1/namespaces/default/deployments", {
+            "metadata": {"name": "web"},
+            "spec": {"replicas": 2, "selector": {"matchLabels": labels},
+                     "template": {"metadata": {"labels": labels}, "spec": spec}}})  # fmt: skip
+
+        def pods():
+            return self.cluster.call("GET", f"{PODS}?labelSelector=app%3Dweb")["items"]
+
+        wait_for("the pods", lambda: [status_of(p).get("ready") for p in pods()] == [True] * 2)
+        policy = {"containerName": "*", "controlledResources": ["memory"]}
+        self.create(VPAS, {"metadata": {"name": "web"}, "spec": {
+            "targetRef": {"kind": "Deployment", "name": "web"},
+            "updatePolicy": {"minHistorySeconds": 0, "canarySeconds": 60},
+            "resourcePolicy": {"containerPolicies": [policy]}}})  # fmt: skip
+
+        def rollout():
+            return self.cluster.call("GET", f"{VPAS}/web")["status"].get("rollout", {})
+
+        wait_for("the rollback", lambda: rollout().get("phase") == "RolledBack")
+        self.assertIn("OOM-killed", rollout()["message"])
+        wait_for("the original size", lambda: all(
+            p["spec"]["containers"][0]["resources"] == original for p in pods()))  # fmt: skip
+        self.assertEqual(min(p["metadata"]["generation"] for p in pods()) + 2,
+                         max(p["metadata"]["generation"] for p in pods()))  # fmt: skip
+
+
+if __name__ == "__main__":
+    if reason := skip_reason():
+        print(f"skipped: {reason}")
+        sys.exit(SKIP)
+    run_tests(__doc__)

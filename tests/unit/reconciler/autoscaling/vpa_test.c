@@ -1,0 +1,322 @@
+/* Tests the VerticalPodAutoscaler's recommender, rollouts and Server sizing. */
+#include <stdio.h>
+
+#include "model/kinds/autoscaling/pod_size.h"
+#include "reconciler/autoscaling/autoscaling.h"
+#include "reconciler/autoscaling/vpa_recommend.h"
+#include "tests/unit/reconciler/settle.h"
+
+#define MI(n) ((uint64_t)(n) << 20)
+#define CONTAINERS                                                                                 \
+    "\"containers\":[{\"name\":\"main\",\"image\":\"i\",\"resources\":{"                           \
+    "\"requests\":{\"cpu\":\"300m\",\"memory\":\"1Gi\"},"                                          \
+    "\"limits\":{\"cpu\":\"1\",\"memory\":\"2Gi\"}}}]"
+#define VPA    world_ref("autoscaling.k8s.io", "verticalpodautoscalers", "t", "v")
+#define SERVER world_ref("infra.tutti.dev", "servers", "t", "db")
+
+struct fixture {
+    struct world *world;
+    struct tt_metric_store *metrics;
+    struct tt_resource_usage usage; /* of every pod and of the Node */
+    size_t pod_count;
+};
+
+static struct tt_object_ref pod_ref(size_t i)
+{
+    static const char *const names[] = {"web-0", "web-1", "web-2"};
+    return world_ref("", "pods", "t", names[i]);
+}
+
+static yyjson_val *stored(struct fixture *f, struct tt_object_ref ref)
+{
+    TT_AUTO(tt_pass) pass = world_pass(f->world);
+    struct tt_view view;
+    yyjson_doc *doc;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    tt_arena_reset(f->world->scratch);
+    assert_int_equal(tt_json_read(f->world->scratch, view.item->value.bytes, &doc, NULL), 0);
+    return yyjson_doc_get_root(doc);
+}
+
+static const char *text(struct fixture *f, struct tt_object_ref ref, const char *dotted)
+{
+    const char *value = yyjson_get_str(tt_json_get(stored(f, ref), dotted));
+    return value != NULL ? value : "";
+}
+
+static struct tt_size size_of(struct fixture *f, size_t pod)
+{
+    return tt_size_of(
+        yyjson_arr_get_first(tt_json_get(stored(f, pod_ref(pod)), "spec.containers")));
+}
+
+static void set(struct fixture *f, struct tt_object_ref ref, const char *dotted, const char *json)
+{
+    struct tt_pass *pass = world_pass(f->world);
+    struct tt_view view;
+    struct tt_object object;
+    yyjson_doc *doc;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(json), &doc, NULL), 0);
+    assert_true(tt_json_set(object.doc, object.root, dotted,
+                            yyjson_val_mut_copy(object.doc, yyjson_doc_get_root(doc))));
+    assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), 0);
+    world_commit(f->world, pass);
+}
+
+/* Reports the pod's desired size as actual, as its agent would. */
+static void report(struct fixture *f, size_t pod, bool is_ready)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    char now[TT_TIME_TEXT_SIZE];
+    (void)tt_time_format(f->world->now_ms, now);
+    tt_buf_init(&json, 4096);
+    tt_buf_c(&json, "{\"phase\":\"Running\",\"conditions\":[");
+    for (size_t i = 0; i < 2; i++) {
+        tt_buf_printf(&json, "{\"type\":\"%s\",\"status\":\"%s\",\"lastTransitionTime\":\"%s\"}%s",
+                      i == 0 ? "Ready" : "ContainersReady", is_ready ? "True" : "False", now,
+                      i == 0 ? "," : "]");
+    }
+    tt_buf_printf(&json,
+                  ",\"containerStatuses\":[{\"name\":\"main\",\"ready\":%s,\"state\":{"
+                  "\"running\":{\"startedAt\":\"2023-01-01T00:00:00Z\"}},\"resources\":",
+                  is_ready ? "true" : "false");
+    yyjson_val *containers = tt_json_get(stored(f, pod_ref(pod)), "spec.containers");
+    tt_json_write(&json, yyjson_obj_get(yyjson_arr_get_first(containers), "resources"));
+    tt_buf_c(&json, "}]}");
+    set(f, pod_ref(pod), "status", json.ptr);
+}
+
+static void sample(struct fixture *f, const struct tt_metrics_target *target)
+{
+    const struct tt_workload_ref workload = {target->ns, TT_STR("Pod"), target->name};
+    struct tt_metrics metrics = {.window_ms = 1000,
+                                 .usage = f->usage,
+                                 .container_count = target->ns.len > 0,
+                                 .containers = {{"main", f->usage}}};
+    if (tt_metric_store_put(f->metrics, target, TT_STR("db"), &metrics)) {
+        return;
+    }
+    assert_int_equal(tt_metric_store_register(f->metrics, target, TT_STR("db"), &workload, NULL),
+                     0);
+    assert_true(tt_metric_store_put(f->metrics, target, TT_STR("db"), &metrics));
+}
+
+static void run_for(struct fixture *f, unsigned seconds)
+{
+    for (unsigned s = 0; s < seconds; s++) {
+        f->world->now_ms += 1000;
+        sample(f, &(struct tt_metrics_target){TT_STR(""), TT_STR("db"), TT_STR("node")});
+        for (size_t i = 0; i < f->pod_count; i++) {
+            sample(f, &(struct tt_metrics_target){TT_STR("t"), pod_ref(i).name,
+                                                  tt_str_c(text(f, pod_ref(i), "metadata.uid"))});
+        }
+        world_run(f->world);
+    }
+}
+
+static void add_pod(struct fixture *f)
+{
+    char json[1024];
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"web-%zu\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+        "\"kind\":\"StatefulSet\",\"name\":\"web\",\"uid\":\"u\",\"controller\":true}]},"
+        "\"spec\":{" CONTAINERS "}}",
+        f->pod_count);
+    world_create(f->world, "v1", "Pod", "t", json);
+    report(f, f->pod_count++, true);
+}
+
+static void add_vpa(struct fixture *f, const char *kind, const char *policy)
+{
+    char json[1024];
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"v\"},\"spec\":{\"targetRef\":{\"kind\":\"%s\",\"name\":\"%s\"},"
+        "\"updatePolicy\":{\"canarySeconds\":10,%s}}}",
+        kind, strcmp(kind, "Server") == 0 ? "db" : "web", policy);
+    world_create(f->world, "autoscaling.k8s.io/v1", "VerticalPodAutoscaler", "t", json);
+    run_for(f, 1);
+}
+
+static int setup(void **state)
+{
+    struct fixture *f = *state = TT_NEW(struct fixture);
+    f->world = world_new();
+    f->metrics = tt_metric_store_new(&f->world->clock);
+    f->usage = (struct tt_resource_usage){100000000, MI(200), 0};
+    world_add(f->world, tt_vpa_controller_new(&(struct tt_domain_env){.metrics = f->metrics}));
+    world_create(
+        f->world, "apps/v1", "StatefulSet", "t",
+        "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+        "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{" CONTAINERS "}}}}");
+    add_pod(f);
+    add_pod(f);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    tt_metric_store_free(f->metrics);
+    world_free(f->world);
+    tt_free(f);
+    return 0;
+}
+
+static void memory_follows_an_old_peak_and_cpu_forgets_it(void **state)
+{
+    TT_AUTO_FREE struct tt_usage_hour *hours = tt_xcalloc(190, sizeof *hours);
+    struct vpa_usage usage = {.hours = hours, .now_ms = UINT64_C(190) * TT_USAGE_HOUR_MS};
+    struct vpa_estimate estimate;
+    (void)state;
+    assert_false(vpa_recommend(&usage, &estimate));
+    for (; usage.hour_count < 190; usage.hour_count++) {
+        bool is_old = usage.hour_count < 48;
+        hours[usage.hour_count] =
+            (struct tt_usage_hour){.hour = usage.hour_count,
+                                   .covered_s = 3600,
+                                   .cpu_p95_nanocores = is_old ? 2000000000 : 200000000,
+                                   .memory_peak_bytes = MI(100)};
+    }
+    hours[0].memory_peak_bytes = MI(1000);
+    assert_true(vpa_recommend(&usage, &estimate));
+    assert_int_equal(estimate.target[TT_CPU], 230);
+    assert_int_equal(estimate.target[TT_MEMORY], MI(1150));
+    hours[0].memory_peak_bytes = UINT64_MAX;
+    assert_true(vpa_recommend(&usage, &estimate));
+    assert_int_equal(estimate.target[TT_MEMORY], TT_AMOUNT_MAX);
+}
+
+static void off_and_short_history_only_recommend(void **state)
+{
+    struct fixture *f = *state;
+    add_vpa(f, "StatefulSet", "\"updateMode\":\"Off\",\"minHistorySeconds\":0");
+    yyjson_val *list =
+        tt_json_get(stored(f, VPA), "status.recommendation.containerRecommendations");
+    assert_string_equal(yyjson_get_str(tt_json_get(yyjson_arr_get_first(list), "target.cpu")),
+                        "115m");
+    set(f, VPA, "spec.updatePolicy", "{\"updateMode\":\"Auto\"}");
+    run_for(f, 80);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "");
+    assert_int_equal(size_of(f, 0).requests[TT_CPU] + size_of(f, 1).requests[TT_CPU], 600);
+}
+
+/* Starts a decrease and returns the canary. */
+static size_t start_canary(struct fixture *f)
+{
+    add_vpa(f, "StatefulSet", "\"minHistorySeconds\":0");
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "Canary");
+    size_t canary = strcmp(text(f, VPA, "status.rollout.pod"), "web-1") == 0;
+    assert_int_equal(size_of(f, canary).requests[TT_MEMORY], MI(230));
+    assert_int_equal(size_of(f, canary).limits[TT_MEMORY], MI(460));
+    assert_int_equal(size_of(f, 1 - canary).requests[TT_MEMORY], MI(1024));
+    report(f, canary, true);
+    return canary;
+}
+
+static void assert_rolled_back(struct fixture *f, const char *cause)
+{
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "RolledBack");
+    assert_non_null(strstr(text(f, VPA, "status.rollout.message"), cause));
+    for (size_t i = 0; i < f->pod_count; i++) {
+        assert_int_equal(size_of(f, i).requests[TT_CPU], 300);
+        assert_int_equal(size_of(f, i).limits[TT_CPU], 1000);
+        report(f, i, true);
+    }
+    f->usage.throttled_permille = 0;
+    run_for(f, 400);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "RolledBack");
+}
+
+static void rollout_reaches_all_pods_and_throttling_reverts_it(void **state)
+{
+    struct fixture *f = *state;
+    size_t canary = start_canary(f);
+    run_for(f, 15);
+    assert_int_equal(size_of(f, 1 - canary).requests[TT_CPU], 115);
+    add_pod(f);
+    assert_int_equal(size_of(f, 2).requests[TT_CPU], 115);
+    f->usage.throttled_permille = 900;
+    run_for(f, 40);
+    assert_rolled_back(f, "throttled");
+}
+
+static void failing_probe_reverts_the_canary(void **state)
+{
+    struct fixture *f = *state;
+    report(f, start_canary(f), false);
+    run_for(f, 4);
+    assert_rolled_back(f, "readiness probe");
+}
+
+static void resource_of_an_hpa_is_not_changed(void **state)
+{
+    struct fixture *f = *state;
+    world_create(f->world, "autoscaling/v2", "HorizontalPodAutoscaler", "t",
+                 "{\"metadata\":{\"name\":\"h\"},\"spec\":{\"maxReplicas\":3,\"scaleTargetRef\":"
+                 "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"name\":\"web\"}}}");
+    assert_int_equal(size_of(f, start_canary(f)).requests[TT_CPU], 300);
+}
+
+static void set_power(struct fixture *f, const char *state)
+{
+    set(f, SERVER, "spec.powerState", state);
+    set(f, SERVER, "status.powerState", state);
+    run_for(f, 3);
+}
+
+static void server_changes_type_only_while_stopped(void **state)
+{
+    struct fixture *f = *state;
+    f->pod_count = 0;
+    world_create(f->world, "cost.tutti.dev/v1", "PriceBook", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"prices\":["
+                 "{\"provider\":\"aws\",\"sku\":\"t3.large\",\"price\":0.08,\"cpu\":\"2\","
+                 "\"memory\":\"8Gi\"},"
+                 "{\"provider\":\"aws\",\"sku\":\"t3.small\",\"price\":0.02,\"cpu\":\"2\","
+                 "\"memory\":\"2Gi\"},"
+                 "{\"provider\":\"aws\",\"sku\":\"t4g.small\",\"price\":0.01,\"cpu\":\"2\","
+                 "\"memory\":\"2Gi\"}]}}");
+    world_create(
+        f->world, "infra.tutti.dev/v1", "Server", "t",
+        "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"aws\":{\"region\":\"r\",\"imageId\":\"ami-1\","
+        "\"instanceType\":\"t3.large\",\"credentialsSecretRef\":{\"name\":\"s\"}}}}");
+    world_create(f->world, "v1", "Node", "", "{\"metadata\":{\"name\":\"db\"}}");
+    set(f, world_ref("", "nodes", "", "db"), "status.addresses",
+        "[{\"type\":\"InternalIP\",\"address\":\"10.0.0.1\"}]");
+    add_vpa(f, "Server", "\"minHistorySeconds\":0");
+    run_for(f, 300);
+    assert_string_equal(text(f, VPA, "status.recommendation.instanceType"),
+                        ""); /* another machine */
+    set(f, SERVER, "status.address", "\"10.0.0.1\"");
+    run_for(f, 3);
+    assert_string_equal(text(f, VPA, "status.recommendation.instanceType"), "t3.small");
+    assert_string_equal(text(f, VPA, "status.recommendation.monthlySaving"), "43.80 USD");
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "");
+    set_power(f, "\"Stopped\"");
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "t3.small");
+    set_power(f, "\"Running\"");
+    f->usage.memory_bytes = MI(2000);
+    run_for(f, 20);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "RolledBack");
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "t3.small");
+    set_power(f, "\"Stopped\"");
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "t3.large");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(memory_follows_an_old_peak_and_cpu_forgets_it),
+        cmocka_unit_test_setup_teardown(off_and_short_history_only_recommend, setup, teardown),
+        cmocka_unit_test_setup_teardown(rollout_reaches_all_pods_and_throttling_reverts_it, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(failing_probe_reverts_the_canary, setup, teardown),
+        cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
+        cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
