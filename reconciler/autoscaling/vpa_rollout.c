@@ -247,8 +247,8 @@ static int resize_canary(struct vpa_pass *vpa, struct tt_str *ret_name, struct t
     return r;
 }
 
-/* Starts a rollout if the recommendation has moved. Sets *ret_has_started. */
-static int start(struct vpa_pass *vpa, bool *ret_has_started, struct tt_err *err)
+/* Starts a rollout if the recommendation has moved. */
+static int start(struct vpa_pass *vpa, struct tt_err *err)
 {
     struct vpa_container *before = tt_arena_alloc(vpa->pass->arena, sizeof vpa->containers);
     struct tt_str canary = TT_STR("");
@@ -256,10 +256,10 @@ static int start(struct vpa_pass *vpa, bool *ret_has_started, struct tt_err *err
         return TT_TOO_LARGE(err, "the pass");
     }
     memcpy(before, vpa->containers, sizeof vpa->containers);
-    *ret_has_started = plan(vpa);
-    int r = *ret_has_started ? resize_canary(vpa, &canary, err) : TT_OK;
-    *ret_has_started &= r == TT_OK && !vpa->is_failing;
-    if (!*ret_has_started) {
+    bool has_started = plan(vpa);
+    int r = has_started ? resize_canary(vpa, &canary, err) : TT_OK;
+    has_started &= r == TT_OK && !vpa->is_failing;
+    if (!has_started) {
         memcpy(vpa->containers, before, sizeof vpa->containers);
     } else {
         vpa_enter(vpa, canary.len > 0 ? VPA_CANARY : VPA_APPLIED, canary, "");
@@ -290,10 +290,23 @@ static void watch_canary(struct vpa_pass *vpa)
     }
 }
 
+/* Reports whether a pod with the new requests is not resized and ready yet. A pod whose node defers
+ * the resize is unaffected, so it does not hold up the others. */
+static bool is_waiting(const struct vpa_pass *vpa)
+{
+    for (size_t i = 0; i < vpa->pod_count; i++) {
+        const struct vpa_pod *pod = &vpa->pods[i];
+        if (pod->has[VPA_NEW] && !pod->is_deferred && !(pod->is_ready && pod->is_settled)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int vpa_roll_out(struct vpa_pass *vpa, struct tt_err *err)
 {
     struct tt_str name = TT_STR("");
-    bool has_started = false, is_waiting = false;
+    int r = TT_OK;
     if (vpa->phase == VPA_CANARY) {
         watch_canary(vpa);
         return TT_OK;
@@ -301,23 +314,12 @@ int vpa_roll_out(struct vpa_pass *vpa, struct tt_err *err)
     if (vpa->regression != NULL) {
         return TT_OK; /* the next pass compares the pods with the restored requests */
     }
-    int r = vpa->phase == VPA_ROLLED_BACK ? resize_next(vpa, VPA_PREVIOUS, &name, err) : TT_OK;
-    if (r == TT_OK && name.len == 0) {
-        r = start(vpa, &has_started, err);
+    /* Pods converge first, so that a moving recommendation does not only resize canaries. */
+    if (vpa->phase == VPA_APPLIED && is_waiting(vpa)) {
+        bool is_recent = vpa->pass->now_ms - vpa->phase_ms < CANARY_GRACE_MS;
+        tt_pass_requeue_after(vpa->pass, is_recent ? VPA_BUSY_POLL_MS : VPA_POLL_MS);
+    } else if (vpa->phase != VPA_NONE) {
+        r = resize_next(vpa, vpa->phase == VPA_APPLIED ? VPA_NEW : VPA_PREVIOUS, &name, err);
     }
-    if (r != TT_OK || has_started || vpa->phase != VPA_APPLIED) {
-        return r;
-    }
-    /* A pod whose node defers the resize is unaffected, so it does not hold up the others. */
-    for (size_t i = 0; i < vpa->pod_count; i++) {
-        const struct vpa_pod *pod = &vpa->pods[i];
-        is_waiting |= pod->has[VPA_NEW] && !pod->is_deferred && !(pod->is_ready && pod->is_settled);
-    }
-    if (is_waiting) {
-        tt_pass_requeue_after(vpa->pass, vpa->pass->now_ms - vpa->phase_ms < CANARY_GRACE_MS
-                                             ? VPA_BUSY_POLL_MS
-                                             : VPA_POLL_MS);
-        return TT_OK;
-    }
-    return resize_next(vpa, VPA_NEW, &name, err);
+    return r != TT_OK || name.len > 0 ? r : start(vpa, err);
 }
