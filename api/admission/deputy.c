@@ -153,3 +153,50 @@ bool admission_is_reauthorized(const struct tt_admission *admission, const struc
     return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION) ||
            (admission->subject != NULL && sets_annotation(object, old, TT_STACK_ANNOTATION));
 }
+
+bool admission_keeps_author(const struct tt_admission *admission, const struct tt_object *object,
+                            const struct tt_object *old)
+{
+    return old != NULL && !admission_is_reauthorized(admission, object, old) &&
+           tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                         yyjson_mut_obj_get(old->root, "spec"));
+}
+
+struct deputy_write {
+    struct tt_admission *admission;
+    const struct tt_object *object;
+    admission_deputy_check *check;
+};
+
+static int check_write(void *ctx, struct tt_err *err)
+{
+    const struct deputy_write *write = ctx;
+    return write->check(write->admission, write->object, err);
+}
+
+int admission_authorize_deputy(struct tt_admission *admission, const struct tt_object *object,
+                               admission_deputy_check *check, struct tt_err *err)
+{
+    struct deputy_write write = {admission, object, check};
+    return admission_run_as(admission, object, check_write, &write, err);
+}
+
+int admission_authorize_author(struct tt_admission *admission, struct tt_object *object,
+                               admission_deputy_check *check, struct tt_err *err)
+{
+    int r = admission_authorize_deputy(admission, object, check, err);
+    return r != TT_OK ? r : admission_record_author(admission, object, err);
+}
+
+int admission_keep_field(struct tt_object *object, const struct tt_object *old, const char *path,
+                         struct tt_err *err)
+{
+    yyjson_mut_val *stored = tt_json_mut_get(old->root, path);
+    if (stored == NULL) {
+        (void)tt_json_remove_path(object->root, path); /* may be absent */
+        return TT_OK;
+    }
+    return tt_json_set(object->doc, object->root, path, tt_json_copy(object->doc, stored))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the request");
+}

@@ -1,4 +1,4 @@
-/* Deputies: Stacks, StateMachines and Placements, whose controllers act on behalf of an identity.
+/* Deputies: objects such as Stacks and Schedules, whose controllers act on behalf of an identity.
  * That identity is the ServiceAccount in spec.serviceAccountName or else the object's author, the
  * user who last changed its spec. Admission records the author in status.author, which clients
  * cannot write. See ADR 0316.
@@ -44,6 +44,22 @@ int admission_record_author(struct tt_admission *admission, struct tt_object *ob
  * has released to that Stack's later identity. */
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
                                const struct tt_object *old);
+/* Reports whether a write keeps the author, because it updates `old` (NULL for a creation) without
+ * changing the spec or reauthorizing the object. */
+bool admission_keeps_author(const struct tt_admission *admission, const struct tt_object *object,
+                            const struct tt_object *old);
+/* Authorizes the spec of `object` for admission->subject. */
+typedef int admission_deputy_check(struct tt_admission *admission, const struct tt_object *object,
+                                   struct tt_err *err);
+/* Runs `check` through admission_run_as. */
+int admission_authorize_deputy(struct tt_admission *admission, const struct tt_object *object,
+                               admission_deputy_check *check, struct tt_err *err) TT_MUST_USE;
+/* Runs admission_authorize_deputy and, if it passes, records the writer as the author. */
+int admission_authorize_author(struct tt_admission *admission, struct tt_object *object,
+                               admission_deputy_check *check, struct tt_err *err) TT_MUST_USE;
+/* Reverts a write's change to the field at `path`, which only the control plane may set. */
+int admission_keep_field(struct tt_object *object, const struct tt_object *old, const char *path,
+                         struct tt_err *err) TT_MUST_USE;
 
 /* The following functions repeat an admission decision for admission->subject, so that a
  * controller notices a revoked permission. */

@@ -17,35 +17,25 @@ int tt_authorize_idle_policy(struct tt_admission *admission, struct tt_str ns,
     return TT_OK;
 }
 
-struct write {
-    struct tt_admission *admission;
-    const struct tt_object *policy;
-};
-
-static int authorize(void *ctx, struct tt_err *err)
+static int authorize(struct tt_admission *admission, const struct tt_object *policy,
+                     struct tt_err *err)
 {
-    const struct write *write = ctx;
     return tt_authorize_idle_policy(
-        write->admission, tt_object_namespace(write->policy),
-        tt_json_mut_get_str(write->policy->root, "spec.aws.credentialsSecretRef.name"), err);
-}
-
-static int policy_update(struct tt_admission *admission, struct tt_object *policy,
-                         const struct tt_object *old, struct tt_err *err)
-{
-    if (old != NULL && !admission_is_reauthorized(admission, policy, old) &&
-        tt_json_equal(yyjson_mut_obj_get(policy->root, "spec"),
-                      yyjson_mut_obj_get(old->root, "spec"))) {
-        return TT_OK;
-    }
-    int r = admission_run_as(admission, policy, authorize, &(struct write){admission, policy}, err);
-    return r != TT_OK ? r : admission_record_author(admission, policy, err);
+        admission, tt_object_namespace(policy),
+        tt_json_mut_get_str(policy->root, "spec.aws.credentialsSecretRef.name"), err);
 }
 
 static int policy_create(struct tt_admission *admission, struct tt_object *policy,
                          struct tt_err *err)
 {
-    return policy_update(admission, policy, NULL, err);
+    return admission_authorize_author(admission, policy, authorize, err);
+}
+
+static int policy_update(struct tt_admission *admission, struct tt_object *policy,
+                         const struct tt_object *old, struct tt_err *err)
+{
+    return admission_keeps_author(admission, policy, old) ? TT_OK
+                                                          : policy_create(admission, policy, err);
 }
 
 const struct tt_admission_plugin admission_idle_policy_plugin = {

@@ -231,9 +231,7 @@ int admission_placement_write(struct tt_admission *admission, struct tt_object *
                               struct tt_err *err)
 {
     struct write write = {admission, placement, old, check_spec};
-    if (old != NULL && !admission_is_reauthorized(admission, placement, old) &&
-        tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
-                      yyjson_mut_obj_get(old->root, "spec"))) {
+    if (admission_keeps_author(admission, placement, old)) {
         return admission_has_new_owners(placement, old)
                    ? admission_placement_delete(admission, old, err)
                    : TT_OK;

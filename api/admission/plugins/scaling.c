@@ -6,11 +6,6 @@
 #include "api/admission/plugin.h"
 #include "model/cost/schedule.h"
 
-struct write {
-    struct tt_admission *admission;
-    const struct tt_object *object;
-};
-
 static bool may_write(struct tt_admission *admission, struct tt_rbac_request request)
 {
     request.verb = TT_STR("patch");
@@ -94,29 +89,21 @@ int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjs
     return TT_OK;
 }
 
-static int authorize_bound(void *ctx, struct tt_err *err)
+static int authorize_bound(struct tt_admission *admission, const struct tt_object *object,
+                           struct tt_err *err)
 {
-    const struct write *write = ctx;
-    yyjson_mut_val *spec = yyjson_mut_obj_get(write->object->root, "spec");
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     const struct tt_scaling_kind *kind =
         tt_scaling_kind(tt_json_mut_get_str(spec, "targetRef.kind"));
-    if (tt_str_eq_c(tt_json_mut_get_str(spec, "source"), "Safety") &&
-        write->admission->subject != NULL && !admission_is_superuser(write->admission)) {
+    if (tt_str_eq_c(tt_json_mut_get_str(spec, "source"), "Safety") && admission->subject != NULL &&
+        !admission_is_superuser(admission)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "only cluster administrators may use the source Safety; use Override");
     }
     return kind == NULL /* validation rejects it */
                ? TT_OK
-               : tt_authorize_scaling(write->admission, kind, tt_object_namespace(write->object),
+               : tt_authorize_scaling(admission, kind, tt_object_namespace(object),
                                       tt_json_mut_get_str(spec, "targetRef.name"), err);
-}
-
-/* Authorizes the writer, a client or a deputy, to create, change or delete the bound. */
-static int authorize_writer(struct tt_admission *admission, const struct tt_object *bound,
-                            struct tt_err *err)
-{
-    return admission_run_as(admission, bound, authorize_bound, &(struct write){admission, bound},
-                            err);
 }
 
 static int bound_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
@@ -129,24 +116,20 @@ static int bound_removal(struct tt_admission *admission, const struct tt_object_
     }
     struct tt_object bound = {.doc = tt_json_new(admission->arena)};
     bound.root = yyjson_val_mut_copy(bound.doc, stored);
-    return bound.root != NULL ? authorize_writer(admission, &bound, err)
+    return bound.root != NULL ? admission_authorize_deputy(admission, &bound, authorize_bound, err)
                               : TT_TOO_LARGE(err, "the request");
+}
+
+static int bound_create(struct tt_admission *admission, struct tt_object *bound, struct tt_err *err)
+{
+    return admission_authorize_author(admission, bound, authorize_bound, err);
 }
 
 static int bound_update(struct tt_admission *admission, struct tt_object *bound,
                         const struct tt_object *old, struct tt_err *err)
 {
-    int r = old != NULL ? authorize_writer(admission, old, err) : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
-    r = authorize_writer(admission, bound, err);
-    return r != TT_OK ? r : admission_record_author(admission, bound, err);
-}
-
-static int bound_create(struct tt_admission *admission, struct tt_object *bound, struct tt_err *err)
-{
-    return bound_update(admission, bound, NULL, err);
+    int r = admission_authorize_deputy(admission, old, authorize_bound, err);
+    return r != TT_OK ? r : bound_create(admission, bound, err);
 }
 
 const struct tt_admission_plugin admission_scaling_bound_plugin = {
@@ -157,43 +140,37 @@ const struct tt_admission_plugin admission_scaling_bound_plugin = {
     .check_unused = bound_removal,
 };
 
-static int authorize_schedule(void *ctx, struct tt_err *err)
+static int authorize_schedule(struct tt_admission *admission, const struct tt_object *object,
+                              struct tt_err *err)
 {
-    const struct write *write = ctx;
-    yyjson_mut_val *spec = yyjson_mut_obj_get(write->object->root, "spec");
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     const struct tt_object_ref reports = {TT_STR(TT_COST_GROUP), TT_STR("costreports"),
-                                          tt_object_namespace(write->object), TT_STR("")};
-    if (tt_str_eq_c(write->object->kind->kind, "Budget") && write->admission->subject != NULL &&
-        !admission_allows_verb(write->admission, "get", &reports)) {
+                                          tt_object_namespace(object), TT_STR("")};
+    if (tt_str_eq_c(object->kind->kind, "Budget") && admission->subject != NULL &&
+        !admission_allows_verb(admission, "get", &reports)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "a Budget shows spending, which requires permission to get "
                        "costreports.cost.tutti.dev in %.*s",
                        TT_STR_ARG(reports.ns));
     }
-    yyjson_val *frozen = spec != NULL ? admission_freeze(write->admission, spec) : NULL;
+    yyjson_val *frozen = spec != NULL ? admission_freeze(admission, spec) : NULL;
     return spec != NULL && frozen == NULL
                ? TT_TOO_LARGE(err, "the request")
-               : tt_authorize_schedule(write->admission, tt_object_namespace(write->object), frozen,
-                                       err);
-}
-
-static int schedule_update(struct tt_admission *admission, struct tt_object *schedule,
-                           const struct tt_object *old, struct tt_err *err)
-{
-    if (old != NULL && !admission_is_reauthorized(admission, schedule, old) &&
-        tt_json_equal(yyjson_mut_obj_get(schedule->root, "spec"),
-                      yyjson_mut_obj_get(old->root, "spec"))) {
-        return TT_OK;
-    }
-    int r = admission_run_as(admission, schedule, authorize_schedule,
-                             &(struct write){admission, schedule}, err);
-    return r != TT_OK ? r : admission_record_author(admission, schedule, err);
+               : tt_authorize_schedule(admission, tt_object_namespace(object), frozen, err);
 }
 
 static int schedule_create(struct tt_admission *admission, struct tt_object *schedule,
                            struct tt_err *err)
 {
-    return schedule_update(admission, schedule, NULL, err);
+    return admission_authorize_author(admission, schedule, authorize_schedule, err);
+}
+
+static int schedule_update(struct tt_admission *admission, struct tt_object *schedule,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    return admission_keeps_author(admission, schedule, old)
+               ? TT_OK
+               : schedule_create(admission, schedule, err);
 }
 
 const struct tt_admission_plugin admission_schedule_plugin = {
@@ -207,16 +184,8 @@ const struct tt_admission_plugin admission_schedule_plugin = {
 static int keep_scaling(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_object *old, struct tt_err *err)
 {
-    yyjson_mut_val *stored = tt_json_mut_get(old->root, "status.scaling");
     (void)admission;
-    if (stored == NULL) {
-        (void)tt_json_remove_path(object->root, "status.scaling"); /* may be absent */
-        return TT_OK;
-    }
-    return tt_json_set(object->doc, object->root, "status.scaling",
-                       tt_json_copy(object->doc, stored))
-               ? TT_OK
-               : TT_TOO_LARGE(err, "the request");
+    return admission_keep_field(object, old, "status.scaling", err);
 }
 
 /* Clients cannot write a Stack's status at all. */
