@@ -57,7 +57,7 @@ static struct tt_str key_of(const uint64_t *account)
     return tt_str((const char *)account, sizeof *account);
 }
 
-/* Returns the account's bucket, which it creates if necessary, or NULL if there is no room. */
+/* Returns the account's bucket, which it creates if necessary, or NULL if the table is full. */
 static struct bucket *bucket_get(struct tt_cpu_share *share, uint64_t account, uint64_t now_ms)
 {
     struct bucket *bucket = tt_map_get(share->buckets, key_of(&account));
@@ -101,7 +101,7 @@ static void charge(struct tt_cpu_share *share, struct tt_cpu_step step, uint64_t
     }
     bucket->longest_ms = tt_u64_min(tt_u64_max(bucket->longest_ms, cpu_ms), LONGEST_MS_MAX);
     if (contended_until_ms(share, step.account, bucket) <= step.began_ms) {
-        /* Time that no other account wanted does not accumulate as debt. */
+        /* Time that no other account needed does not accumulate as debt. */
         bucket->full_ms = tt_u64_min(bucket->full_ms, step.began_ms + REFILL_MS);
     }
     /* Time for which the kernel ran other threads neither drains nor refills the bucket. */

@@ -268,7 +268,7 @@ static const struct ctl_option options[] = {
 const struct ctl_command ctl_top_commands[] = {
     {.name = "top",
      .usage = "pods|nodes [NAME] [OPTIONS]",
-     .summary = "Show the CPU, memory and network usage of pods or nodes",
+     .summary = "Show the CPU, memory and network usage of pods or nodes.",
      .help = "Percentages are relative to a node's allocatable resources.\n\n"
              "Examples:\n"
              "  tuttictl top nodes\n"

@@ -50,7 +50,7 @@ static int read_revision(const struct diffing *diffing, struct ctl_session *sess
                          struct side *side, bool is_earlier, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    int64_t wanted = (int64_t)side->generation, newest = 0;
+    int64_t requested = (int64_t)side->generation, newest = 0;
     yyjson_mut_val *item;
     size_t i, n;
     ctl_infra_path(&path, side->ns, "stackrevisions", TT_STR(""));
@@ -63,18 +63,18 @@ static int read_revision(const struct diffing *diffing, struct ctl_session *sess
     {
         int64_t generation = tt_json_mut_get_i64(item, "generation", 0);
         if (tt_str_eq(tt_json_mut_get_str(item, "stack"), side->name) && generation > newest &&
-            (is_earlier ? generation < wanted : generation == wanted)) {
+            (is_earlier ? generation < requested : generation == requested)) {
             newest = generation;
             side->spec = yyjson_mut_obj_get(item, "spec");
         }
     }
     side->generation = (uint64_t)newest;
-    return newest > 0
-               ? TT_OK
-               : TT_FAIL(err, TT_ENOTFOUND,
-                         "%.*s has no revision %s generation %lld; run \"tuttictl get "
-                         "stackrevisions\"",
-                         TT_STR_ARG(side->name), is_earlier ? "before" : "of", (long long)wanted);
+    return newest > 0 ? TT_OK
+                      : TT_FAIL(err, TT_ENOTFOUND,
+                                "%.*s has no revision %s generation %lld; run \"tuttictl get "
+                                "stackrevisions\"",
+                                TT_STR_ARG(side->name), is_earlier ? "before" : "of",
+                                (long long)requested);
 }
 
 static int read_side(const struct diffing *diffing, struct ctl_session *session, struct side *side,

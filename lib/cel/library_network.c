@@ -100,7 +100,8 @@ static int fn_cidrsubnets(const struct cel_call *call, struct tt_cel_value *ret)
         }
         __uint128_t hosts = mask_of(subnet.width - subnet.bits);
         if (i > 1 && (last | hosts) == (network.address | mask_of(network.width - network.bits))) {
-            return cel_fail(call->run, "the prefix has no room left for subnet %zu, a /%d", i,
+            return cel_fail(call->run,
+                            "the prefix has too few addresses left for subnet %zu, a /%d", i,
                             subnet.bits);
         }
         subnet.address = i > 1 ? (last | hosts) + 1 : network.address;

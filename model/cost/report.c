@@ -103,7 +103,7 @@ static const char *keep(struct tt_report *report, struct tt_str text)
     return text.len > 0 ? tt_arena_strndup(report->arena, text.ptr, text.len) : "";
 }
 
-/* Returns the group with the key report->key, whose name is `name`, or NULL if there is no room. */
+/* Returns the group with the key report->key, whose name is `name`, or NULL at the size limit. */
 static struct group *group_new(struct tt_report *report, struct tt_str name)
 {
     struct group *group = tt_arena_alloc(report->arena, sizeof *group);

@@ -219,7 +219,7 @@ static void free_memory(void *value)
     tt_free(memory);
 }
 
-/* Finds the autoscaler's memory, which starts anew if the autoscaler or its target was replaced. */
+/* Finds the autoscaler's memory, which is reset if the autoscaler or its target was replaced. */
 static int load_memory(struct hpa_controller *self, struct hpa_pass *run, struct tt_err *err)
 {
     uint64_t target_revision = run->target.item != NULL ? run->target.item->create_revision : 0;

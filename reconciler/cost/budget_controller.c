@@ -152,7 +152,7 @@ static int write_bounds(const struct budget_pass *rec, const struct tt_schedule_
     return bounds_prune(rec->pass, rec->view, names, count, err);
 }
 
-static struct tt_condition judge(const struct budget_pass *rec)
+static struct tt_condition evaluate(const struct budget_pass *rec)
 {
     int64_t percent = tt_json_get_i64(rec->spec, "warnAtPercent", 80);
     char spent[TT_MONEY_TEXT_SIZE], projected[TT_MONEY_TEXT_SIZE], amount[TT_MONEY_TEXT_SIZE];
@@ -183,7 +183,7 @@ static int write_status(const struct budget_pass *rec, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_condition within = judge(rec);
+    const struct tt_condition within = evaluate(rec);
     yyjson_mut_doc *doc = object.doc;
     yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
     bool ok = tt_json_put_i64(doc, status, TT_STR("observedGeneration"),

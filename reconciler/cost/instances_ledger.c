@@ -20,7 +20,7 @@ static bool is_listed(const struct tt_object *object, yyjson_val *entry)
     return false;
 }
 
-/* An instance is billed while it starts and stops, too. One that somebody else has stopped is not
+/* An instance is billed while it starts and stops, too. One that another client has stopped is not
  * the Schedule's saving. */
 static struct tt_ledger_state state_of(const struct instances_input *input, yyjson_val *entry,
                                        const struct tt_ledger_state *before)

@@ -159,8 +159,8 @@ class Kubelets(PoolTest):
         self.deploy("logs", 0, "500m", "daemonsets")
         self.deploy("huge", 1, "100")
         self.deploy("elsewhere", 1, "1", nodeSelector={"disk": "ssd"})
-        self.create("/api/v1/namespaces", "stranger")
-        self.create("/api/v1/namespaces/stranger/pods", "pod",
+        self.create("/api/v1/namespaces", "outsider")
+        self.create("/api/v1/namespaces/outsider/pods", "pod",
                     spec={"containers": [{"name": "main", "image": "image"}]})
         self.deploy("one", 1, "1400m")
         self.create_pool({"maxReplicas": 5, "templates": templates},

@@ -210,7 +210,7 @@ class Network(unittest.TestCase):
         cls.gpg = ["gpg", "--homedir", cls.dir, "--batch", "--passphrase", "",
                    "--faked-system-time", "20200101T000000!"]  # fmt: skip
         cls.addClassCleanup(command, "gpgconf", "--homedir", cls.dir, "--kill", "all")
-        for user in ("publisher", "stranger"):
+        for user in ("publisher", "outsider"):
             command(*cls.gpg, "--quick-generate-key", user, "ed25519", "sign", "1y")
         write(f"{cls.www}/.well-known/terraform.json", {"providers.v1": "/v1/"})
         cls.cluster = cls.enterClassContext(Cluster(count=1, options=cls.options()))
@@ -295,7 +295,7 @@ class Network(unittest.TestCase):
         self.assertIn("status.lock", settled(self.cluster, "held")[0]["message"])
 
     def test_untrusted_packages_are_refused(self):
-        self.publish("forged", "1.0.0", signer="stranger")
+        self.publish("forged", "1.0.0", signer="outsider")
         with zipfile.ZipFile(self.publish("altered", "1.0.0"), "a") as archive:
             archive.writestr("extra", "text")
         self.publish("pinned", "1.0.0")

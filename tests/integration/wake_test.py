@@ -124,12 +124,12 @@ class WakeTest(unittest.TestCase):
             return {pod["status"]["phase"] for pod in self.surge.pods(app)}
 
         for node in self.nodes:
-            visit("stranger", node)
+            visit("outsider", node)
         wait_for("the workload wakes", lambda: self.surge.pods("guarded"), HANG_S)
         for node in self.nodes:
             visit("friend", node)
         wait_for("the friends are served", lambda: phases("friend") == {"Succeeded"}, HANG_S, 0.1)
-        wait_for("the strangers still wait", lambda: phases("stranger") == {"Running"}, HANG_S, 0.1)
+        wait_for("the outsiders still wait", lambda: phases("outsider") == {"Running"}, HANG_S, 0.1)
 
     def test_stronger_bound_refuses_held_and_new_connections(self):
         self.surge.apply_sleeper("capped", 30004, "exec sleep 1000")

@@ -230,7 +230,7 @@ static int admit_binding(struct checker *checker, const struct tt_object *object
 struct usage {
     size_t bytes, rules;
 };
-struct census {
+struct totals {
     struct tt_arena *scratch; /* borrowed */
     struct tt_str key;        /* of the object being written */
     bool has_rules;           /* Roles are being counted */
@@ -244,19 +244,19 @@ static size_t rule_count(size_t listed)
 
 static int count_item(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
-    struct census *census = ctx;
+    struct totals *totals = ctx;
     struct usage usage = {.bytes = item->value.bytes.len};
     yyjson_doc *doc = NULL;
     (void)err; /* an unreadable Role has no rules */
-    tt_arena_reset(census->scratch);
-    if (census->has_rules &&
-        tt_json_read(census->scratch, item->value.bytes, &doc, NULL) == TT_OK) {
+    tt_arena_reset(totals->scratch);
+    if (totals->has_rules &&
+        tt_json_read(totals->scratch, item->value.bytes, &doc, NULL) == TT_OK) {
         usage.rules = rule_count(count_of(yyjson_doc_get_root(doc), "rules"));
     }
-    census->all.bytes += usage.bytes;
-    census->all.rules += usage.rules;
-    if (tt_str_eq(item->key, census->key)) {
-        census->own = usage;
+    totals->all.bytes += usage.bytes;
+    totals->all.rules += usage.rules;
+    if (tt_str_eq(item->key, totals->key)) {
+        totals->own = usage;
     }
     return TT_OK;
 }
@@ -283,27 +283,27 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
     struct tt_admission *admission = checker->admission;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     const struct tt_object_ref own = admission_ref(checker->object);
-    struct census census = {
+    struct totals totals = {
         .scratch = scratch, .key = admission_key(admission, &own), .has_rules = true};
     struct tt_object_ref all = {own.group, TT_STR("roles"), own.ns, TT_STR("")};
     if (admission->grant_work > WORK_MAX) {
         return forbid(checker->object, "the request has too many roles and bindings: split it",
                       checker->err);
     }
-    int r = admission_each(admission, &all, count_item, &census, checker->err);
-    admission->grant_work += admission->subject != NULL ? census.all.bytes / BYTES_PER_WORK : 0;
+    int r = admission_each(admission, &all, count_item, &totals, checker->err);
+    admission->grant_work += admission->subject != NULL ? totals.all.bytes / BYTES_PER_WORK : 0;
     all.resource = TT_STR("rolebindings");
-    census.has_rules = false;
-    r = r == TT_OK ? admission_each(admission, &all, count_item, &census, checker->err) : r;
+    totals.has_rules = false;
+    r = r == TT_OK ? admission_each(admission, &all, count_item, &totals, checker->err) : r;
     if (r != TT_OK) {
         return r;
     }
-    checker->check_work = census.all.rules > CHECK_WORK_MIN ? census.all.rules : CHECK_WORK_MIN;
-    const struct usage before = old != NULL ? usage_of(old) : census.own;
+    checker->check_work = totals.all.rules > CHECK_WORK_MIN ? totals.all.rules : CHECK_WORK_MIN;
+    const struct usage before = old != NULL ? usage_of(old) : totals.own;
     const struct usage after = usage_of(checker->object);
-    if (grows_beyond(census.all.bytes, before.bytes, after.bytes,
+    if (grows_beyond(totals.all.bytes, before.bytes, after.bytes,
                      (size_t)NAMESPACE_MIB_MAX << 20) ||
-        grows_beyond(census.all.rules, before.rules, after.rules, NAMESPACE_RULES_MAX)) {
+        grows_beyond(totals.all.rules, before.rules, after.rules, NAMESPACE_RULES_MAX)) {
         return TT_FAIL(checker->err, TT_EFORBIDDEN,
                        "%s is forbidden: the Roles and RoleBindings of a namespace are limited to "
                        "%d MiB and %d rules: delete unused ones, or bind groups and ClusterRoles",

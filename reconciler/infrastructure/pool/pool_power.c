@@ -15,10 +15,10 @@ enum { REPLICAS_MAX = 100 }; /* as for spec.replicas */
 void pool_load_replicas(struct pool *pool)
 {
     bool is_deleting = tt_view_is_deleting(&pool->view);
-    int64_t wanted = tt_pool_size(pool->view.root);
-    int64_t bounded = tt_scaling_decide(pool->view.root, wanted).count;
+    int64_t desired = tt_pool_size(pool->view.root);
+    int64_t bounded = tt_scaling_decide(pool->view.root, desired).count;
     pool->replicas = is_deleting ? 0 : (size_t)(bounded < REPLICAS_MAX ? bounded : REPLICAS_MAX);
-    pool->size = is_deleting ? 0 : (size_t)wanted;
+    pool->size = is_deleting ? 0 : (size_t)desired;
     pool->size = pool->size > pool->replicas ? pool->size : pool->replicas;
 }
 

@@ -18,35 +18,35 @@ static void only_preloaded_images_survive_an_interrupted_pull(void **state)
     Tutti__Cri__Image new = {.id = new_id, .n_repo_tags = 1, .repo_tags = &tags[1]};
     Tutti__Cri__Image *images[] = {&old, &new};
     Tutti__Cri__ListImagesResponse present = {.n_images = 1, .images = images};
-    const struct rt_auth nobody = {NULL, NULL}, owner = {"user", "secret"};
+    const struct rt_auth anonymous = {NULL, NULL}, owner = {"user", "secret"};
     struct pull_records *records;
     (void)state;
     assert_non_null(mkdtemp(root));
     assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
     assert_int_equal(pull_records_begin(records, "app:2", &present, NULL), TT_OK);
-    assert_true(pull_records_allow(records, &old, &nobody));
-    assert_false(pull_records_allow(records, &new, &nobody));
+    assert_true(pull_records_allow(records, &old, &anonymous));
+    assert_false(pull_records_allow(records, &new, &anonymous));
 
     pull_records_free(records); /* the agent is killed */
     assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
-    assert_false(pull_records_allow(records, &new, &nobody));
+    assert_false(pull_records_allow(records, &new, &anonymous));
     present.n_images = 2; /* a pull that fails does not release the image */
     assert_int_equal(pull_records_begin(records, "app:2", &present, NULL), TT_OK);
     pull_records_end(records, "app:2", true);
-    assert_false(pull_records_allow(records, &new, &nobody));
+    assert_false(pull_records_allow(records, &new, &anonymous));
 
     for (size_t i = 0; i < 2; i++) {
         assert_int_equal(pull_records_begin(records, "app", &present, NULL), TT_OK);
         assert_int_equal(pull_records_add(records, "app", images[i], &owner, NULL), TT_OK);
         pull_records_end(records, "app", true);
     }
-    assert_true(pull_records_allow(records, &old, &nobody));
+    assert_true(pull_records_allow(records, &old, &anonymous));
     assert_true(pull_records_allow(records, &new, &owner));
     assert_false(pull_records_allow(records, &new, &(struct rt_auth){"user", "guess"}));
     new.n_repo_tags = 0; /* a pod can name an image by its ID */
-    assert_false(pull_records_allow(records, &new, &nobody));
-    assert_int_equal(pull_records_add(records, "app", &new, &nobody, NULL), TT_OK);
-    assert_true(pull_records_allow(records, &new, &nobody));
+    assert_false(pull_records_allow(records, &new, &anonymous));
+    assert_int_equal(pull_records_add(records, "app", &new, &anonymous, NULL), TT_OK);
+    assert_true(pull_records_allow(records, &new, &anonymous));
     pull_records_free(records);
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
