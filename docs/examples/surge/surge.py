@@ -147,7 +147,7 @@ def play(surge):
     surge.ctl.ok("apply", "-f", MANIFEST)
     wait_for("the Activator", surge.phase)
     surge.wait_asleep()
-    report("nobody has connected, so the workload sleeps")
+    report("no client has connected, so the workload sleeps")
     with Load(surge) as load:
         wait_for("the first response", lambda: load.responses or load.failed, HANG_S)
         report("the first connections have woken it")

@@ -1,4 +1,4 @@
-# A web server that has no pods while nobody uses it, and up to six under load.
+# A web server that has no pods while it is unused, and up to six under load.
 #
 #   kubectl apply -f surge.yaml
 #   curl http://NODE:30080/                                  on any node
