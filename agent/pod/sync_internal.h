@@ -201,7 +201,7 @@ void sync_check_pod(struct sync_pod *sp);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
 void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
-/* Sets the allocated sizes in `pod`, a new version of sp->pod, to those in force. */
+/* Sets the allocated sizes in `pod`, a new version of sp->pod, to the current ones. */
 void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod);
 /* Allocates the desired sizes of the pod's containers if they fit, and starts applying the
  * allocated sizes to running containers. sp->pod must not be NULL. */

@@ -29,39 +29,29 @@ int tt_authorize_vpa(struct tt_admission *admission, struct tt_str ns, yyjson_va
                          is_server ? "the Server" : "pods/resize", TT_STR_ARG(ns));
 }
 
-struct write {
-    struct tt_admission *admission;
-    const struct tt_object *vpa;
-};
-
-static int authorize_write(void *ctx, struct tt_err *err)
+static int authorize_write(struct tt_admission *admission, const struct tt_object *object,
+                           struct tt_err *err)
 {
-    const struct write *write = ctx;
-    yyjson_val *vpa = admission_freeze(write->admission, write->vpa->root);
+    yyjson_val *vpa = admission_freeze(admission, object->root);
     if (vpa == NULL) {
         return TT_TOO_LARGE(err, "the request");
     }
-    return tt_vpa_is_active(vpa)
-               ? tt_authorize_vpa(write->admission, tt_object_namespace(write->vpa),
-                                  tt_json_get(vpa, "spec.targetRef"), err)
-               : TT_OK;
+    return tt_vpa_is_active(vpa) ? tt_authorize_vpa(admission, tt_object_namespace(object),
+                                                    tt_json_get(vpa, "spec.targetRef"), err)
+                                 : TT_OK;
 }
 
 static int vpa_update(struct tt_admission *admission, struct tt_object *vpa,
                       const struct tt_object *old, struct tt_err *err)
 {
-    struct write write = {admission, vpa};
-    if (old != NULL && !admission_is_reauthorized(admission, vpa, old) &&
-        tt_json_equal(yyjson_mut_obj_get(vpa->root, "spec"),
-                      yyjson_mut_obj_get(old->root, "spec"))) {
+    if (admission_keeps_author(admission, vpa, old)) {
         return TT_OK;
     }
     if (old != NULL && !tt_json_equal(tt_json_mut_get(vpa->root, "spec.targetRef"),
                                       tt_json_mut_get(old->root, "spec.targetRef"))) {
         (void)tt_json_remove(vpa->root, TT_STR("status")); /* it describes the former target */
     }
-    int r = admission_run_as(admission, vpa, authorize_write, &write, err);
-    return r != TT_OK ? r : admission_record_author(admission, vpa, err);
+    return admission_authorize_author(admission, vpa, authorize_write, err);
 }
 
 static int vpa_create(struct tt_admission *admission, struct tt_object *vpa, struct tt_err *err)
