@@ -19,11 +19,9 @@ NOT_READY = 3  # the exit code
 # Kinds whose objects only hold data or rules, so that nothing can block them. Admission keeps the
 # versions of a StateMachineAlias from being deleted.
 DATA = """
-NodeMetrics PodMetrics
-Activator
-ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange NetworkIsolation
-NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ScalingBound ServiceAccount
-StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
+Activator ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
+NetworkIsolation NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ScalingBound
+ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
 """.split()
 
 
