@@ -4,6 +4,16 @@
   ansible.builtin.include_tasks: package.yml
   when: "'package' in tutti_todo"
 
+- name: Install the tools that verify and unpack Terraform providers
+  ansible.builtin.shell: # noqa command-instead-of-module
+    cmd: |
+      apt-get -q update
+      apt-get -o DPkg::Lock::Timeout=300 satisfy --yes --no-install-recommends 'gpgv, libzip4 | libzip5'
+    creates: /usr/lib/*/libzip.so.*
+  environment:
+    DEBIAN_FRONTEND: noninteractive
+  when: (tutti_provider_allow + tutti_provider_mirrors) | length > 0
+
 - name: Discard the data of a replaced server
   ansible.builtin.include_tasks: replace.yml
   when: inventory_hostname in tutti_replaced
