@@ -30,9 +30,9 @@ static void assert_chain(const char *group, const char *plural, const char *expe
 static void plugins_of_a_resource_run_in_order(void **state)
 {
     (void)state;
-    assert_chain(
-        "", "pods",
-        "ServiceAccount RuntimeClass Priority CrossNamespacePodAffinity LimitRanger PodSecurity");
+    assert_chain("", "pods",
+                 "ServiceAccount RuntimeClass Priority CrossNamespacePodAffinity LimitRanger "
+                 "VerticalPodAutoscalerPods PodResize PodSecurity");
     assert_chain("", "persistentvolumeclaims", "StorageObjectInUseProtection DefaultStorageClass");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");
     assert_chain("terraform.tutti.dev", "awsvpcs", "Infrastructure");
