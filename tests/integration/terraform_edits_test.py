@@ -106,6 +106,23 @@ class Replacements(EditsTest):
                 self.assertLess(deleted[subnet], deleting[net])
                 self.assertEqual(created[net] < deleting[net], name == "first")
 
+    def test_a_module_replaces_a_planned_dependent_although_its_input_stays_the_same(self):
+        for version in "ab":  # the ID of a file is the hash of its content
+            resources = [
+                stack_resource("samefile", "local_file",
+                               {"filename": f"{self.dir}/files/same-{version}", "content": "x"},
+                               replacementPolicy="CreateFirst"),
+                stack_resource("samepet", "random_pet",
+                               {"keepers": {"on": "${samefile.status.attributes.id}"}},
+                               replacementPolicy="CreateFirst")]  # fmt: skip
+            before, since = self.objects(), len(self.events)
+            planned = self.plan("same", in_modules(resources, {"samefile": (), "samepet": ("sm",)}))
+            self.cluster.ctl("apply", f"{self.dir}/same.plan")
+            self.wait_stack("same")
+        actions, _ = self.observed(before, self.objects(), since)
+        self.assertEqual((planned["samepet"]["action"], actions.get("samepet")),
+                         ("replace", "replace"))  # fmt: skip
+
     def test_a_dependent_in_another_module_prevents_the_replacement(self):
         cases = [("outer", ["a", "", ""], {"protect": True}, "the resource is protected"),
                  ("inner", ["", "a", "bc"], {"protect": True}, "the resource is protected"),

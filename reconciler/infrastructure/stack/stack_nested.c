@@ -55,6 +55,13 @@ bool stack_allows_replacements(const struct tt_graph *graph)
 
 /* ---- rows ---- */
 
+struct tt_str stack_spec_id(const struct stack_pass *stack)
+{
+    return stack_printf(stack, "%llu-%lld-%d",
+                        (unsigned long long)stack->view.item->create_revision,
+                        (long long)stack->generation, stack->failure.len > 0);
+}
+
 static const struct tt_item *find_row(const struct stack_pass *stack, const struct tt_stack_id *id,
                                       struct tt_buf *key)
 {
@@ -106,18 +113,32 @@ bool stack_has_planning_parent(const struct stack_pass *stack)
            stack_replacements_row(stack, &(struct tt_stack_id){parent.ref.ns, parent.ref.name});
 }
 
+/* Returns the row of the outermost Stack, or NULL if it has none or this Stack is not nested. */
+static yyjson_val *root_row(const struct stack_pass *stack, struct tt_view *ret_root)
+{
+    struct tt_view parent;
+    unsigned depth = 0;
+    *ret_root = stack->view;
+    for (; depth < STACK_NESTING_MAX && stack_get_parent(stack, ret_root, &parent); depth++) {
+        *ret_root = parent;
+    }
+    const struct tt_stack_id id = {ret_root->ref.ns, ret_root->ref.name};
+    return depth > 0 ? stack_replacements_row(stack, &id) : NULL;
+}
+
 bool stack_root_is_planning(const struct stack_pass *stack)
 {
-    struct tt_view root = stack->view, parent;
-    unsigned depth = 0;
-    for (; depth < STACK_NESTING_MAX && stack_get_parent(stack, &root, &parent); depth++) {
-        root = parent;
-    }
-    yyjson_val *row =
-        depth > 0 ? stack_replacements_row(stack, &(struct tt_stack_id){root.ref.ns, root.ref.name})
-                  : NULL;
+    struct tt_view root;
+    yyjson_val *row = root_row(stack, &root);
     return row != NULL &&
            tt_json_get_i64(row, "generation", 0) != tt_view_i64(&root, "metadata.generation", 0);
+}
+
+bool stack_is_from_root(const struct stack_pass *stack, yyjson_val *row)
+{
+    struct tt_view root;
+    struct tt_str spec = tt_json_get_str(row, "rootSpec");
+    return spec.len > 0 && tt_str_eq(spec, tt_json_get_str(root_row(stack, &root), "spec"));
 }
 
 bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_ref *ref,
@@ -142,6 +163,30 @@ bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_re
         }
     }
     return false;
+}
+
+int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mut_val *row,
+               bool *ret_written, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), id->ns,
+                                      id->name};
+    const struct tt_condition waiting = {
+        "Ready", "False", "Progressing",
+        TT_STR("waiting for the parent stack to replace resources")};
+    struct tt_view view = {.item = NULL};
+    struct tt_object object;
+    bool is_new = false;
+    int r = stack_put_replacements(stack, id, row, &is_new, err);
+    r = r == TT_OK && is_new ? tt_pass_get(stack->pass, &ref, &view, err) : r;
+    *ret_written |= is_new;
+    if (r != TT_OK || view.item == NULL || !tt_view_condition_true(&view, "Ready", NULL)) {
+        return r;
+    }
+    r = tt_pass_edit(stack->pass, &view, &object, err);
+    if (r == TT_OK && !tt_object_set_condition(&object, &waiting, stack->pass->now_ms, false)) {
+        r = TT_TOO_LARGE(err, "the stack");
+    }
+    return r ? r : tt_pass_update_status(stack->pass, &view, &object, err);
 }
 
 bool stack_is_held(const struct stack_pass *stack)

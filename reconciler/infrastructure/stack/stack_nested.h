@@ -46,5 +46,14 @@ int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_s
                     struct tt_err *err) TT_MUST_USE;
 /* Reports whether a resource of an outer Stack may still use this Stack's former objects. */
 bool stack_has_outer_dependents(const struct stack_pass *stack);
+/* Returns the text that identifies the Stack's active spec in rows. */
+struct tt_str stack_spec_id(const struct stack_pass *stack);
+/* Reports whether the outermost Stack wrote this nested Stack's `row` for the spec that it planned
+ * last. The decisions of an earlier spec, such as one that was rolled back, must not be applied. */
+bool stack_is_from_root(const struct stack_pass *stack, yyjson_val *row);
+/* Writes the `row` that holds a nested Stack, and sets *ret_written if it has changed. Also marks
+ * that Stack as not ready, so that its parent waits for it even if its parameters stay the same. */
+int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mut_val *row,
+               bool *ret_written, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -396,7 +396,7 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
     struct stack_pass *stack = nested->stack;
     const struct tt_stack_id *id = &nested->world.stack;
     const struct tt_graph *graph = nested->world.graph;
-    size_t before = yyjson_mut_arr_size(nested->deletions);
+    size_t before = yyjson_mut_arr_size(nested->deletions) + yyjson_mut_arr_size(nested->held);
     yyjson_val *row = stack_replacements_row(stack, id);
     nested->items =
         alloc_zeroed(stack->pass->arena, (graph->resource_count + 1) * sizeof *nested->items);
@@ -413,12 +413,17 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
                                         TT_STR_ARG(nested->items[i].problem));
         }
     }
-    if (r != TT_OK || yyjson_mut_arr_size(nested->deletions) == before) {
+    /* The nested Stack cannot repeat a decision that follows from an outer replacement. */
+    bool is_forced =
+        nested->inputs.outlook == OUTLOOK_REPLACED && yyjson_mut_obj_size(nested->decisions) > 0;
+    size_t after = yyjson_mut_arr_size(nested->deletions) + yyjson_mut_arr_size(nested->held);
+    if (r != TT_OK || (after == before && !is_forced)) {
         return r;
     }
     yyjson_mut_val *held = TT_JSON_BUILD(
-        nested->doc, "{namespace: %, name: %, row: {held: %, decisions: %}}", TT_IN(id->ns),
-        TT_IN(id->name), TT_IN(yyjson_mut_true(nested->doc)), TT_IN(nested->decisions));
+        nested->doc, "{namespace: %, name: %, row: {held: %, rootSpec: %, decisions: %}}",
+        TT_IN(id->ns), TT_IN(id->name), TT_IN(yyjson_mut_true(nested->doc)),
+        TT_IN(stack_spec_id(stack)), TT_IN(nested->decisions));
     return yyjson_mut_arr_append(nested->held, held) ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
 
@@ -578,14 +583,6 @@ static int plan_resources(struct planning *planning, struct tt_err *err)
                                                                    : r;
 }
 
-/* Returns the text that identifies the active spec. */
-static struct tt_str spec_id(const struct stack_pass *stack)
-{
-    return stack_printf(stack, "%llu-%lld-%d",
-                        (unsigned long long)stack->view.item->create_revision,
-                        (long long)stack->generation, stack->failure.len > 0);
-}
-
 /* Plans all resources and records the decisions, if they are complete and new. */
 static int plan_all(struct stack_pass *stack, struct tt_err *err)
 {
@@ -609,13 +606,11 @@ static int plan_all(struct stack_pass *stack, struct tt_err *err)
     {
         const struct tt_stack_id id = {tt_json_mut_get_str(held, "namespace"),
                                        tt_json_mut_get_str(held, "name")};
-        r = r ? r
-              : stack_put_replacements(stack, &id, yyjson_mut_obj_get(held, "row"), &is_written,
-                                       err);
+        r = r ? r : stack_hold(stack, &id, yyjson_mut_obj_get(held, "row"), &is_written, err);
     }
     /* Without a held Stack, stack_up.c orders the deletions. */
     yyjson_mut_val *row = TT_JSON_BUILD(
-        doc, "{spec: %, generation: %, decisions: %, deletions: %}", TT_IN(spec_id(stack)),
+        doc, "{spec: %, generation: %, decisions: %, deletions: %}", TT_IN(stack_spec_id(stack)),
         TT_IN(yyjson_mut_sint(doc, stack->generation)), TT_IN(planning.decisions),
         TT_IN(n > 0 ? planning.deletions : yyjson_mut_arr(doc)));
     r = r ? r : stack_put_replacements(stack, &stack->id, row, &is_written, err);
@@ -703,9 +698,9 @@ int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err)
         return TT_TOO_LARGE(err, "the stack");
     }
     yyjson_val *row = stack_replacements_row(stack, &stack->id);
-    bool is_current = row != NULL && tt_str_eq(tt_json_get_str(row, "spec"), spec_id(stack));
+    bool is_current = row != NULL && tt_str_eq(tt_json_get_str(row, "spec"), stack_spec_id(stack));
     all->defers_deletions = stack_has_planning_parent(stack);
-    load_decisions(&stack->world, row, is_current, all->items);
+    load_decisions(&stack->world, row, is_current || stack_is_from_root(stack, row), all->items);
     int r = is_current
                 ? stack_tear_down(stack, yyjson_obj_get(row, "deletions"), &all->teardown, err)
                 : TT_OK;
