@@ -11,7 +11,7 @@
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
-enum { MESSAGE_SIZE_MAX = 4 << 20, IMMUTABLE_VALUE_MAX = 128, METADATA_ITEMS_MAX = 256 };
+enum { MESSAGE_SIZE_MAX = 4 << 20, QUOTED_SIZE_MAX = 128, METADATA_ITEMS_MAX = 256 };
 
 static const char *name_error(const struct tt_kind *kind, struct tt_str name)
 {
@@ -87,7 +87,7 @@ static void check_finalizer_names(const struct tt_object *object, yyjson_mut_val
             tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.finalizers"),
                           "Invalid value: \"%.*s\": name is neither a standard finalizer name nor "
                           "is it fully qualified (example.com/NAME)",
-                          TT_STR_ARG(tt_str_head(name, IMMUTABLE_VALUE_MAX)));
+                          TT_STR_ARG(TT_ELIDED(name, QUOTED_SIZE_MAX)));
         }
     }
 }
@@ -201,7 +201,7 @@ static void check_finalizers(const struct tt_object *object, const struct tt_obj
             tt_issues_add(causes, TT_ISSUE_FORBIDDEN, TT_STR("metadata.finalizers"),
                           "Forbidden: no new finalizers can be added if the object is being "
                           "deleted, found new finalizers [\"%.*s\"]",
-                          TT_STR_ARG(tt_str_head(tt_json_mut_str_of(item), IMMUTABLE_VALUE_MAX)));
+                          TT_STR_ARG(TT_ELIDED(tt_json_mut_str_of(item), QUOTED_SIZE_MAX)));
         }
     }
 }
