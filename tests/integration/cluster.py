@@ -22,6 +22,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PORTS = (18440, 20400)
@@ -351,6 +352,8 @@ class Cluster:
         return self
 
     def __exit__(self, kind, *_):
+        if kind is not None:  # before the logs, because CI services truncate long output
+            traceback.print_exc(file=sys.stdout)
         for server in self.servers.values():
             if server.alive():
                 server.kill()

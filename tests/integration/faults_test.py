@@ -257,6 +257,36 @@ class FullDisk(FaultTest):
         with cluster.client(cluster.leader().name) as client:
             return client.call(method, path, body)
 
+    def call_available(self, cluster, method, path, body=None):
+        """Sends a request to the leader until the response is not 503."""
+        def available():
+            response = self.call(cluster, method, path, body)
+            return response if response.code != 503 else None
+
+        return wait_for(f"{method} {path}", available)
+
+    def assert_read_only(self, cluster, term):
+        """Asserts that servers with full disks reject a deletion and still serve reads.
+
+        A follower with a full disk accepts no entries. It cannot serve reads if a controller's
+        write committed without it, and a leader elected after `term` cannot commit its first entry.
+        """
+        def may_be_unavailable(server):
+            own, leader = server.wait_status(), cluster.leader().wait_status()
+            return max(own["term"], leader["term"]) > term or own["lastIndex"] < leader["lastIndex"]
+
+        def responds(server, method, name, expected):
+            with server.client() as client:
+                response = client.call(method, f"{PATH}/{name}")
+            self.assertIn(response.code, (expected, 503, 504), response.text)
+            return response.code == expected or may_be_unavailable(server)
+
+        wait_for("the leader rejects a deletion",
+                 lambda: responds(cluster.leader(), "DELETE", "other", 507))
+        for server in cluster.servers.values():
+            self.assertTrue(server.alive(), server.tail())
+            wait_for(f"{server.name} serves a read", lambda: responds(server, "GET", "kept", 200))
+
     def test_full_disk_rejects_growth_and_recovers(self):
         disk = self.small_disk()
         cluster = Cluster()
@@ -276,38 +306,25 @@ class FullDisk(FaultTest):
                      lambda: "stack" in str(cluster.call("GET", f"{shop}/configmaps")))
             self.leave_free(200)
             self.wait_noticed(cluster, 256)
-            cluster.call("DELETE", shop)
+            # Servers measure their disks at different times, so the leader may transfer leadership.
+            # A request that fails meanwhile is retried, although it may have been applied.
+            cluster.call("DELETE", shop, codes=(200, 404, 409))
             wait_for("the namespace and its Stack are gone",
                      lambda: cluster.call("GET", shop, codes=(200, 404)).get("code") == 404)
-            response = self.call(cluster, "POST", PATH, configmap("new", "x"))
+            response = self.call_available(cluster, "POST", PATH, configmap("new", "x"))
             self.assertEqual(response.code, 507, response.text)
             self.assertEqual(response.json["reason"], "InsufficientStorage")
-            self.assertEqual(self.call(cluster, "GET", f"{PATH}/kept").code, 200)
-            self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/gone").code, 200)
-            self.assertEqual(self.call(cluster, "GET", f"{PATH}/gone").code, 404)
-            # A follower with a full disk accepts no entries, so it serves reads only if it has all
-            # committed entries. No write may commit while the servers notice the full disk.
+            cluster.call("GET", f"{PATH}/kept")
+            cluster.call("DELETE", f"{PATH}/gone", codes=(200, 404))
+            cluster.call("GET", f"{PATH}/gone", codes=(404,))
             term = cluster.leader().wait_status()["term"]
-
-            def has_new_term(server):
-                """Reports an election. A leader elected now cannot commit its first entry."""
-                return server.wait_status()["term"] > term
-
-            for server in cluster.servers.values():
-                server.wait_ready()
             self.leave_free(0)
             self.wait_noticed(cluster, 32)
-            code = self.call(cluster, "DELETE", f"{PATH}/other").code
-            self.assertTrue(code == 507 or (code == 503 and has_new_term(cluster.leader())), code)
-            for server in cluster.servers.values():
-                self.assertTrue(server.alive(), server.tail())
-                with server.client() as client:
-                    code = client.call("GET", f"{PATH}/kept").code
-                self.assertTrue(code == 200 or (code == 503 and has_new_term(server)), code)
+            self.assert_read_only(cluster, term)
             os.unlink(f"{disk}/ballast")
             wait_for("creates are accepted again", lambda: self.call(
                 cluster, "POST", PATH, configmap("again", "1")).code == 201)  # fmt: skip
-            self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/other").code, 200)
+            cluster.call("DELETE", f"{PATH}/other")
             cluster.wait_equal()
 
     def transfer_to(self, cluster, server):
