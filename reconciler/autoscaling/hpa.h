@@ -19,6 +19,13 @@ struct hpa_replica {
     int64_t requests[];                 /* per metric, in thousandths; negative: none */
 };
 
+/* How far an autoscaler can act, from least to most. */
+enum hpa_standing {
+    HPA_PAUSED,   /* its author may not scale the target */
+    HPA_INACTIVE, /* it shares its target and knows none of its metrics */
+    HPA_ACTIVE,
+};
+
 /* What the leader has observed of one autoscaler. */
 struct hpa_memory {
     uint64_t create_revision, target_revision; /* identify the autoscaler and its target */
@@ -30,7 +37,8 @@ struct hpa_memory {
     struct hpa_replica *replicas;
     size_t replica_count, ready_count, metric_count;
     bool has_selector;
-    const char *rival;  /* another autoscaler with the same target, or NULL */
+    const char *rival;  /* names another unpaused autoscaler with the same target, or NULL */
+    enum hpa_standing rival_standing; /* the highest among the rivals */
     uint64_t epoch;     /* of the namespace, when the replicas were listed */
     uint64_t listed_ms; /* monotonic; 0: never */
     int64_t generation; /* of the autoscaler, at that time */

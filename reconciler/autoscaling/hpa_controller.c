@@ -16,6 +16,7 @@
 #include "reconciler/engine/pass_convert.h"
 
 #define PLURAL "horizontalpodautoscalers"
+#define REASON_NO_METRIC "NoValidMetric"
 #define DEFAULT_METRICS                                                                            \
     "[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\","                                      \
     "\"target\":{\"type\":\"Utilization\",\"averageUtilization\":80}}}]"
@@ -253,15 +254,26 @@ static void observe_count(struct hpa_memory *memory, int64_t count, uint64_t now
     memory->requested = -1;
 }
 
+/* Returns how far the autoscaler's status says that it can act. */
+static enum hpa_standing standing_of(const struct tt_view *view)
+{
+    struct tt_str reason = tt_json_get_str(tt_view_condition(view, "AbleToScale"), "reason");
+    if (tt_str_eq_c(reason, TT_REASON_PAUSED)) {
+        return HPA_PAUSED;
+    }
+    return tt_str_eq_c(reason, REASON_NO_METRIC) ? HPA_INACTIVE : HPA_ACTIVE;
+}
+
 static int find_rival(void *ctx, const struct tt_view *other, struct tt_err *err)
 {
     struct hpa_pass *run = ctx;
     yyjson_val *reference = tt_json_get(other->root, "spec.scaleTargetRef");
     (void)err; /* cannot fail */
-    if (other->item != run->view.item && run->memory->rival == NULL &&
-        !tt_view_is_deleting(other) &&
+    if (other->item != run->view.item && !tt_view_is_deleting(other) &&
         tt_str_eq(tt_json_get_str(reference, "name"), run->target.ref.name) &&
-        find_kind(run->pass->kinds, reference) == run->kind) {
+        find_kind(run->pass->kinds, reference) == run->kind &&
+        standing_of(other) > run->memory->rival_standing) {
+        run->memory->rival_standing = standing_of(other);
         run->memory->rival = tt_arena_printf(
             run->memory->arena, "the target is also controlled by the HPA %.*s; delete one of them",
             TT_STR_ARG(other->ref.name));
@@ -283,6 +295,7 @@ static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, s
     tt_arena_reset(memory->arena);
     memory->replicas = NULL;
     memory->rival = NULL;
+    memory->rival_standing = HPA_PAUSED;
     memory->replica_count = memory->ready_count = memory->listed_ms = 0;
     const struct tt_object_ref all = {run->view.ref.group, run->view.ref.resource, run->view.ref.ns,
                                       TT_STR("")};
@@ -383,6 +396,26 @@ static void decide_by_metrics(struct hpa_pass *run, const struct hpa_measurement
     }
 }
 
+/* Sets *ret_yields if the autoscaler must leave the target alone because of its rival: the rival is
+ * active, or this autoscaler knows none of its metrics. The status publishes the latter, so that
+ * the rival can act. */
+static int check_rival(struct hpa_pass *run, struct outcome *outcome, bool *ret_yields,
+                       struct tt_err *err)
+{
+    struct hpa_measurement measured;
+    int r = hpa_measure(run, &measured, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    bool is_inactive = measured.replicas < 0 && measured.failure.reason != NULL;
+    if (is_inactive) {
+        outcome->able =
+            condition_of("AbleToScale", false, REASON_NO_METRIC, measured.failure.message);
+    }
+    *ret_yields = is_inactive || run->memory->rival_standing == HPA_ACTIVE;
+    return TT_OK;
+}
+
 /* Fills `outcome`, whose `desired` is the target's stored count on entry. */
 static int evaluate(struct hpa_pass *run, struct outcome *outcome, struct tt_err *err)
 {
@@ -394,7 +427,12 @@ static int evaluate(struct hpa_pass *run, struct outcome *outcome, struct tt_err
     run->counts.current = bounded.count;
     run->counts.ready =
         run->memory->has_selector ? (int64_t)run->memory->ready_count : run->counts.existing;
-    if (run->memory->rival != NULL) {
+    bool yields = false;
+    int r = run->memory->rival != NULL ? check_rival(run, outcome, &yields, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    if (yields) {
         outcome->active =
             condition_of("ScalingActive", false, "AmbiguousSelector", run->memory->rival);
     } else if (stored == 0 && least > 0) {
@@ -410,7 +448,7 @@ static int evaluate(struct hpa_pass *run, struct outcome *outcome, struct tt_err
                                      : "Current number of replicas below Spec.MinReplicas";
     } else {
         struct hpa_measurement measured;
-        int r = hpa_measure(run, &measured, err);
+        r = hpa_measure(run, &measured, err);
         if (r != TT_OK) {
             return r;
         }
@@ -642,6 +680,16 @@ static void observe_mark(struct hpa_controller *self, const struct tt_item *item
     tt_observe_add(observer, tt_str_c(key), POLL_MS);
 }
 
+static bool has_same_standing(const struct tt_change *change, struct tt_observer *observer)
+{
+    struct tt_view view;
+    if (!tt_observe_view(observer, change->prev, &view)) {
+        return false;
+    }
+    enum hpa_standing before = standing_of(&view);
+    return tt_observe_view(observer, change->item, &view) && standing_of(&view) == before;
+}
+
 static void observe(struct tt_controller *base, const struct tt_change *change,
                     const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -649,7 +697,7 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     if (tt_str_eq_c(ref->resource, "pods")) {
         ++*epoch_of(self, ref->ns);
     } else if (tt_str_eq_c(ref->resource, PLURAL)) {
-        *epoch_of(self, ref->ns) += !tt_observe_same_metadata(observer, change->item, change->prev);
+        *epoch_of(self, ref->ns) += !tt_observe_same_metadata(observer, change->item, change->prev) || !has_same_standing(change, observer);
     } else if (ref->ns.len > 0 &&
                (ref->group.len > 0 || tt_str_eq_c(ref->resource, "replicationcontrollers"))) {
         observe_mark(self, change->prev, false, observer);

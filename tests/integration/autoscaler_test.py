@@ -260,7 +260,15 @@ class AutoscalerTest(unittest.TestCase):
         self.assertNotIn("tutti:admins", str(forged["status"]["author"]))
         self.assertIn("cannot update deployments/scale", self.wait_reason("guarded", "Paused"))
         self.wait_replicas(f"{DEPLOYMENTS}/guarded", 1)
+
+        # A paused autoscaler does not block another one until it resumes.
+        self.create(HPAS, {**autoscaler("guarded", "Deployment", "apps/v1", minReplicas=3),
+                           "metadata": {"name": "permitted"}})
+        self.wait_replicas(f"{DEPLOYMENTS}/guarded", 3)
         grant("scale", "apps", "deployments/scale")
+        self.wait_reason("permitted", "AmbiguousSelector")
+        self.call("DELETE", f"{HPAS}/permitted")
+        self.call("PATCH", f"{DEPLOYMENTS}/guarded", {"spec": {"replicas": 1}}, MERGE)
         self.wait_replicas(f"{DEPLOYMENTS}/guarded", 2)
 
     def test_stack_keeps_the_count_until_the_autoscaler_is_deleted(self):
@@ -298,7 +306,19 @@ class AutoscalerTest(unittest.TestCase):
         self.create(HPAS, autoscaler("both"))
         self.create(HPAS, {**autoscaler("both", minReplicas=2), "metadata": {"name": "second"}})
         self.assertIn("HPA both", self.wait_reason("second", "AmbiguousSelector"))
+        self.wait_reason("both", "AmbiguousSelector")
         self.assertEqual(self.widgets.size("both"), 1)
+
+        # Only an autoscaler that has a metric blocks the other.
+        self.call("PATCH", f"{HPAS}/second", {"spec": {
+            "minReplicas": 5, "metrics": [external("absent", value="1")]}}, MERGE)
+        self.wait_reason("second", "NoValidMetric")
+        self.agent.usage = {"both-0": 100}
+        self.wait_size("both", 2)
+        self.wait_reason("both", "ValidMetricFound")
+        self.call("PATCH", f"{HPAS}/second", {"spec": {"metrics": [cpu(80)]}}, MERGE)
+        self.assertIn("HPA second", self.wait_reason("both", "AmbiguousSelector"))
+        self.assertEqual(self.widgets.size("both"), 2)
 
     def add_source(self, name, user=None, **spec):
         self.create(SOURCES, {"metadata": {"name": name}, "spec": {"intervalSeconds": 1, **spec}},
