@@ -75,7 +75,7 @@ void api_schedule_warn_stopped(struct api_request *rq, const struct tt_item *ite
     if (decision.count < desired) {
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "the ScalingBound %.*s allows %lld of %lld replicas (%.*s); \"kubectl "
-                      "rollout status\" waits until it ends",
+                      "rollout status\" waits until it ends, unlike \"tuttictl rollout status\"",
                       TT_STR_ARG(decision.winner.name), (long long)decision.count,
                       (long long)desired, TT_STR_ARG(decision.winner.reason));
     }

@@ -150,6 +150,21 @@ static void print_progress(struct rollout *rollout, const char *step)
     }
 }
 
+/* Prints that the rollout is complete, and names a ScalingBound that withholds replicas. */
+static void print_success(struct rollout *rollout, yyjson_val *object)
+{
+    int64_t desired = tt_json_get_i64(object, "spec.replicas", 1);
+    struct tt_scaling_decision decision = tt_scaling_decide(object, desired > 0 ? desired : 1);
+    TT_AUTO_FREE char *limited = tt_xasprintf("limited to %lld of %lld replicas",
+                                              (long long)decision.count, (long long)desired);
+    TT_AUTO_FREE char *bounded =
+        tt_xasprintf("rolled out, but %s by the ScalingBound %.*s; see \"tuttictl why\"",
+                     decision.count == 0 ? "stopped" : limited, TT_STR_ARG(decision.winner.name));
+    print_progress(rollout, decision.count == 0 || decision.count < desired
+                                ? bounded
+                                : "successfully rolled out");
+}
+
 static bool has_failed(yyjson_val *object)
 {
     yyjson_val *condition = tt_condition_find(object, "Progressing");
@@ -168,11 +183,7 @@ static bool check_rollout(void *ctx, yyjson_val *object)
     const struct ctl_resource *type = rollout->target->resource;
     if (tt_object_is_ready(type->group, type->kind, object, step)) {
         rollout->is_failed = false;
-        struct tt_scaling_decision decision = tt_scaling_decide(object, 1);
-        TT_AUTO_FREE char *stopped =
-            tt_xasprintf("rolled out, but stopped by the ScalingBound %.*s; see \"tuttictl why\"",
-                         TT_STR_ARG(decision.winner.name));
-        print_progress(rollout, decision.count == 0 ? stopped : "successfully rolled out");
+        print_success(rollout, object);
         return true;
     }
     TT_AUTO_FREE char *whole =

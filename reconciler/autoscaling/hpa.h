@@ -37,11 +37,11 @@ struct hpa_memory {
     struct hpa_replica *replicas;
     size_t replica_count, ready_count, metric_count;
     bool has_selector;
-    const char *rival;  /* names another unpaused autoscaler with the same target, or NULL */
+    const char *rival; /* names another unpaused autoscaler with the same target, or NULL */
     enum hpa_standing rival_standing; /* the highest among the rivals */
-    uint64_t epoch;     /* of the namespace, when the replicas were listed */
-    uint64_t listed_ms; /* monotonic; 0: never */
-    int64_t generation; /* of the autoscaler, at that time */
+    uint64_t epoch;                   /* of the namespace, when the replicas were listed */
+    uint64_t listed_ms;               /* monotonic; 0: never */
+    int64_t generation;               /* of the autoscaler, at that time */
 };
 
 struct hpa_pass {

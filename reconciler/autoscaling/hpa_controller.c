@@ -15,7 +15,7 @@
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/pass_convert.h"
 
-#define PLURAL "horizontalpodautoscalers"
+#define PLURAL           "horizontalpodautoscalers"
 #define REASON_NO_METRIC "NoValidMetric"
 #define DEFAULT_METRICS                                                                            \
     "[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\","                                      \
@@ -697,7 +697,9 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     if (tt_str_eq_c(ref->resource, "pods")) {
         ++*epoch_of(self, ref->ns);
     } else if (tt_str_eq_c(ref->resource, PLURAL)) {
-        *epoch_of(self, ref->ns) += !tt_observe_same_metadata(observer, change->item, change->prev) || !has_same_standing(change, observer);
+        *epoch_of(self, ref->ns) +=
+            !tt_observe_same_metadata(observer, change->item, change->prev) ||
+            !has_same_standing(change, observer);
     } else if (ref->ns.len > 0 &&
                (ref->group.len > 0 || tt_str_eq_c(ref->resource, "replicationcontrollers"))) {
         observe_mark(self, change->prev, false, observer);

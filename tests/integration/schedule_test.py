@@ -231,6 +231,7 @@ class Schedules(unittest.TestCase):
         self.wait_phase("Stack", "shop", "Stopped")
         self.assertEqual(self.pods("db"), [])
         self.assertIn("put to sleep", self.send("GET", "Deployment", "db").headers["Warning"])
+        self.assertEqual(self.ctl.run("why", "deploy/db", "-n", self.ns).stderr, "")
         stopped = self.status("Stack", "data")["scaling"]
         resources = self.call("GET", "Stack", "shop")["spec"]["resources"]
         resources.append({"name": "new", "dependsOn": ["data"], "object": workload("new")})
@@ -376,6 +377,16 @@ class Schedules(unittest.TestCase):
             with self.subTest(name):
                 self.assertEqual(self.status("Execution", name)["phase"], outcome)
         self.assertEqual(self.send("DELETE", "ScalingBound", "b", user="ann").code, 403)
+
+    def test_rollout_status_names_a_lower_maximum(self):
+        web = workload("web")
+        web["spec"]["replicas"] = 3
+        target = {"kind": "Deployment", "name": "web"}
+        self.create(web, make("ScalingBound", "cap", targetRef=target, max=1))
+        self.wait_reason("Deployment", "web", '"cap"')
+        self.run_pods("web")
+        self.assertIn("limited to 1 of 3 replicas by the ScalingBound cap",
+                      self.run_ctl("rollout", "status", "deploy/web"))
 
     def test_override_replaces_safety_in_a_stack(self):
         self.allow({"kind": "ClusterRole", "name": "edit"})
