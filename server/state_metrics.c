@@ -15,6 +15,7 @@
 #include "model/kinds/area.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
+#include "server/cost_metrics.h"
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 
@@ -22,6 +23,7 @@ enum state {
     STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
     STATE_NOT_READY,
     STATE_NOT_JOINED, /* a Site */
+    STATE_UNSCHEDULABLE, /* a Pod */
     STATE_RUNNING,    /* this and the following: an Execution */
     STATE_FAILED,
     STATE_TIMED_OUT,
@@ -62,6 +64,7 @@ struct server_state_metrics {
     struct tt_engine_config config;
     struct tt_pool *pool;   /* owned */
     struct tt_cell *counts; /* owned; struct counts */
+    struct server_cost_metrics *cost; /* owned */
     atomic_bool is_counting, is_cancelled;
     /* The pool's thread owns the rest while is_counting is set. */
     struct tt_work work;
@@ -123,6 +126,10 @@ static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjs
         return STATE_NOT_JOINED;
     }
     if (tt_str_eq_c(label, "Pod")) {
+        if (tt_str_eq_c(tt_json_get_str(tt_condition_find(root, "PodScheduled"), "reason"),
+                        "Unschedulable")) {
+            return STATE_UNSCHEDULABLE;
+        }
         is_ready =
             tt_str_eq_c(phase, "Succeeded") || ready_is_true(tt_condition_find(root, "Ready"));
     } else if (tt_kind_runs_to_completion(kind->group, kind->kind)) {
@@ -245,6 +252,7 @@ static void count_all(struct tt_work *work)
     if (count.found.count > 0) {
         qsort(count.found.items, count.found.count, sizeof count.found.items[0], by_revision);
     }
+    server_cost_metrics_update(collector->cost, version, &collector->is_cancelled);
     tt_cell_write(collector->counts, &count.counts);
     tt_arena_free(count.arena);
     tt_free(collector->known.items);
@@ -306,6 +314,8 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
     static const struct tt_metric executions = {"tutti_executions", "gauge",
                                                 "Stored workflow executions.", "phase"};
     static const struct tt_metric sites = {"tutti_sites", "gauge", "Sites of this hub.", "status"};
+    static const struct tt_metric unschedulable = {"tutti_unschedulable_pods", "gauge",
+                                                   "Pods that fit on no node.", NULL};
     struct counts counts;
     tt_cell_read(collector->counts, &counts);
     if (counts.term == 0 || counts.term != leading_term(collector)) {
@@ -317,13 +327,17 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
         for (size_t i = 0; i < counts.kind_count; i++) {
             const struct kind_count *row = &counts.kinds[i];
             const uint64_t values[] = {
-                row->total, row->by_state[STATE_NOT_READY] + row->by_state[STATE_NOT_JOINED],
+                row->total, row->by_state[STATE_NOT_READY] + row->by_state[STATE_NOT_JOINED] + row->by_state[STATE_UNSCHEDULABLE],
                 tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
             tt_metric_write(buf, &by_kind[f], row->kind, values[f]);
         }
     }
     write_states(buf, &executions, row_of(&counts, TT_STR("Execution")), phases);
     write_states(buf, &sites, row_of(&counts, TT_STR("Site")), site_statuses);
+    tt_metric_begin(buf, &unschedulable);
+    tt_metric_write(buf, &unschedulable, NULL,
+                    row_of(&counts, TT_STR("Pod"))->by_state[STATE_UNSCHEDULABLE]);
+    server_cost_metrics_write(collector->cost, buf);
 }
 
 /* ---- lifecycle ---- */
@@ -334,6 +348,7 @@ struct server_state_metrics *server_state_metrics_new(const struct tt_engine_con
     collector->config = *config;
     collector->pool = tt_pool_new(1, NICE, 2);
     collector->counts = tt_cell_new(sizeof(struct counts));
+    collector->cost = server_cost_metrics_new(config);
     return collector;
 }
 
@@ -344,6 +359,7 @@ void server_state_metrics_free(struct server_state_metrics *collector)
     }
     atomic_store(&collector->is_cancelled, true);
     tt_pool_free(collector->pool);
+    server_cost_metrics_free(collector->cost);
     tt_cell_free(collector->counts);
     tt_free(collector->known.items);
     tt_free(collector);

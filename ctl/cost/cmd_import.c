@@ -65,10 +65,12 @@ const struct ctl_command ctl_cost_import_commands[] = {
         .help =
             "Reads offer files of the AWS Price List API (AmazonEC2, AmazonRDS) or responses of\n"
             "the Azure Retail Prices API, in JSON, and prints the PriceBook NAME. For other\n"
-            "prices, write a PriceBook; see \"tuttictl explain pricebook.spec.prices\".\n\n"
+            "prices, write a PriceBook; see \"tuttictl explain pricebook.spec.prices\".\n"
+            "Rightsizing needs the CPUs and memory of each type. AWS's files have them. For\n"
+            "Azure, add the output of \"az vm list-skus\" as a FILE.\n\n"
             "Examples:\n"
             "  tuttictl cost import aws ec2.json rds.json | tuttictl apply -f -\n"
-            "  tuttictl cost import azure page-*.json --region westeurope >azure.yaml",
+            "  tuttictl cost import azure page-*.json skus.json --region westeurope >azure.yaml",
         .options = import_options,
         .state = CTL_ZERO_STATE(struct import),
         .args_min = 2,

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "ctl/common/output.h"
+#include "model/kinds/infra/node_pool.h"
 
 static void write_bound(const struct tt_scaling_bound *bound, const char *role, struct tt_buf *text)
 {
@@ -57,4 +58,43 @@ void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
                                         : i == 0 && has_losers;
         write_bound(&bound, wins ? "wins:" : bound.is_overruled ? "loses:" : "holds:", text);
     }
+}
+
+static void write_member(yyjson_val *entry, const char *state, const char *otherwise,
+                         struct tt_buf *text)
+{
+    struct tt_str message = tt_json_get_str(entry, "message");
+    tt_buf_c(text, "  ");
+    (void)ctl_write_printable(text, tt_json_get_str(entry, "name"));
+    tt_buf_printf(text, " has been %s since ", state);
+    (void)ctl_write_printable(text, tt_json_get_str(entry, "since"));
+    tt_buf_c(text, ": ");
+    (void)ctl_write_printable(text, message.len > 0 ? message : tt_str_c(otherwise));
+    tt_buf_char(text, '\n');
+}
+
+bool ctl_node_autoscaling_write(yyjson_val *object, struct tt_buf *text)
+{
+    yyjson_val *settings = tt_json_get(object, "spec.nodeAutoscaling"), *entry;
+    yyjson_val *state = tt_json_get(object, "status.nodeAutoscaling");
+    size_t i, count;
+    if (settings == NULL || !tt_str_eq_c(tt_json_get_str(object, "kind"), "ServerPool")) {
+        return false;
+    }
+    int64_t size = tt_pool_size(object), most = tt_json_get_i64(settings, "maxReplicas", 0);
+    tt_buf_printf(text, "Node autoscaler: the desired size is %lld (minimum %lld, maximum %lld)%s.\n",
+                  (long long)size, (long long)tt_json_get_i64(object, "spec.replicas", 0),
+                  (long long)most, size >= most ? ", so the pool cannot grow" : "");
+    if ((entry = tt_json_get(state, "draining")) != NULL) {
+        write_member(entry, "draining", "it is removed once its pods have left", text);
+    }
+    yyjson_arr_foreach(tt_json_get(state, "underused"), i, count, entry)
+    {
+        write_member(entry, "underused",
+                     size > tt_json_get_i64(object, "spec.replicas", 0)
+                         ? "it may be removed after consolidateAfterSeconds"
+                         : "the pool is at its minimum",
+                     text);
+    }
+    return true;
 }

@@ -24,6 +24,7 @@ struct chain {
     const struct ctl_chain_reader *reader; /* borrowed */
     struct tt_buf *text;                   /* borrowed; receives the output */
     yyjson_val *first;                     /* the object that is explained; may be NULL */
+    yyjson_val *unscheduled;               /* a Pod of the chain without a node; may be NULL */
     size_t depth;                          /* number of links written */
     struct ctl_object_id last;             /* object of the last link; kind "" if none */
     yyjson_val *quarantines;               /* NULL if they cannot be listed */
@@ -223,6 +224,39 @@ static void write_warning(struct chain *chain)
     }
 }
 
+/* Appends the node autoscaler's newest Event about `object`. Accepts NULL. */
+static void write_autoscaler_event(struct chain *chain, yyjson_val *object, const char *title)
+{
+    TT_AUTO_BUF struct tt_buf fields;
+    TT_AUTO_BUF struct tt_buf path;
+    yyjson_val *events = NULL;
+    tt_buf_init(&fields, PATH_MAX_SIZE);
+    tt_buf_init(&path, PATH_MAX_SIZE);
+    tt_buf_printf(&fields, "involvedObject.uid=%.*s,source=node-autoscaler",
+                  TT_STR_ARG(tt_json_get_str(object, "metadata.uid")));
+    const struct ctl_event_query query = {.ns = tt_json_get_str(object, "metadata.namespace"),
+                                          .fields = tt_buf_view(&fields)};
+    ctl_events_path(&query, &path);
+    yyjson_val *event = object != NULL && lookup_list(chain, tt_buf_view(&path), &events)
+                            ? ctl_events_last(events)
+                            : NULL;
+    if (event != NULL) {
+        tt_buf_c(chain->text, title);
+        ctl_event_write(event, chain->reader->now_ms, chain->text);
+        tt_buf_char(chain->text, '\n');
+    }
+}
+
+/* Appends the decisions of the arbiter and the node autoscaler. */
+static void write_scaling(struct chain *chain)
+{
+    write_autoscaler_event(chain, chain->unscheduled, "Node autoscaler: ");
+    if (ctl_node_autoscaling_write(chain->first, chain->text)) {
+        write_autoscaler_event(chain, chain->first, "  last event: ");
+    }
+    ctl_scaling_write(chain->first, chain->text);
+}
+
 /* Writes the link for one object. cause->next receives the next object of the chain. */
 static int follow(struct chain *chain, const struct ctl_object_id *id, size_t more,
                   struct ctl_cause *cause, struct tt_err *err)
@@ -246,6 +280,9 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     }
     write_link(chain, id, more, tt_buf_view(&cause->text));
     chain->last = *id;
+    if (tt_str_eq_c(id->kind, "Pod") && tt_json_get_str(object, "spec.nodeName").len == 0) {
+        chain->unscheduled = object;
+    }
     if (tt_str_eq_c(id->kind, "Pod") && cause->next.kind.len > 0) {
         write_warning(chain); /* the agent reports volume and network failures as Events */
     }
@@ -321,7 +358,7 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
     }
     if (r == TT_OK) {
         write_warning(&chain);
-        ctl_scaling_write(chain.first, text);
+        write_scaling(&chain);
         write_owners(&chain, id);
     }
     if (r == TT_OK && chain.forbidden.len > 0) {

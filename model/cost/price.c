@@ -253,18 +253,39 @@ bool tt_price_type(const struct tt_prices *prices, const struct tt_price_query *
     return tt_price(prices, query, at_ms, &ret_type->rate);
 }
 
+/* Splits an Azure size at its number of CPUs: "Standard_D" and "s_v5" for Standard_D2s_v5. */
+static struct tt_str split_azure_size(struct tt_str sku, struct tt_str *ret_suffix)
+{
+    size_t from = 0, to;
+    while (from < sku.len && (sku.ptr[from] < '0' || sku.ptr[from] > '9')) {
+        from++;
+    }
+    for (to = from; to < sku.len && sku.ptr[to] >= '0' && sku.ptr[to] <= '9'; to++) {
+    }
+    *ret_suffix = tt_str_skip(sku, to);
+    return tt_str_head(sku, from);
+}
+
+static bool is_in_family(struct tt_str sku, struct tt_str other)
+{
+    struct tt_str suffix, other_suffix;
+    if (tt_str_starts(sku, TT_STR("Standard_"))) {
+        return tt_str_eq(split_azure_size(sku, &suffix), split_azure_size(other, &other_suffix)) &&
+               tt_str_eq(suffix, other_suffix);
+    }
+    return tt_str_starts(other, tt_str_head(sku, (size_t)(tt_str_find(sku, '.') + 1)));
+}
+
 bool tt_price_cheapest_type(const struct tt_prices *prices, const struct tt_price_query *query,
                             const struct tt_instance_type *needed, uint64_t at_ms,
                             struct tt_instance_type *ret_type)
 {
     struct tt_price_query other = *query;
-    struct tt_str family =
-        tt_str_head(query->sku, (size_t)(tt_str_find_str(query->sku, TT_STR(".")) + 1));
     struct tt_instance_type type;
     bool is_found = false;
     void *rows;
     for (size_t i = 0; prices != NULL && tt_map_next(prices->by_sku, &i, &other.sku, &rows);) {
-        if (!tt_str_starts(other.sku, family) || !tt_price_type(prices, &other, at_ms, &type) ||
+        if (!is_in_family(query->sku, other.sku) || !tt_price_type(prices, &other, at_ms, &type) ||
             type.millicores < needed->millicores || type.memory_bytes < needed->memory_bytes) {
             continue;
         }

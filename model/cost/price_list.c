@@ -10,14 +10,21 @@
 struct conversion {
     struct tt_json_writer w;
     struct tt_str region, currency;
+    struct tt_map *azure_sizes; /* owned; name to its entry in a list of sizes */
     size_t row_count;
     bool has_mixed_currencies;
+};
+
+/* The size of an instance type; 0: unknown. */
+struct size {
+    int64_t cpus, memory_mib;
 };
 
 struct row {
     const char *provider, *source;
     struct tt_str region, sku, currency, start;
     int64_t price;
+    struct size size;
     bool is_spot;
 };
 
@@ -35,6 +42,36 @@ static bool allows(yyjson_val *object, const char *name, const char *value)
 static bool contains(yyjson_val *object, const char *name, const char *part)
 {
     return tt_str_find_str(tt_json_get_str(object, name), tt_str_c(part)) >= 0;
+}
+
+/* Returns `scale` times the number in a text such as "1,952 GiB", rounded down, or 0. */
+static int64_t amount_of(struct tt_str text, int64_t scale)
+{
+    char digits[32];
+    size_t size = 0;
+    int64_t amount;
+    for (size_t i = 0; i < text.len && text.ptr[i] != ' ' && size < sizeof digits; i++) {
+        if (text.ptr[i] != ',') {
+            digits[size++] = text.ptr[i];
+        }
+    }
+    return tt_money_parse(tt_str(digits, size), &amount)
+               ? tt_money_scale(amount, scale, 1000) / (TT_MONEY_ONE / 1000)
+               : 0;
+}
+
+static void write_size(struct conversion *c, struct size size)
+{
+    char text[32];
+    if (size.cpus == 0 || size.memory_mib == 0) {
+        return;
+    }
+    snprintf(text, sizeof text, "%lld", (long long)size.cpus);
+    tt_json_c(&c->w, "cpu", text);
+    bool is_whole = size.memory_mib % 1024 == 0;
+    snprintf(text, sizeof text, is_whole ? "%lldGi" : "%lldMi",
+             (long long)(is_whole ? size.memory_mib / 1024 : size.memory_mib));
+    tt_json_c(&c->w, "memory", text);
 }
 
 static void write_row(struct conversion *c, const struct row *row)
@@ -57,6 +94,7 @@ static void write_row(struct conversion *c, const struct row *row)
     tt_json_str(&c->w, "sku", row->sku);
     tt_json_c(&c->w, "purchaseOption", row->is_spot ? "Spot" : "OnDemand");
     tt_json_raw(&c->w, "price", number);
+    write_size(c, row->size);
     if (row->start.len >= 10) {
         tt_json_str(&c->w, "startDate", tt_str_head(row->start, 10));
     }
@@ -90,6 +128,9 @@ static void convert_aws_terms(struct conversion *c, yyjson_val *product, yyjson_
 {
     char sku[256];
     aws_sku(product, sku, sizeof sku);
+    struct tt_str memory = tt_json_get_str(product, "attributes.memory");
+    const struct size size = {amount_of(tt_json_get_str(product, "attributes.vcpu"), 1),
+                              tt_str_ends(memory, TT_STR(" GiB")) ? amount_of(memory, 1024) : 0};
     yyjson_obj_iter offers = yyjson_obj_iter_with(terms);
     yyjson_val *term = yyjson_obj_iter_get_val(yyjson_obj_iter_next(&offers));
     yyjson_obj_iter dimensions = yyjson_obj_iter_with(tt_json_get(term, "priceDimensions"));
@@ -101,6 +142,7 @@ static void convert_aws_terms(struct conversion *c, yyjson_val *product, yyjson_
                           .source = "AWS Price List",
                           .region = tt_json_get_str(product, "attributes.regionCode"),
                           .sku = tt_str_c(sku),
+                          .size = size,
                           .currency = tt_json_str_of(currency),
                           .start = tt_json_get_str(term, "effectiveDate")};
         if (has(dimension, "unit", "Hrs") && allows(dimension, "beginRange", "0") &&
@@ -126,6 +168,50 @@ static void convert_aws(struct conversion *c, yyjson_val *list)
     tt_map_free(by_id);
 }
 
+/* Returns the size in an entry of "az vm list-skus", which may be NULL. */
+static struct size azure_size(yyjson_val *entry)
+{
+    int64_t cpus = 0, available = 0, memory_mib = 0;
+    yyjson_arr_iter capabilities = yyjson_arr_iter_with(tt_json_get(entry, "capabilities"));
+    for (yyjson_val *one; (one = yyjson_arr_iter_next(&capabilities)) != NULL;) {
+        struct tt_str value = tt_json_get_str(one, "value");
+        if (has(one, "name", "vCPUs")) {
+            cpus = amount_of(value, 1);
+        } else if (has(one, "name", "vCPUsAvailable")) { /* fewer in a constrained size */
+            available = amount_of(value, 1);
+        } else if (has(one, "name", "MemoryGB")) {
+            memory_mib = amount_of(value, 1024);
+        }
+    }
+    return (struct size){available > 0 ? available : cpus, memory_mib};
+}
+
+/* Returns the entries of a list of Azure's resource SKUs, from the CLI or the API, or NULL. */
+static yyjson_val *azure_skus(yyjson_val *list)
+{
+    yyjson_val *entries = yyjson_is_arr(list) ? list : tt_json_get(list, "value");
+    return tt_json_get(yyjson_arr_get_first(entries), "resourceType") != NULL ? entries : NULL;
+}
+
+static struct tt_map *index_azure_sizes(yyjson_val *const *lists, size_t count)
+{
+    size_t total = 1;
+    for (size_t i = 0; i < count; i++) {
+        total += yyjson_arr_size(azure_skus(lists[i]));
+    }
+    struct tt_map *by_name = tt_map_new(total, NULL);
+    for (size_t i = 0; i < count; i++) {
+        yyjson_arr_iter entries = yyjson_arr_iter_with(azure_skus(lists[i]));
+        for (yyjson_val *one; (one = yyjson_arr_iter_next(&entries)) != NULL;) {
+            if (has(one, "resourceType", "virtualMachines")) {
+                /* The map has room for every entry. */
+                TT_IGNORE(tt_map_set(by_name, tt_json_get_str(one, "name"), one, NULL));
+            }
+        }
+    }
+    return by_name;
+}
+
 static void convert_azure(struct conversion *c, yyjson_val *list)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(tt_json_get(list, "Items"));
@@ -142,6 +228,7 @@ static void convert_azure(struct conversion *c, yyjson_val *list)
             tt_str_starts(tt_json_get_str(item, "productName"), TT_STR("Virtual Machines")) &&
             !contains(item, "skuName", "Low Priority") &&
             tt_money_of(tt_json_get(item, "retailPrice"), &row.price)) {
+            row.size = azure_size(tt_map_get(c->azure_sizes, row.sku));
             write_row(c, &row);
         }
     }
@@ -150,7 +237,7 @@ static void convert_azure(struct conversion *c, yyjson_val *list)
 int tt_price_list_convert(yyjson_val *const *lists, size_t count, struct tt_str name,
                           struct tt_str region, struct tt_buf *out, struct tt_err *err)
 {
-    struct conversion c = {.region = region};
+    struct conversion c = {.region = region, .azure_sizes = index_azure_sizes(lists, count)};
     tt_json_begin(&c.w, out);
     tt_json_object(&c.w, NULL);
     tt_json_c(&c.w, "apiVersion", "cost.tutti.dev/v1");
@@ -165,13 +252,15 @@ int tt_price_list_convert(yyjson_val *const *lists, size_t count, struct tt_str 
             convert_azure(&c, lists[i]);
         } else if (yyjson_is_obj(tt_json_get(lists[i], "products"))) {
             convert_aws(&c, lists[i]);
-        } else {
+        } else if (azure_skus(lists[i]) == NULL) {
+            tt_map_free(c.azure_sizes);
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "file %zu is neither an AWS offer file nor a response of the Azure "
-                           "Retail Prices API",
+                           "file %zu is not an AWS offer file, a response of the Azure Retail "
+                           "Prices API or the output of \"az vm list-skus\"",
                            i + 1);
         }
     }
+    tt_map_free(c.azure_sizes);
     tt_json_array_end(&c.w);
     tt_json_str(&c.w, "currency", c.currency);
     tt_json_object_end(&c.w);

@@ -181,9 +181,12 @@ int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err)
     if (!vpa->may_act) {
         return TT_OK;
     }
-    if (tt_json_get(vpa->target.root, "spec.aws") == NULL) {
-        vpa_report(vpa, true, "ConfigUnsupported",
-                   "only EC2 instances can be resized; set updateMode to Off");
+    if (tt_json_get(vpa->target.root, "spec.aws") == NULL &&
+        !yyjson_is_true(tt_json_get(vpa->target.root, "status.resizable"))) {
+        vpa_report(vpa, false, "RecommendationOnly",
+                   "the provider \"%.*s\" does not report that it can resize a machine, so the "
+                   "recommendation is not applied",
+                   TT_STR_ARG(query.provider));
         return TT_OK;
     }
     if (!watch(vpa, prices, query, &current)) {

@@ -284,6 +284,16 @@ static bool set_machine(struct server_pass *server)
            tt_json_set_str(server->object.doc, server->object.root, "status.machine", machine);
 }
 
+static bool set_resizable(struct server_pass *server)
+{
+    yyjson_mut_doc *doc = server->object.doc;
+    if (!yyjson_is_true(yyjson_obj_get(server->run.result, "resizes"))) {
+        (void)tt_json_remove_path(server->object.root, "status.resizable"); /* may be absent */
+        return true;
+    }
+    return tt_json_set(doc, server->object.root, "status.resizable", yyjson_mut_true(doc));
+}
+
 /* Records the provider's interruption notice, or that the running machine has none. */
 static bool set_interruption(struct server_pass *server)
 {
@@ -353,7 +363,7 @@ static struct tt_condition running_condition(const struct server_pass *server)
 static bool set_identity(struct server_pass *server)
 {
     struct tt_str address = tt_json_get_str(server->run.result, "address");
-    return report_created(server, address) && set_machine(server) && set_interruption(server) &&
+    return report_created(server, address) && set_machine(server) && set_resizable(server) && set_interruption(server) &&
            set_host_keys(server) &&
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }

@@ -95,3 +95,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod, controller: stack}
             exp_annotations: {summary: "A pass of the stack controller has been running for 5m 0s."}
+  - name: a budget is spent, and pods wait only briefly for new nodes
+    interval: 1m
+    input_series:
+      - {series: 'tutti_budgets{job="tutti-prod", instance="s1", state="Exceeded"}', values: 2x30}
+      - {series: 'tutti_unschedulable_pods{job="tutti-prod", instance="s1"}', values: 5x10 0x5 5x15}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: TuttiPodsUnschedulable, exp_alerts: []}
+      - eval_time: 25m
+        alertname: TuttiBudgetExceeded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod}
+            exp_annotations: {summary: 2 Budgets of tutti-prod are spent.}

@@ -93,6 +93,29 @@ class Cost(unittest.TestCase):
     def wait_rate(self, hourly):
         wait_for(f"a rate of {hourly}", lambda: self.report()["monthlyRate"] == hourly * 730)
 
+    def wait_metrics(self, *lines):
+        def scrape():
+            with self.cluster.client() as client:
+                return client.call("GET", "/metrics").text
+
+        for line in lines:
+            wait_for(line, lambda line=line: line in scrape().splitlines(), step_s=0.2)
+        return scrape()
+
+    def test_autoscaler_series_are_limited(self):
+        spec = {"maxReplicas": 7,
+                "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "none"}}
+        path = f"/apis/autoscaling/v2/namespaces/{self.ns}/horizontalpodautoscalers"
+        for i in range(27):
+            self.cluster.call("POST", path, {"metadata": {"name": f"h{i}"}, "spec": spec},
+                              codes=(201,))  # fmt: skip
+        text = self.wait_metrics(
+            'tutti_horizontalpodautoscalers{state="Failing"} 27', "tutti_cost_metrics_omitted 2",
+            "tutti_horizontalpodautoscaler_spec_max_replicas"
+            f'{{namespace="{self.ns}",horizontalpodautoscaler="h0"}} 7')  # fmt: skip
+        self.assertEqual(text.count("tutti_horizontalpodautoscaler_spec_max_replicas{"), 25)
+        self.cluster.call("DELETE", path)
+
     def test_ledger_survives_an_outage_and_is_exported(self):
         began = time.time()
         self.apply(deployment("web", 2))
@@ -174,6 +197,7 @@ class Cost(unittest.TestCase):
             self.step(5)
         self.apply(deployment("web", 2))
         self.wait_rate(1)
+        self.wait_metrics(f'tutti_namespace_hourly_cost{{namespace="{self.ns}"}} 1')
         set_amount(hours_left() / 0.75, "WithinBudget")
         set_amount(hours_left() / 0.85, "AtRisk")
         wait_for("the Event", lambda: "AtRisk" in self.ctl.ok("get", "events", "-n", self.ns))
@@ -182,11 +206,15 @@ class Cost(unittest.TestCase):
         self.wait_rate(0)
         self.assertEqual(self.report("savings")["groups"][0]["decision"], "Budget/b")
         self.assertRegex(self.ctl.ok("get", "budgets", "-n", self.ns), r"b +1\.5 +2\.\d+ .*USD")
+        self.wait_metrics('tutti_budgets{state="Exceeded"} 1',
+                          'tutti_scaling_bounds{source="Budget"} 1',
+                          f'tutti_budget_spec_amount{{namespace="{self.ns}",budget="b"}} 1.500000')
         set_amount(10000, "WithinBudget")
         self.wait_rate(1)
 
     def test_plan_prices_imported_and_unpriced_objects(self):
-        linux = {"instanceType": "t3.small", "operatingSystem": "Linux", "tenancy": "Shared"}
+        linux = {"instanceType": "t3.small", "operatingSystem": "Linux", "tenancy": "Shared",
+                 "vcpu": "2", "memory": "1,952.5 GiB"}  # fmt: skip
         aws = aws_offer([
             ("0.0240000000", linux), ("0.9", {**linux, "operatingSystem": "Windows"}),
             ("0.9", {**linux, "capacitystatus": "UnusedCapacityReservation"}),
@@ -200,13 +228,19 @@ class Cost(unittest.TestCase):
         azure = {"Items": [vm, {**vm, "skuName": "D2s v5 Spot", "retailPrice": 0.01},
                            {**vm, "skuName": "D2s v5 Low Priority"},
                            {**vm, "type": "Reservation"}]}  # fmt: skip
+        sizes = {"vCPUs": "4", "vCPUsAvailable": "2", "MemoryGB": "8"}
+        skus = [{"resourceType": "virtualMachines", "name": "Standard_D2s_v5",
+                 "capabilities": [{"name": k, "value": v} for k, v in sizes.items()]}]  # fmt: skip
         book = self.ctl.ok("cost", "import", "clouds", self.write("aws.json", json.dumps(aws)),
-                           self.write("azure.json", json.dumps(azure)))  # fmt: skip
+                           self.write("azure.json", json.dumps(azure)),
+                           self.write("skus.json", json.dumps(skus)))  # fmt: skip
         self.ctl.ok("apply", "-f", "-", stdin=book)
         prices = self.ctl.json("get", "pricebook", "clouds")["spec"]["prices"]
         self.assertEqual([(row["sku"], row["price"]) for row in prices], [
             ("t3.small", 0.024), ("db.t3.micro/postgres", 0.021), ("Standard_D2s_v5", 0.096),
             ("Standard_D2s_v5", 0.01)])  # fmt: skip
+        self.assertEqual([(row.get("cpu"), row.get("memory")) for row in prices],
+                         [("2", "1999360Mi"), (None, None), ("2", "8Gi"), ("2", "8Gi")])
 
         def server(size):
             return {"apiVersion": "infra.tutti.dev/v1", "kind": "Server", "spec": {"aws": {

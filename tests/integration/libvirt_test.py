@@ -53,7 +53,8 @@ ip link set visitor master guests up && ip -n visitor link set eth0 up
 ip -n visitor address add 10.201.0.200/24 dev eth0"""
 CONFIG = {"uri": "qemu:///system", "pool": "disks", "network": "guests", "type": "qemu",
           "images": {"debian-12": {"disk": "/srv/images/debian-12.qcow2"}},
-          "sizes": {"small": {"cpus": 1, "memoryMiB": 192, "diskGiB": 1}}}  # fmt: skip
+          "sizes": {"small": {"cpus": 1, "memoryMiB": 192, "diskGiB": 1},
+                    "large": {"cpus": 2, "memoryMiB": 256, "diskGiB": 2}}}  # fmt: skip
 
 
 def skip_reason():
@@ -191,7 +192,7 @@ class Definitions(unittest.TestCase):
 
     def test_only_configured_sizes_are_allowed(self):
         self.desired["settings"]["size"] = "huge"
-        message = "settings.size is 'huge', but must be one of: small"
+        message = "settings.size is 'huge', but must be one of: large, small"
         with self.assertRaisesRegex(SystemExit, message):
             self.define(CONFIG)
 
@@ -280,8 +281,14 @@ class Guests(unittest.TestCase):
         wait_for("it is stopped", lambda: self.call("GET", "servers/web")["status"]["powerState"]
                  == "Stopped", 120)  # fmt: skip
         self.assertIn("shut off", self.hypervisor.virsh("domstate", uid))
+        self.assertTrue(self.call("GET", "servers/web")["status"]["resizable"])
+        self.cluster.call("PATCH", f"{GROUP}/servers/web/status",
+                          {"status": {"instanceType": "large"}},
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.cluster.ctl("wake", "stack/shop", "--until", "1h")
         wait_for("it boots from the same disk", lambda: self.page(address)[0] == 3, 120)
+        self.assertRegex(self.hypervisor.virsh("dominfo", uid),
+                         r"(?s)CPU\(s\): +2\n.*Max memory: +262144 KiB")  # fmt: skip
         self.call("DELETE", "stacks/shop")
         wait_for("it is gone", lambda: not self.hypervisor.machines(), 60)
         wait_for("its disks, too", lambda: not self.hypervisor.virsh("vol-list", "disks").strip())

@@ -111,6 +111,9 @@ class PoolTest(unittest.TestCase):
         events = self.items(f"/api/v1/namespaces/{self.ns}/events").values()
         return [event["message"] for event in events if event["reason"] == reason]
 
+    def why(self, target, text):
+        self.until(text, lambda: text in self.cluster.ctl("why", target, "-n", self.ns, code=None))
+
     def step(self):
         """Acts as the machines."""
         raise NotImplementedError
@@ -170,6 +173,7 @@ class Kubelets(PoolTest):
         self.deploy("two", 1, "1800m")  # fits on a small node only without the DaemonSet's pod
         self.until("a large node runs the pod", lambda: self.running("two"))
         self.assertEqual(self.sizes(), ["large", "small"])
+        self.why("deployment/huge", "no node is added: the pod would not fit on a new node")
 
     def test_growth_follows_anti_affinity_within_bounds(self):
         term = {"labelSelector": {"matchLabels": {"app": "web"}},
@@ -184,9 +188,18 @@ class Kubelets(PoolTest):
             "requiredDuringSchedulingIgnoredDuringExecution": [term]}})  # fmt: skip
         self.until("two pods run", lambda: len(self.running("web")) == 2)
         self.assertEqual(self.status()["nodeAutoscaling"]["replicas"], 2)
+        self.why("deployment/web", f"ServerPool {self.ns}/n1 is limited by a ScalingBound")
         self.cluster.call("DELETE", f"{bounds}/cap")
         self.until("three pods run", lambda: len(self.running("web")) == 3)
         self.assertEqual(self.status()["nodeAutoscaling"]["replicas"], 3)
+        self.why("deployment/web", "has reached nodeAutoscaling.maxReplicas")
+        self.why("serverpool/n1", "size is 3 (minimum 0, maximum 3), so the pool cannot grow")
+        self.assertIn(f"ServerPool {self.ns}/n1 is adding a node for the pod",
+                      self.events("TriggeredScaleUp"))  # fmt: skip
+        series = f'tutti_serverpool_status_desired_replicas{{namespace="{self.ns}",serverpool="n1"}}'
+        with self.cluster.client() as client:
+            self.until(series, lambda: f"{series} 3\n" in client.call("GET", "/metrics").text)
+            self.assertRegex(client.call("GET", "/metrics").text, r"\ntutti_unschedulable_pods [1-9]")
 
     def test_consolidation_respects_budgets_and_moves_a_workload_once(self):
         self.create_pool(replicas=3)
@@ -197,6 +210,7 @@ class Kubelets(PoolTest):
         self.patch(self.pool_path, spec={
             "replicas": 0, "nodeAutoscaling": {"maxReplicas": 3, "consolidateAfterSeconds": 0}})
         self.until("the budget blocks", lambda: "PodDisruptionBudget" in self.reasons())
+        self.why("serverpool/n1", "PodDisruptionBudget")
         self.assertEqual(len(self.servers()), 3)
         self.patch(f"{self.budgets}/web", spec={"maxUnavailable": 1})
         self.until("one node is removed, and the others stay",

@@ -98,6 +98,30 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} sites of {{ $labels.job }} have stopped sending heartbeats."
+      - alert: TuttiAutoscalerFailing
+        expr: max by (job) (tutti_horizontalpodautoscalers{state="Failing"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} cannot scale."
+      - alert: TuttiAutoscalerAtMaximum
+        expr: max by (job) (tutti_horizontalpodautoscalers{state="AtMaximum"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} need more than maxReplicas."
+      - alert: TuttiPodsUnschedulable
+        expr: max by (job) (tutti_unschedulable_pods) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} pods of {{ $labels.job }} fit on no node."
+      - alert: TuttiBudgetExceeded
+        expr: max by (job) (tutti_budgets{state="Exceeded"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} Budgets of {{ $labels.job }} are spent."
       - alert: TuttiSlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(tutti_wal_fsync_duration_seconds_bucket[5m]))) > 0.25
         for: 10m

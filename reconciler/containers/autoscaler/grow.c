@@ -4,7 +4,9 @@
  *   → pack the rest onto new nodes of each location → choose the cheapest per pod
  *
  * If no known location fits, a location without a template gets one member, from which its template
- * is learned. Pods beyond the limits of a pass are considered once the earlier ones are bound. */
+ * is learned. Pods beyond the limits of a pass are considered once the earlier ones are bound.
+ * A pass that grows no pool tells each pod in an Event whether a node is coming, or why not. */
+#include "base/hash.h"
 #include "model/cost/scaling.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/containers/scheduler/claims.h"
@@ -17,6 +19,7 @@ enum {
     PODS_PER_NAMESPACE_MAX = 256,
     DAEMONS_MAX = 256,
     NEW_NODES_MAX = 512,
+    NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
     WORK_MAX = 4000000, /* node evaluations per pass */
 };
 
@@ -29,11 +32,32 @@ struct growth {
     struct tt_view daemons[DAEMONS_MAX]; /* the pod templates of DaemonSets */
     size_t daemon_count;
     struct node_info *nodes[NEW_NODES_MAX]; /* simulated, in order of addition */
+    const struct node_pool *node_pools[NEW_NODES_MAX]; /* the pool of each */
     size_t node_count;
+    const char *obstacles[PODS_MAX]; /* for each pod, why a pool that suits it cannot grow */
     struct growth_option best;
     struct node_pool *best_pool; /* NULL: no location fits */
     int64_t best_location;
 };
+
+/* Records an Event about a pod, unless it repeats the last one. The reasons are those of Kubernetes'
+ * cluster autoscaler. */
+static void notify(struct growth *growth, const struct movable *pod, bool is_triggered,
+                   const char *message)
+{
+    struct tt_pass *pass = growth->scaler->pass;
+    if (message == NULL || pass->event_count + 1 >= TT_PASS_EVENTS_MAX) {
+        return; /* a later pass records it */
+    }
+    uint64_t note =
+        tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_str_c(message)) + pass->now_ms / NOTE_PERIOD_MS;
+    if (note != pod->info->growth_note) {
+        pod->info->growth_note = note;
+        tt_pass_event(pass, &pod->view, TT_EVENT_NORMAL,
+                      is_triggered ? "TriggeredScaleUp" : "NotTriggerScaleUp", "%s%s",
+                      is_triggered ? "" : "no node is added: ", message);
+    }
+}
 
 /* ---- loading ---- */
 
@@ -80,10 +104,17 @@ static void add_pod(struct growth *growth, struct pod_info *info)
     struct tt_pass *pass = growth->scaler->pass;
     struct movable *pod = &growth->pods[growth->pod_count];
     struct claims claims;
-    if (info->nominee == NULL && !info->is_daemon && info->priority >= -10 &&
-        movable_load(pass, info, pod, NULL) == TT_OK &&
-        claims_of_pod(pass, &pod->view, &claims, NULL) == TT_OK && claims.problem == NULL &&
-        claims.node.len == 0) {
+    if (info->nominee != NULL || info->is_daemon ||
+        (info->priority < -10 && info->growth_note != 0) ||
+        movable_load(pass, info, pod, NULL) != TT_OK ||
+        claims_of_pod(pass, &pod->view, &claims, NULL) != TT_OK || claims.problem != NULL) {
+        return;
+    }
+    if (info->priority < -10) {
+        notify(growth, pod, false, "the pod's priority is below -10");
+    } else if (claims.node.len > 0) {
+        notify(growth, pod, false, "the pod needs a volume on an existing node");
+    } else {
         growth->pod_count++;
     }
 }
@@ -153,6 +184,7 @@ static bool push_node(struct growth *growth, const struct node_pool *pool, int64
     if (node == NULL) {
         return false;
     }
+    growth->node_pools[growth->node_count] = pool;
     growth->nodes[growth->node_count++] = node;
     for (size_t i = 0; i < growth->daemon_count; i++) {
         const struct demand demand = {.pod = &growth->daemons[i]};
@@ -201,22 +233,29 @@ static bool push_upcoming(struct growth *growth, const struct node_pool *pool)
 
 /* ---- options ---- */
 
-/* Returns how many members the pool may add at the location. A pool whose Nodes it cannot identify
- * would never see its demand met. */
-static int64_t headroom_of(const struct node_pool *pool, int64_t location)
+/* Returns how many members the pool may add at the location, and stores the reason that applies if
+ * that is none. A pool whose Nodes it cannot identify would never see its demand met. */
+static int64_t headroom_of(const struct node_pool *pool, int64_t location, const char **ret_reason)
 {
-    int64_t most = tt_json_get_i64(pool->settings, "maxReplicas", 0);
+    struct tt_scaling_decision most =
+        tt_scaling_decide(pool->view.root, tt_json_get_i64(pool->settings, "maxReplicas", 0));
     for (size_t i = 0; i < pool->count; i++) {
         const struct pool_node *member = &pool->nodes[i];
         bool is_avoided = pool_node_is_overdue(pool, member) ||
                           yyjson_obj_get(member->member, "interruptionTime") != NULL;
-        if ((member->location == location && is_avoided) ||
-            (pool_node_is(member, "Serving") && member->node == NULL)) {
+        if (member->location == location && is_avoided) {
+            *ret_reason = "has a member that fails to join or is being reclaimed";
+            return 0;
+        }
+        if (pool_node_is(member, "Serving") && member->node == NULL) {
+            *ret_reason = "has a member whose Node is missing or not owned by the pool's namespace";
             return 0;
         }
     }
-    return pool->active < pool->size ? 0
-                                     : tt_scaling_decide(pool->view.root, most).count - pool->size;
+    *ret_reason = most.count > pool->size ? "is waiting for its new members"
+                  : most.is_bounded       ? "is limited by a ScalingBound"
+                                          : "has reached nodeAutoscaling.maxReplicas";
+    return pool->active < pool->size ? 0 : most.count - pool->size;
 }
 
 static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
@@ -251,7 +290,8 @@ static void evaluate(struct growth *growth, struct node_pool *pool, bool is_prob
         if (tt_pool_location(pool->view.root, (size_t)i) == NULL || is_crowded(growth)) {
             return;
         }
-        int64_t headroom = headroom_of(pool, i);
+        const char *reason;
+        int64_t headroom = headroom_of(pool, i, &reason);
         bool is_probed = false;
         for (size_t k = 0; is_probe && k < pool->count; k++) {
             is_probed |= pool->nodes[k].location == i && !pool_node_is_retired(&pool->nodes[k]);
@@ -267,6 +307,71 @@ static void evaluate(struct growth *growth, struct node_pool *pool, bool is_prob
         }
     }
 }
+
+/* ---- explanations ---- */
+
+/* Records the obstacle for the pods that would fit at a location where the pool cannot grow. A pod
+ * thus learns only the names of the pools that it may use. */
+static void find_obstacle(struct growth *growth, const struct node_pool *pool, int64_t location)
+{
+    struct sched_cache *cache = growth->scaler->cache;
+    size_t first = growth->node_count;
+    const char *reason;
+    if (headroom_of(pool, location, &reason) > 0 || is_crowded(growth) ||
+        !push_node(growth, pool, location)) {
+        return;
+    }
+    const char *obstacle =
+        tt_arena_printf(growth->scaler->pass->arena, "ServerPool %.*s/%.*s %s",
+                        TT_STR_ARG(pool->view.ref.ns), TT_STR_ARG(pool->view.ref.name), reason);
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        const struct movable *pod = &growth->pods[i];
+        if (pod->info->node == NULL && growth->obstacles[i] == NULL &&
+            simulation_place(cache, pod, growth->nodes + first, 1)) {
+            growth->obstacles[i] = obstacle;
+            sched_cache_move(cache, pod->info, NULL);
+        }
+    }
+    pop_nodes(growth, first);
+}
+
+static void explain_pod(struct growth *growth, size_t index)
+{
+    const struct movable *pod = &growth->pods[index];
+    for (size_t i = 0; pod->info->node != NULL && i < growth->node_count; i++) {
+        if (growth->nodes[i] == pod->info->node) {
+            const struct tt_object_ref *ref = &growth->node_pools[i]->view.ref;
+            notify(growth, pod, true,
+                   tt_arena_printf(growth->scaler->pass->arena,
+                                   "ServerPool %.*s/%.*s is adding a node for the pod",
+                                   TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name)));
+            return;
+        }
+    }
+    notify(growth, pod, false,
+           growth->obstacles[index] != NULL
+               ? growth->obstacles[index]
+               : "the pod would not fit on a new node of any pool that its namespace may use; "
+                 "check its requests, node selector, affinity and tolerations");
+}
+
+/* Explains why no pool grows. The upcoming nodes must still be in the simulation. */
+static void explain(struct growth *growth)
+{
+    for (size_t i = 0; i < growth->pool_count; i++) {
+        const struct node_pool *pool = &growth->pools[i];
+        for (size_t k = 0;
+             k < TT_POOL_AUTOSCALED_LOCATIONS_MAX && tt_pool_location(pool->view.root, k) != NULL;
+             k++) {
+            find_obstacle(growth, pool, (int64_t)k);
+        }
+    }
+    for (size_t i = 0; i < growth->pod_count && !is_crowded(growth); i++) {
+        explain_pod(growth, i);
+    }
+}
+
+/* ---- the pass ---- */
 
 static void choose(struct growth *growth)
 {
@@ -285,6 +390,9 @@ static void choose(struct growth *growth)
         for (size_t i = 0; i < growth->pool_count; i++) {
             evaluate(growth, &growth->pools[(first + i) % growth->pool_count], round == 1);
         }
+    }
+    if (ok && growth->best_pool == NULL) {
+        explain(growth);
     }
     pop_nodes(growth, 0);
 }

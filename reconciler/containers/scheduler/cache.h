@@ -58,6 +58,7 @@ struct pod_info {
     bool is_preempted;          /* by a run whose commit is not observed yet */
     bool is_daemon;             /* a DaemonSet pod, bound by its controller */
     bool is_counted;            /* it holds the selector counts of its required terms */
+    uint64_t growth_note;       /* hash of the node autoscaler's last Event about it */
     struct tt_str ns;           /* part of `key` */
     struct tt_str key;          /* the store key, stored after the struct */
 };

@@ -307,6 +307,35 @@ static void server_changes_type_only_while_stopped(void **state)
     assert_string_equal(text(f, SERVER, "status.instanceType"), "t3.large");
 }
 
+static void other_provider_is_resized_only_if_it_can(void **state)
+{
+    struct fixture *f = *state;
+    f->pod_count = 0;
+    world_create(f->world, "cost.tutti.dev/v1", "PriceBook", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"prices\":["
+                 "{\"provider\":\"az\",\"sku\":\"Standard_D16s_v5\",\"price\":0.8,\"cpu\":\"16\","
+                 "\"memory\":\"64Gi\"},"
+                 "{\"provider\":\"az\",\"sku\":\"Standard_D2s_v5\",\"price\":0.1,\"cpu\":\"2\","
+                 "\"memory\":\"8Gi\"},"
+                 "{\"provider\":\"az\",\"sku\":\"Standard_D2ps_v5\",\"price\":0.07,\"cpu\":\"2\","
+                 "\"memory\":\"8Gi\"}]}}");
+    world_create(f->world, "infra.tutti.dev/v1", "Server", "t",
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"provider\":\"az\","
+                 "\"settings\":{\"size\":\"Standard_D16s_v5\"}}}");
+    world_create(f->world, "v1", "Node", "", "{\"metadata\":{\"name\":\"db\"}}");
+    set(f, world_ref("", "nodes", "", "db"), "status.addresses",
+        "[{\"type\":\"InternalIP\",\"address\":\"10.0.0.1\"}]");
+    set(f, SERVER, "status.address", "\"10.0.0.1\"");
+    add_vpa(f, "Server", "\"minHistorySeconds\":0");
+    run_for(f, 300);
+    set_power(f, "\"Stopped\"");
+    assert_string_equal(text(f, VPA, "status.recommendation.instanceType"), "Standard_D2s_v5");
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "");
+    set(f, SERVER, "status.resizable", "true");
+    run_for(f, 3);
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "Standard_D2s_v5");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +346,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(failing_probe_reverts_the_canary, setup, teardown),
         cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
         cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
+        cmocka_unit_test_setup_teardown(other_provider_is_resized_only_if_it_can, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
