@@ -22,9 +22,9 @@ enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA
 enum state {
     STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
     STATE_NOT_READY,
-    STATE_NOT_JOINED, /* a Site */
+    STATE_NOT_JOINED,    /* a Site */
     STATE_UNSCHEDULABLE, /* a Pod */
-    STATE_RUNNING,    /* this and the following: an Execution */
+    STATE_RUNNING,       /* this and the following: an Execution */
     STATE_FAILED,
     STATE_TIMED_OUT,
     STATE_ABORTED,
@@ -62,8 +62,8 @@ struct object_states {
 
 struct server_state_metrics {
     struct tt_engine_config config;
-    struct tt_pool *pool;   /* owned */
-    struct tt_cell *counts; /* owned; struct counts */
+    struct tt_pool *pool;             /* owned */
+    struct tt_cell *counts;           /* owned; struct counts */
     struct server_cost_metrics *cost; /* owned */
     atomic_bool is_counting, is_cancelled;
     /* The pool's thread owns the rest while is_counting is set. */
@@ -326,9 +326,11 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
         tt_metric_begin(buf, &by_kind[f]);
         for (size_t i = 0; i < counts.kind_count; i++) {
             const struct kind_count *row = &counts.kinds[i];
-            const uint64_t values[] = {
-                row->total, row->by_state[STATE_NOT_READY] + row->by_state[STATE_NOT_JOINED] + row->by_state[STATE_UNSCHEDULABLE],
-                tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
+            const uint64_t values[] = {row->total,
+                                       row->by_state[STATE_NOT_READY] +
+                                           row->by_state[STATE_NOT_JOINED] +
+                                           row->by_state[STATE_UNSCHEDULABLE],
+                                       tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
             tt_metric_write(buf, &by_kind[f], row->kind, values[f]);
         }
     }

@@ -82,7 +82,8 @@ bool ctl_node_autoscaling_write(yyjson_val *object, struct tt_buf *text)
         return false;
     }
     int64_t size = tt_pool_size(object), most = tt_json_get_i64(settings, "maxReplicas", 0);
-    tt_buf_printf(text, "Node autoscaler: the desired size is %lld (minimum %lld, maximum %lld)%s.\n",
+    tt_buf_printf(text,
+                  "Node autoscaler: the desired size is %lld (minimum %lld, maximum %lld)%s.\n",
                   (long long)size, (long long)tt_json_get_i64(object, "spec.replicas", 0),
                   (long long)most, size >= most ? ", so the pool cannot grow" : "");
     if ((entry = tt_json_get(state, "draining")) != NULL) {

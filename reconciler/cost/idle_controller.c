@@ -46,7 +46,8 @@ static int begin(struct idle_pass *idle, const char *name, const char *what, yyj
     yyjson_mut_val *request = TT_JSON_BUILD(
         idle->object.doc,
         "{do: %, region: %, secret: {namespace: %, name: %}, input: {generation: %, tags: %,"
-        " hour: %, hours: %, cpuPercent: %, bytesPerHour: %, kind: %?, id: %?, backup: %?}}",
+        " hour: %, hours: %, cpuPercent: %, bytesPerHour: %, kind: %?, id: %?, backup: %?,"
+        " rds: %?}}",
         TT_IN(what), TT_IN(tt_view_str(view, "spec.aws.region")), TT_IN(view->ref.ns),
         TT_IN(tt_view_str(view, "spec.aws.credentialsSecretRef.name")),
         TT_IN(tt_view_i64(view, "metadata.generation", 0)),
@@ -56,7 +57,8 @@ static int begin(struct idle_pass *idle, const char *name, const char *what, yyj
         TT_IN(tt_view_i64(view, "spec.cpuPercent", 0)),
         TT_IN(tt_view_i64(view, "spec.bytesPerSecond", 0) * 3600),
         TT_IN(tt_json_get_str(finding, "kind")), TT_IN(tt_json_get_str(finding, "name")),
-        TT_IN(tt_json_get_str(finding, "approval")));
+        TT_IN(tt_json_get_str(finding, "approval")),
+        TT_IN((bool)(finding == NULL && yyjson_is_true(tt_json_get(view->root, "spec.aws.rds")))));
     const struct tt_effect effect = {
         .name = name, .class = "aws", .request = request, .timeout_ms = TIMEOUT_MS};
     return request != NULL ? tt_effect_begin(idle->pass, view, &effect, err)

@@ -336,9 +336,14 @@ static int examine_resource(struct idle_pass *idle, yyjson_val *resource, struct
     if (r != TT_OK) {
         return r == FOUND ? TT_OK : r; /* its Server is examined instead */
     }
-    candidate.is_compute = tt_str_eq_c(candidate.kind, "EC2Instance");
+    bool is_database = tt_str_eq_c(candidate.kind, "RDSInstance");
+    candidate.is_compute = is_database || tt_str_eq_c(candidate.kind, "EC2Instance");
     candidate.is_orphan = !candidate.is_compute || search.needle.len > 0;
-    if (candidate.is_compute) {
+    if (is_database) {
+        candidate.activity = activity_in_aws(resource);
+        candidate.reason = "the database had no connections";
+        candidate.stop_block = "RDS restarts a stopped database after 7 days; use a Schedule";
+    } else if (candidate.is_compute) {
         examine_instance(idle, resource, &candidate);
     }
     price_resource(idle, resource, &candidate);

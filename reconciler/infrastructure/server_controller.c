@@ -363,8 +363,8 @@ static struct tt_condition running_condition(const struct server_pass *server)
 static bool set_identity(struct server_pass *server)
 {
     struct tt_str address = tt_json_get_str(server->run.result, "address");
-    return report_created(server, address) && set_machine(server) && set_resizable(server) && set_interruption(server) &&
-           set_host_keys(server) &&
+    return report_created(server, address) && set_machine(server) && set_resizable(server) &&
+           set_interruption(server) && set_host_keys(server) &&
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }
 

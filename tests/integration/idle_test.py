@@ -29,6 +29,16 @@ class Idle(AwsTest):
                                VolumeType="gp3")  # fmt: skip
         return self.tag(created.findtext("volumeId"), **tags)
 
+    def record(self, namespace, metric, value, dimension, name):
+        for hours_ago in range(3):  # the current hour too, in case it ends during the test
+            point = {"MetricName": metric, "Value": value,
+                     "Timestamp": time.strftime("%Y-%m-%dT%H:00:01Z",
+                                                time.gmtime(time.time() - hours_ago * 3600)),
+                     "Dimensions_member_1_Name": dimension,
+                     "Dimensions_member_1_Value": name}  # fmt: skip
+            self.aws.query("monitoring", "PutMetricData", Namespace=namespace,
+                           **{f"MetricData_member_1_{k}": v for k, v in point.items()})
+
     def instance(self, cpu, **tags):
         """Starts an instance whose CPU use is `cpu` percent, or unknown if that is None."""
         created = self.aws.ec2("RunInstances", ImageId="ami-12345678", MinCount=1, MaxCount=1,
@@ -36,14 +46,7 @@ class Idle(AwsTest):
         name = created.findtext("instancesSet/item/instanceId")
         metrics = {} if cpu is None else {"CPUUtilization": cpu, "NetworkIn": 9, "NetworkOut": 9}
         for metric, value in metrics.items():
-            for hours_ago in range(3):  # the current hour too, in case it ends during the test
-                point = {"MetricName": metric, "Value": value,
-                         "Timestamp": time.strftime("%Y-%m-%dT%H:00:01Z",
-                                                    time.gmtime(time.time() - hours_ago * 3600)),
-                         "Dimensions_member_1_Name": "InstanceId",
-                         "Dimensions_member_1_Value": name}  # fmt: skip
-                self.aws.query("monitoring", "PutMetricData", Namespace="AWS/EC2",
-                               **{f"MetricData_member_1_{k}": v for k, v in point.items()})
+            self.record("AWS/EC2", metric, value, "InstanceId", name)
         return self.tag(name, **tags)
 
     def state(self, instance):
@@ -103,6 +106,26 @@ class Idle(AwsTest):
             backups = self.aws.ec2(action, Filter_1_Name="tag:cost.tutti.dev/backup",
                                    Filter_1_Value_1=found[name]["approval"])  # fmt: skip
             self.assertEqual(len(backups.findall("*/item")), 1, action)
+
+    def test_a_database_without_connections_is_only_reported(self):
+        for name, env, connections in (("unused", "db", 0), ("used", "db", 1), ("new", "db", None),
+                                       ("foreign", "other", 0), ("primary", "db", 0)):  # fmt: skip
+            self.aws.query("rds", "CreateDBInstance", DBInstanceIdentifier=name, Engine="postgres",
+                           DBInstanceClass="db.t3.micro", AllocatedStorage=10,
+                           MasterUsername="root", MasterUserPassword="password1",
+                           Tags_Tag_1_Key="env", Tags_Tag_1_Value=env)  # fmt: skip
+            if connections is not None:
+                self.record("AWS/RDS", "DatabaseConnections", connections, "DBInstanceIdentifier",
+                            name)  # fmt: skip
+        self.aws.query("rds", "CreateDBInstanceReadReplica", DBInstanceIdentifier="replica",
+                       SourceDBInstanceIdentifier="primary")  # fmt: skip
+        volume = self.volume(env="db")
+        manifest = policy("db", stopAfter="1s", deleteAfter="2s")
+        manifest["spec"]["aws"]["rds"] = True
+        self.create(POLICIES, manifest)
+        found = self.wait_steps("db", {"db:unused": "Reported", volume: "AwaitingApproval"})
+        self.assertIn("use a Schedule", found["db:unused"]["message"])
+        self.call("DELETE", f"{POLICIES}/db")
 
     def test_a_volume_that_is_attached_after_the_search_is_not_deleted(self):
         volume = self.volume(env="late")

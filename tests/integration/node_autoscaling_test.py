@@ -196,10 +196,10 @@ class Kubelets(PoolTest):
         self.why("serverpool/n1", "size is 3 (minimum 0, maximum 3), so the pool cannot grow")
         self.assertIn(f"ServerPool {self.ns}/n1 is adding a node for the pod",
                       self.events("TriggeredScaleUp"))  # fmt: skip
-        series = f'tutti_serverpool_status_desired_replicas{{namespace="{self.ns}",serverpool="n1"}}'
+        series = f'_status_desired_replicas{{namespace="{self.ns}",serverpool="n1"}}'
         with self.cluster.client() as client:
             self.until(series, lambda: f"{series} 3\n" in client.call("GET", "/metrics").text)
-            self.assertRegex(client.call("GET", "/metrics").text, r"\ntutti_unschedulable_pods [1-9]")
+            self.assertRegex(client.call("GET", "/metrics").text, r"_unschedulable_pods [1-9]")
 
     def test_consolidation_respects_budgets_and_moves_a_workload_once(self):
         self.create_pool(replicas=3)

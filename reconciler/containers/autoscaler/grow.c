@@ -20,7 +20,7 @@ enum {
     DAEMONS_MAX = 256,
     NEW_NODES_MAX = 512,
     NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
-    WORK_MAX = 4000000, /* node evaluations per pass */
+    WORK_MAX = 4000000,       /* node evaluations per pass */
 };
 
 struct growth {
@@ -31,7 +31,7 @@ struct growth {
     size_t pod_count;
     struct tt_view daemons[DAEMONS_MAX]; /* the pod templates of DaemonSets */
     size_t daemon_count;
-    struct node_info *nodes[NEW_NODES_MAX]; /* simulated, in order of addition */
+    struct node_info *nodes[NEW_NODES_MAX];            /* simulated, in order of addition */
     const struct node_pool *node_pools[NEW_NODES_MAX]; /* the pool of each */
     size_t node_count;
     const char *obstacles[PODS_MAX]; /* for each pod, why a pool that suits it cannot grow */
@@ -40,8 +40,8 @@ struct growth {
     int64_t best_location;
 };
 
-/* Records an Event about a pod, unless it repeats the last one. The reasons are those of Kubernetes'
- * cluster autoscaler. */
+/* Records an Event about a pod, unless it repeats the last one. The reasons are those of
+ * Kubernetes' cluster autoscaler. */
 static void notify(struct growth *growth, const struct movable *pod, bool is_triggered,
                    const char *message)
 {

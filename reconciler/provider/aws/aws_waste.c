@@ -1,6 +1,6 @@
-/* Finds and removes unused EC2 resources for an IdlePolicy. provider.h specifies the requests.
+/* Finds and removes unused AWS resources for an IdlePolicy. provider.h specifies the requests.
  *
- *   find:   volumes → addresses → instances → three CloudWatch metrics of each running instance
+ *   find:   volumes → addresses → instances → databases → the CloudWatch metrics of each that runs
  *   delete: check that the resource is still unused → back it up → wait for the backup → delete
  *
  * Every request filters by the policy's tags, so a resource that loses one is left unchanged. */
@@ -12,6 +12,8 @@
 
 enum { RESOURCES_MAX = 100, HOUR_MS = 3600 * 1000 };
 #define BACKUP_TAG "cost.tutti.dev/backup"
+/* As in an ARN. Users name databases, so a name alone could equal the ID of another resource. */
+#define DATABASE_PREFIX "db:"
 
 /* How one type of resource is listed, backed up and deleted. */
 struct type {
@@ -34,12 +36,18 @@ static const struct type types[] = {
 };
 enum { VOLUME, ADDRESS, INSTANCE, TYPE_COUNT };
 
-/* The metrics that must all stay below a limit of the input for an instance to be idle. */
-static const struct {
-    const char *name, *statistic, *limit;
-} metrics[] = {{"CPUUtilization", "Maximum", "cpuPercent"},
-               {"NetworkIn", "Sum", "bytesPerHour"},
-               {"NetworkOut", "Sum", "bytesPerHour"}};
+/* The metrics that must all stay below a limit of the input for an instance to be idle. A database
+ * uses CPU and network for its own maintenance, so only its connections count. */
+struct metric {
+    const char *name, *statistic;
+    const char *limit; /* NULL: 1 */
+};
+static const struct metric machine_metrics[] = {{"CPUUtilization", "Maximum", "cpuPercent"},
+                                                {"NetworkIn", "Sum", "bytesPerHour"},
+                                                {"NetworkOut", "Sum", "bytesPerHour"},
+                                                {NULL, NULL, NULL}};
+static const struct metric database_metrics[] = {{"DatabaseConnections", "Maximum", NULL},
+                                                 {NULL, NULL, NULL}};
 
 struct search {
     const struct type *type; /* being listed */
@@ -117,6 +125,82 @@ static bool add(struct search *search, const struct xml_node *item)
                       TT_IN(tag_of(item, "owner")), TT_IN(tag_of(item, AWS_TAG))));
 }
 
+static struct tt_str database_tag(const struct xml_node *item, struct tt_str key)
+{
+    for (const struct xml_node *tag = xml_first(item, "TagList"); tag != NULL; tag = tag->next) {
+        if (tt_str_eq(xml_text(tag, "Key"), key)) {
+            return xml_text(tag, "Value");
+        }
+    }
+    return (struct tt_str){NULL, 0};
+}
+
+/* Adds a database that has the input's tags, unless it is a member of a DB cluster or has read
+ * replicas, which need it even without connections. */
+static bool add_database(struct aws_work *work, const struct xml_node *item)
+{
+    struct search *search = search_of(work);
+    struct tt_arena *arena = aws_call(work)->arena;
+    size_t i, count;
+    yyjson_val *key, *value;
+    yyjson_obj_foreach(yyjson_obj_get(aws_input(work), "tags"), i, count, key, value)
+    {
+        struct tt_str tag = database_tag(item, tt_json_str_of(key));
+        if (tag.ptr == NULL || !tt_str_eq(tag, tt_json_str_of(value))) {
+            return true;
+        }
+    }
+    if (tt_str_eq_c(xml_text(item, "DBInstanceStatus"), "stopped") ||
+        xml_text(item, "DBClusterIdentifier").len > 0 ||
+        xml_first(item, "ReadReplicaDBInstanceIdentifiers") != NULL) {
+        return true;
+    }
+    if (yyjson_mut_arr_size(search->found) == RESOURCES_MAX) {
+        search->is_truncated = true;
+        return true;
+    }
+    const char *id = tt_arena_printf(arena, DATABASE_PREFIX "%.*s",
+                                     TT_STR_ARG(xml_text(item, "DBInstanceIdentifier")));
+    const char *sku =
+        tt_arena_printf(arena, "%.*s/%.*s", TT_STR_ARG(xml_text(item, "DBInstanceClass")),
+                        TT_STR_ARG(xml_text(item, "Engine")));
+    struct tt_str owner = database_tag(item, TT_STR("owner"));
+    return id != NULL && sku != NULL &&
+           yyjson_mut_arr_append(
+               search->found,
+               TT_JSON_BUILD(search->doc, "{kind: %, id: %, state: %, sku: %, owner: %?}",
+                             TT_IN("RDSInstance"), TT_IN(id), TT_IN("running"), TT_IN(sku),
+                             TT_IN(owner.len > 0 ? owner : TT_STR(""))));
+}
+
+static void list_databases(struct aws_work *work, struct tt_str page);
+
+static void on_databases(struct aws_work *work, const struct aws_response *response)
+{
+    const struct xml_node *result = xml_get(response->root, "DescribeDBInstancesResult");
+    for (const struct xml_node *item = xml_first(result, "DBInstances"); item; item = item->next) {
+        if (!add_database(work, item)) {
+            fail_size(work);
+            return;
+        }
+    }
+    if (xml_text(result, "Marker").len > 0) {
+        list_databases(work, xml_text(result, "Marker"));
+    } else {
+        search_of(work)->then(work);
+    }
+}
+
+static void list_databases(struct aws_work *work, struct tt_str page)
+{
+    aws_query(work, "rds", "DescribeDBInstances");
+    aws_put(work, TT_STR("50"), "MaxRecords");
+    if (page.len > 0) {
+        aws_put(work, page, "Marker");
+    }
+    aws_send(work, "", on_databases);
+}
+
 static void list(struct aws_work *work);
 
 static void on_list(struct aws_work *work, const struct aws_response *response)
@@ -139,6 +223,8 @@ static void on_list(struct aws_work *work, const struct aws_response *response)
     } else if (search->type != &types[TYPE_COUNT - 1] && input_of(work, "id").len == 0) {
         search->type++;
         list(work);
+    } else if (yyjson_is_true(yyjson_obj_get(aws_input(work), "rds"))) {
+        list_databases(work, TT_STR(""));
     } else {
         search->then(work);
     }
@@ -198,16 +284,28 @@ static void done_with(struct aws_work *work, yyjson_mut_val *result)
 
 /* ---- measuring ---- */
 
+static bool is_database(yyjson_mut_val *resource)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(resource, "kind"), "RDSInstance");
+}
+
+static const struct metric *metric_of(const struct search *search)
+{
+    bool is_rds = is_database(yyjson_mut_arr_get(search->found, search->at));
+    return &(is_rds ? database_metrics : machine_metrics)[search->metric];
+}
+
 /* Returns "Active" if a data point reaches the limit, "Idle" if every hour has one below it, and
  * otherwise "Unknown". */
 static const char *activity_of(struct aws_work *work, const struct xml_node *point)
 {
-    size_t metric = search_of(work)->metric;
-    double limit = (double)tt_json_get_i64(aws_input(work), metrics[metric].limit, 0);
+    const struct metric *metric = metric_of(search_of(work));
+    double limit =
+        metric->limit != NULL ? (double)tt_json_get_i64(aws_input(work), metric->limit, 0) : 1;
     int64_t idle_hours = 0;
     for (; point != NULL; point = point->next) {
         char text[64], *end = NULL;
-        snprintf(text, sizeof text, "%.*s", TT_STR_ARG(xml_text(point, metrics[metric].statistic)));
+        snprintf(text, sizeof text, "%.*s", TT_STR_ARG(xml_text(point, metric->statistic)));
         double value = strtod(text, &end);
         if (value >= limit) {
             return "Active";
@@ -224,7 +322,8 @@ static void on_metric(struct aws_work *work, const struct aws_response *response
     struct search *search = search_of(work);
     const char *activity =
         activity_of(work, xml_first(response->root, "GetMetricStatisticsResult.Datapoints"));
-    if (strcmp(activity, "Idle") != 0 || ++search->metric == sizeof metrics / sizeof metrics[0]) {
+    search->metric++;
+    if (strcmp(activity, "Idle") != 0 || metric_of(search)->name == NULL) {
         if (!tt_json_set_str(search->doc, yyjson_mut_arr_get(search->found, search->at), "activity",
                              tt_str_c(activity))) {
             fail_size(work);
@@ -255,12 +354,16 @@ static void measure(struct aws_work *work)
         return;
     }
     int64_t hour = tt_json_get_i64(aws_input(work), "hour", 0);
+    bool is_rds = is_database(one);
+    struct tt_str id = tt_json_mut_get_str(one, "id");
     aws_query(work, "monitoring", "GetMetricStatistics");
-    aws_put(work, TT_STR("AWS/EC2"), "Namespace");
-    aws_put(work, tt_str_c(metrics[search->metric].name), "MetricName");
-    aws_put(work, tt_str_c(metrics[search->metric].statistic), "Statistics.member.1");
-    aws_put(work, TT_STR("InstanceId"), "Dimensions.member.1.Name");
-    aws_put(work, tt_json_mut_get_str(one, "id"), "Dimensions.member.1.Value");
+    aws_put(work, tt_str_c(is_rds ? "AWS/RDS" : "AWS/EC2"), "Namespace");
+    aws_put(work, tt_str_c(metric_of(search)->name), "MetricName");
+    aws_put(work, tt_str_c(metric_of(search)->statistic), "Statistics.member.1");
+    aws_put(work, tt_str_c(is_rds ? "DBInstanceIdentifier" : "InstanceId"),
+            "Dimensions.member.1.Name");
+    aws_put(work, tt_str_skip(id, is_rds ? strlen(DATABASE_PREFIX) : 0),
+            "Dimensions.member.1.Value");
     aws_put(work, TT_STR("3600"), "Period");
     put_hour(work, hour - tt_json_get_i64(aws_input(work), "hours", 0), "StartTime");
     put_hour(work, hour, "EndTime");
