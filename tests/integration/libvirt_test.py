@@ -54,7 +54,7 @@ ip -n visitor address add 10.201.0.200/24 dev eth0"""
 CONFIG = {"uri": "qemu:///system", "pool": "disks", "network": "guests", "type": "qemu",
           "images": {"debian-12": {"disk": "/srv/images/debian-12.qcow2"}},
           "sizes": {"small": {"cpus": 1, "memoryMiB": 192, "diskGiB": 1},
-                    "large": {"cpus": 2, "memoryMiB": 256, "diskGiB": 2}}}  # fmt: skip
+                    "large": {"cpus": 1, "memoryMiB": 256, "diskGiB": 2}}}  # fmt: skip
 
 
 def skip_reason():
@@ -282,13 +282,17 @@ class Guests(unittest.TestCase):
                  == "Stopped", 120)  # fmt: skip
         self.assertIn("shut off", self.hypervisor.virsh("domstate", uid))
         self.assertTrue(self.call("GET", "servers/web")["status"]["resizable"])
+        # The resize must shrink both. A guest with two emulated CPUs would boot slowly.
+        for words in ("setvcpus 2 --maximum", "setvcpus 2", "setmaxmem 512MiB", "setmem 512MiB"):
+            command, *rest = words.split()
+            self.hypervisor.virsh(command, uid, *rest, "--config")
         self.cluster.call("PATCH", f"{GROUP}/servers/web/status",
                           {"status": {"instanceType": "large"}},
                           {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.cluster.ctl("wake", "stack/shop", "--until", "1h")
         wait_for("it boots from the same disk", lambda: self.page(address)[0] == 3, 120)
         self.assertRegex(self.hypervisor.virsh("dominfo", uid),
-                         r"(?s)CPU\(s\): +2\n.*Max memory: +262144 KiB")  # fmt: skip
+                         r"(?s)CPU\(s\): +1\n.*Max memory: +262144 KiB")  # fmt: skip
         self.call("DELETE", "stacks/shop")
         wait_for("it is gone", lambda: not self.hypervisor.machines(), 60)
         wait_for("its disks, too", lambda: not self.hypervisor.virsh("vol-list", "disks").strip())
