@@ -73,6 +73,12 @@ class Services(AwsTest):
         self.assertNotIn("AES256", self.s3("GET", "/tutti-report?encryption")[1])
         self.remove(BUCKETS, "report")
 
+    def test_too_many_tags_are_rejected_before_they_are_compared(self):
+        self.create(BUCKETS, self.bucket("tags", tags={f"t{i}": "" for i in range(50)}))
+        wait_for("the tags are rejected", lambda: "more than 49" in self.ready(BUCKETS, "tags")[2])
+        self.assertEqual(self.aws.request_counts["GET /tutti-tags?tagging="], 0)
+        self.remove(BUCKETS, "tags")
+
     def test_existing_bucket_is_unchanged_until_adopted(self):
         place = b"<LocationConstraint>eu-central-1</LocationConstraint>"
         body = b"<CreateBucketConfiguration>" + place + b"</CreateBucketConfiguration>"

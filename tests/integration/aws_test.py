@@ -89,6 +89,15 @@ class Servers(AwsTest):
             self.assertEqual(self.alive(uid), [])
             self.assertNotIn(f"tutti-{uid}", self.groups())
 
+    def test_huge_firewall_rule_is_rejected_before_it_is_expanded(self):
+        rule = self.rule("huge", [1] * 20000)
+        rule["spec"]["from"] = ["::/0"] * 10000
+        self.create(RULES, rule)
+        self.create(SERVERS, self.server("huge"))
+        wait_for("the rule is rejected", lambda: "pairs of port" in self.ready(SERVERS, "huge")[2])
+        self.remove(SERVERS, "huge")
+        self.remove(RULES, "huge")
+
     def test_terminated_instance_is_recreated_but_a_delayed_one_is_not(self):
         uid = self.create(SERVERS, self.server("web"))
         first = self.wait_ready(SERVERS, "web")["machine"]

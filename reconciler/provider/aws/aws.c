@@ -133,6 +133,13 @@ void aws_done(struct aws_work *work, struct tt_str result)
         aws_fail(work, TT_ETOOLARGE, "the AWS result exceeds the size limit");
         return;
     }
+    /* An unreadable result would make the controller repeat the effect without backoff. */
+    yyjson_doc *doc = NULL;
+    tt_arena_reset(work->tree);
+    if (tt_json_read(work->tree, tt_str(copy, result.len), &doc, NULL) != TT_OK) {
+        aws_fail(work, TT_EPROTO, "the AWS response has invalid or oversized values");
+        return;
+    }
     work->result = tt_str(copy, result.len);
     finish(work, TT_OK);
 }

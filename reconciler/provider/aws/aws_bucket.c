@@ -11,7 +11,7 @@
 #include "reconciler/provider/aws/aws.h"
 
 #define XMLNS " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"
-enum { XML_SIZE_MAX = 64 << 10 };
+enum { XML_SIZE_MAX = 64 << 10, TAGS_MAX = 49 /* S3 allows 50, including AWS_TAG */ };
 
 struct setting {
     const char *name;         /* for messages */
@@ -333,6 +333,11 @@ static void read_setting(struct aws_work *work)
 
 static void begin(struct aws_work *work, bool is_refresh)
 {
+    if (yyjson_obj_size(desired(work, "tags")) > TAGS_MAX) { /* comparing them is quadratic */
+        aws_fail(work, TT_EINVALID, "spec.tags has more than %d tags, which exceeds S3's limit",
+                 TAGS_MAX);
+        return;
+    }
     struct bucket *bucket = tt_arena_alloc(aws_call(work)->arena, sizeof *bucket);
     if (bucket == NULL) {
         aws_fail(work, TT_ETOOLARGE, "the bucket's state exceeds the size limit");

@@ -6,7 +6,10 @@
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws_server.h"
 
-enum { FOUND_SIZE_MAX = 8 << 10 }; /* for one rule as text */
+enum {
+    FOUND_SIZE_MAX = 8 << 10,      /* for one permission as text */
+    PAIRS_MAX = 8 * AWS_RULES_MAX, /* of port and source, counting duplicates */
+};
 
 struct sync_state {
     void *outer;                                           /* state of the calling chain */
@@ -62,14 +65,14 @@ void aws_rules_read(const struct xml_node *group, struct aws_rules *ret)
     ret->is_full = false;
     for (const struct xml_node *item = xml_first(group, "ipPermissions"); item != NULL;
          item = item->next) {
+        struct aws_rule rule = {.protocol = xml_text(item, "ipProtocol"),
+                                .from = xml_text(item, "fromPort"),
+                                .to = xml_text(item, "toPort")};
         for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
             for (const struct xml_node *from = xml_first(item, sources[i].list); from != NULL;
                  from = from->next) {
-                const struct aws_rule rule = {.protocol = xml_text(item, "ipProtocol"),
-                                              .from = xml_text(item, "fromPort"),
-                                              .to = xml_text(item, "toPort"),
-                                              .kind = sources[i].kind,
-                                              .source = xml_text(from, sources[i].member)};
+                rule.kind = sources[i].kind;
+                rule.source = xml_text(from, sources[i].member);
                 add(ret, &rule);
             }
         }
@@ -229,6 +232,14 @@ static void resume_caller(struct aws_work *work, struct tt_str result)
     sync_state->then(work, result);
 }
 
+static void fail_too_many(struct aws_work *work)
+{
+    aws_fail(work, TT_EINVALID,
+             "the Server's FirewallRules have more than %d pairs of port and network, which "
+             "exceeds the limit of a security group",
+             AWS_RULES_MAX);
+}
+
 /* Reconciles the permissions, revoking before authorizing. */
 static void compare(struct aws_work *work, const struct xml_node *group)
 {
@@ -246,10 +257,7 @@ static void compare(struct aws_work *work, const struct xml_node *group)
     *surplus = *actual;
     aws_rules_subtract(surplus, desired);
     if (desired->is_full) {
-        aws_fail(work, TT_EINVALID,
-                 "the Server's FirewallRules have more than %d pairs of port and network, which "
-                 "exceeds the limit of a security group",
-                 AWS_RULES_MAX);
+        fail_too_many(work);
         return;
     }
     aws_rules_subtract(desired, actual);
@@ -306,8 +314,6 @@ static void write_permissions(struct tt_json_writer *w, const struct comparison 
 /* Writes the rule as applied if it is intact, and otherwise its remaining permissions. */
 static void write_rule(struct tt_json_writer *w, const struct comparison *at)
 {
-    TT_AUTO_BUF struct tt_buf one;
-    tt_buf_init(&one, FOUND_SIZE_MAX);
     at->scratch->count = 0;
     at->scratch->is_full = false;
     expand_rule(at->rule, at->arena, at->scratch);
@@ -316,8 +322,8 @@ static void write_rule(struct tt_json_writer *w, const struct comparison *at)
         write_permissions(w, at);
         return;
     }
-    tt_json_write(&one, at->rule);
-    tt_json_raw(w, NULL, tt_buf_view(&one));
+    tt_json_raw(w, NULL, TT_STR(""));
+    tt_json_write(w->buf, at->rule);
 }
 
 /* Writes what remains of the applied rules, followed by all other permissions. */
@@ -397,9 +403,27 @@ static void on_group(struct aws_work *work, const struct aws_response *response)
     }
 }
 
+/* Returns the number of pairs of port and source in the rules, without expanding them. */
+static size_t count_pairs(yyjson_val *firewall)
+{
+    size_t i, rules, pairs = 0;
+    yyjson_val *rule;
+    yyjson_arr_foreach(firewall, i, rules, rule)
+    {
+        size_t sources = yyjson_arr_size(yyjson_obj_get(rule, "from"));
+        pairs += yyjson_arr_size(yyjson_obj_get(rule, "ports")) * (sources > 0 ? sources : 2);
+    }
+    return pairs;
+}
+
 static void begin(struct aws_work *work, bool is_refresh,
                   void (*then)(struct aws_work *work, struct tt_str result))
 {
+    /* All effects share this thread, and expanding the rules takes one step. */
+    if (count_pairs(yyjson_obj_get(aws_input(work), "firewall")) > PAIRS_MAX) {
+        fail_too_many(work);
+        return;
+    }
     struct sync_state *sync_state = tt_arena_alloc(aws_call(work)->arena, sizeof *sync_state);
     if (sync_state == NULL) {
         aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
