@@ -161,6 +161,10 @@ class Confined(SandboxTest):
             "GET", f"{API}/software/a")["status"].get("output"), HANG_S)  # fmt: skip
         self.assertIn("BEGIN CERTIFICATE", output)
         self.assertIn("s1.key: Permission denied", output)
+        self.create("servers", "localhost", provider="probe")
+        self.create("software", "b", server="localhost", playbook="a")
+        wait_for("the name is rejected", lambda: "Ansible reserves the name" in str(
+            self.cluster.call("GET", f"{API}/software/b")["status"]), HANG_S)  # fmt: skip
 
 
 class WithoutLandlock(SandboxTest):
