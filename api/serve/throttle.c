@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "api/serve/worker.h"
+#include "lib/http/backlog.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
@@ -51,5 +52,11 @@ int api_throttle_admit(struct api_request *rq, struct tt_err *err)
 
 int api_throttle_resume(struct api_request *rq, struct tt_err *err)
 {
-    return rq->has_proposed ? TT_OK : check(rq, OVERDRAFT_MS, err);
+    if (rq->has_proposed) {
+        return TT_OK;
+    }
+    if (rq->ex != NULL && tt_http_is_backlogged(rq->ex)) {
+        return TT_FAIL(err, TT_EBUSY, TT_HTTP_BACKLOGGED);
+    }
+    return check(rq, OVERDRAFT_MS, err);
 }

@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/intmath.h"
+#include "lib/http/backlog.h"
 #include "lib/tls/address.h"
 
 static struct http_account *find_or_add(struct tt_http_server *server, struct http_share *share,
@@ -91,8 +93,8 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
         struct tt_http_exchange *ex = TT_CONTAINER_OF(n, struct tt_http_exchange, link);
         http_account_body(old, 0, ex->body_len);
         http_account_body(new, ex->body_len, 0);
-        http_account_out(old, 0, ex->out_bytes);
-        http_account_out(new, ex->out_bytes, 0);
+        http_account_out(old, 0, ex->out_bytes + ex->held_bytes);
+        http_account_out(new, ex->out_bytes + ex->held_bytes, 0);
         if (ex->account) {
             http_account_requests(ex->account, 0, 1);
             ex->account = new;
@@ -103,4 +105,13 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
     new->share->exchanges += conn->exchange_count;
     conn->account = new;
     http_account_unref(conn->server, old);
+}
+
+bool tt_http_is_backlogged(const struct tt_http_exchange *ex)
+{
+    const struct http_account *account = ex->conn->account;
+    size_t client_max = ex->server->limits.response_bytes_per_client_max;
+    size_t tenant_max = tt_size_max(2 * client_max, account->share->out_bytes_max / 4 * 3);
+    return account->out_bytes >= client_max ||
+           (account->tenant && account->tenant->out_bytes >= tenant_max);
 }

@@ -27,7 +27,7 @@ struct http_share {
 /* The current usage of one client: an identity, or a network before authentication. */
 struct http_account {
     struct http_share *share; /* also charged for this usage */
-    /* Also charged, except for out_bytes: the namespace of a ServiceAccount. NULL: none. */
+    /* Also charged: the namespace of a ServiceAccount. NULL: none. */
     struct http_account *tenant;
     uint32_t refs;     /* referencing connections; freed at 0 */
     uint32_t requests; /* being handled or responded to */
@@ -65,6 +65,9 @@ static inline void http_account_out(struct http_account *account, size_t added, 
 {
     account->out_bytes += added - removed;
     account->share->out_bytes += added - removed;
+    if (account->tenant) {
+        account->tenant->out_bytes += added - removed;
+    }
 }
 
 #endif

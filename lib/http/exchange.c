@@ -11,7 +11,7 @@
 #include "base/intmath.h"
 #include "base/json.h"
 
-enum { ARENA_CHUNK = 8 * 1024, ARENA_MAX = 64 * 1024 * 1024 };
+enum { ARENA_CHUNK = 8 * 1024, ARENA_MAX = 64 * 1024 * 1024, HELD_SIZE_MIN = 64 * 1024 };
 
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
 {
@@ -154,7 +154,11 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size)
 {
     TT_ASSERT(size <= ex->out_bytes);
     ex->out_bytes -= size;
-    http_account_out(ex->conn->account, 0, size);
+    if (ex->is_held) {
+        ex->held_bytes += size;
+    } else {
+        http_account_out(ex->conn->account, 0, size);
+    }
     ex->progress_ms = http_now(ex->server);
     while (size > 0) {
         struct http_out_part *part = &ex->parts[ex->parts_head];
@@ -172,8 +176,9 @@ void http_exchange_drop_output(struct tt_http_exchange *ex)
     while (ex->parts_count > 0) {
         pop_part(ex);
     }
-    http_account_out(ex->conn->account, 0, ex->out_bytes);
-    ex->out_bytes = 0;
+    http_account_out(ex->conn->account, 0, ex->out_bytes + ex->held_bytes);
+    ex->out_bytes = ex->held_bytes = 0;
+    ex->is_held = false;
 }
 
 void http_exchange_drained(struct tt_http_exchange *ex)
@@ -271,6 +276,18 @@ static void drop_body_accounting(struct tt_http_exchange *ex)
     ex->body_len = 0;
 }
 
+/* Charges a large exchange's buffers to its client until it closes. Otherwise a client could retain
+ * them for free by not reading the last byte of the response. */
+static void hold_buffers(struct tt_http_exchange *ex)
+{
+    size_t size = ex->body_cap + ex->copy_cap + tt_arena_used(ex->arena);
+    if (size > HELD_SIZE_MIN) {
+        ex->is_held = true;
+        ex->held_bytes = size - tt_size_min(size, ex->out_bytes);
+        http_account_out(ex->conn->account, ex->held_bytes, 0);
+    }
+}
+
 void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_http_header *headers,
                      size_t header_count, const struct tt_http_part *parts, size_t part_count)
 {
@@ -279,6 +296,7 @@ void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_ht
     queue_whole(ex, parts, part_count);
     ex->state = HTTP_EX_ENDED;
     drop_body_accounting(ex);
+    hold_buffers(ex);
     ex->progress_ms = http_now(ex->server);
     ex->conn->protocol->respond(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);

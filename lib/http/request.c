@@ -7,6 +7,7 @@
 
 #include "base/intmath.h"
 #include "base/share.h"
+#include "lib/http/backlog.h"
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
 
@@ -250,6 +251,10 @@ void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
         reject_body(ex);
         return;
     }
+    if (tt_http_is_backlogged(ex)) { /* a later rejection would retain the body */
+        http_request_reject(ex, 429, TT_HTTP_BACKLOGGED);
+        return;
+    }
     if (account->body_bytes + bytes.len > limits->body_bytes_per_client_max) {
         http_request_reject(ex, 429, "too many request bytes in flight for this client");
         return;
@@ -280,8 +285,8 @@ void http_request_complete(struct tt_http_exchange *ex)
     }
     struct tt_http_server *server = ex->server;
     struct http_account *account = ex->conn->account;
-    if (account->out_bytes >= server->limits.response_bytes_per_client_max) {
-        http_request_reject(ex, 429, "too much response data is waiting for this client to read");
+    if (tt_http_is_backlogged(ex)) {
+        http_request_reject(ex, 429, TT_HTTP_BACKLOGGED);
         return;
     }
     if (account->requests >= server->limits.requests_per_client_max) {

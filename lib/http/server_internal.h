@@ -85,8 +85,10 @@ struct tt_http_exchange {
     uint32_t parts_head;                                  /* slot of the front part */
     uint32_t parts_count;                                 /* number of queued parts */
     size_t out_bytes;                                     /* total bytes of the parts */
-    char *copy;                                           /* copied parts of a complete response */
-    size_t copy_cap;                                      /* bytes; 0: copy is NULL */
+    size_t held_bytes; /* charged in addition to out_bytes, until the output is dropped */
+    bool is_held;      /* sent bytes stay in memory, so they move to held_bytes */
+    char *copy;        /* copied parts of a complete response */
+    size_t copy_cap;   /* bytes; 0: copy is NULL */
     /* From tt_http_stream_begin; may be NULL. */
     void (*on_drain)(void *ctx, struct tt_http_exchange *ex);
     /* Receives input after an upgrade; NULL if the connection was not upgraded. */

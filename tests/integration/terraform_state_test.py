@@ -10,9 +10,12 @@ import json
 import os
 import random
 import shutil
+import struct
 import subprocess
 import unittest
 
+from abuse import (DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Attack, frame,
+                   request_block)  # fmt: skip
 from cluster import HANG_S, Cluster, run_tests, wait_for
 
 BACKEND = "/tutti/v1/terraform/state"
@@ -28,6 +31,7 @@ resource "terraform_data" "web" {
 }
 """
 LOCKED = 423
+WINDOW_UPDATE, STATUS_200 = 8, 0x88  # an HTTP/2 frame type, and an indexed header
 
 
 def state(serial, text=""):
@@ -189,6 +193,43 @@ class Terraform(unittest.TestCase):
         self.assertIn("split the project", refusal["message"])
         self.expect(413, "POST", path, json.dumps(state(14)) + " " * (16 << 20))
         self.assertEqual(self.call("GET", path).text, large)
+
+    def unread(self, user, window):
+        """Opens an HTTP/2 connection that accepts `window` bytes of each response. Returns a
+        function that requests a path `count` times at once and returns the number of 200s.
+        """
+        with self.cluster.client(self.cluster.leader().name) as client:
+            sock = self.enterContext(Attack(client.port, self.cluster.pki, 0).tls(user=user))
+        sock.settimeout(HANG_S)
+        sock.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window)) +
+                     frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))  # fmt: skip
+        reader, streams = self.enterContext(sock.makefile("rb")), iter(range(1, 999, 2))
+
+        def get(path, count):
+            pending, accepted = {next(streams): 0 for _ in range(count)}, 0
+            sock.sendall(b"".join(frame(HEADERS, END_STREAM | END_HEADERS, stream,
+                                        request_block(path)) for stream in pending))  # fmt: skip
+            while pending:
+                head, flags, stream = struct.unpack(">IBI", reader.read(9))
+                payload = reader.read(head >> 8)
+                accepted += head & 255 == HEADERS and payload[0] == STATUS_200
+                if head & 255 == DATA:
+                    pending[stream] += len(payload)
+                    if flags & END_STREAM or pending[stream] == window:
+                        del pending[stream]
+            return accepted
+
+        return get
+
+    def test_unread_states_do_not_fill_the_memory(self):
+        path, text = f"{BACKEND}/unread", json.dumps(state(1, "a" * (12 << 20)))
+        self.expect(200, "POST", path, text)
+        for user in ("concurrent", "partial"):
+            self.cluster.issue("user", user, "--groups", "tutti:admins")
+        self.assertEqual(self.unread("concurrent", 1)(path, 8), 3)
+        get = self.unread("partial", len(text) - 1)
+        self.assertEqual([get(path, 1) for _ in range(4)], [1, 1, 1, 0])
+        self.assertEqual(self.call("GET", path).text, text)
 
     def test_encrypted_state_cannot_be_deleted_until_known_empty(self):
         path = f"{BACKEND}/sealed"

@@ -1,5 +1,6 @@
 /* Tests that unauthenticated connections have tight limits and evict only each other, never
  * authenticated ones. */
+#include "lib/http/backlog.h"
 #include "tests/unit/lib/http/raw.h"
 
 /* The server of web.h plus a TLS context for clients without a certificate. */
@@ -232,10 +233,51 @@ static void token_connections_are_limited(void **state)
     harness_down(&harness);
 }
 
+static bool holds_all(void *ctx)
+{
+    return ((const struct web *)ctx)->held_count == 4;
+}
+
+static void unread_responses_are_limited_per_namespace(void **state)
+{
+    (void)state;
+    static const char *const accounts[] = {"a:x", "a:y", "a:z", "b:x"};
+    struct harness harness;
+    struct raw raws[4];
+    struct tt_http_exchange *held[4];
+    struct tt_http_limits limits = {.response_bytes_per_client_max = 4, .response_bytes_max = 8};
+    harness_up(&harness, &limits);
+    harness.web.route = route_by_token;
+    for (size_t i = 0; i < 4; i++) {
+        TT_AUTO_FREE char *request = tt_xasprintf(
+            "GET /hold?%zu HTTP/1.1\r\nHost: a\r\nAuthorization: system:serviceaccount:%s\r\n\r\n",
+            i, accounts[i]);
+        raw_connect(&harness.web, &raws[i], harness.anonymous);
+        raw_text(&raws[i], request);
+    }
+    assert_true(fixture_turn_until(&harness.web.fixture, holds_all, &harness.web));
+    for (size_t i = 0; i < 4; i++) {
+        held[tt_http_request(harness.web.held[i])->query.ptr[0] - '0'] = harness.web.held[i];
+    }
+    harness.web.held_count = 0;
+    tt_http_respond_text(held[0], 200, "text/plain", TT_STR("four"));
+    assert_false(tt_http_is_backlogged(held[2]));
+    tt_http_respond_text(held[1], 200, "text/plain", TT_STR("four"));
+    assert_true(tt_http_is_backlogged(held[2]));
+    assert_false(tt_http_is_backlogged(held[3]));
+    assert_true(raw_wait(&harness.web, &raws[1], "four", 1));
+    assert_false(tt_http_is_backlogged(held[2]));
+    for (size_t i = 0; i < 4; i++) {
+        raw_end(&harness.web, &raws[i]);
+    }
+    harness_down(&harness);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(token_connections_are_limited),
+        cmocka_unit_test(unread_responses_are_limited_per_namespace),
         cmocka_unit_test(unauthenticated_request_size_is_limited),
         cmocka_unit_test(new_connection_evicts_idle_unauthenticated_one),
         cmocka_unit_test(token_authenticates_the_connection),
