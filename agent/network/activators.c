@@ -29,6 +29,7 @@
 enum {
     ACTIVATORS_MAX = 1 << 16,
     HELD_MAX = 1 << 15, /* connections on this node; namespaces share them */
+    REPORTS_MAX = 32,   /* per namespace and TICK_MS; they are writes with the node's identity */
     ENDPOINTS_MAX = 1000,
     ADDRESSES_MAX = 1 << 20,
     KEY_SIZE = 520,
@@ -71,7 +72,8 @@ struct activators {
     struct tt_share_pool *shares; /* owned; held connections by namespace */
     struct packets *packets;      /* owned; NULL until there is an Activator */
     struct tt_timer tick;         /* runs while there are Activators */
-    uint64_t next_dump_ms, next_open_ms;
+    struct tt_map *reports;       /* owned; namespace -> count since reports_ms; may be NULL */
+    uint64_t next_dump_ms, next_open_ms, reports_ms;
 };
 
 static uint64_t now_ms(void)
@@ -123,6 +125,25 @@ static void report_done(struct tt_api_call *call, const struct tt_err *err)
     tt_free(report);
 }
 
+/* Counts a report of the namespace. Returns false if it must wait for a later tick. */
+static bool take_report(struct activators *activators, struct tt_str ns)
+{
+    if (activators->reports == NULL || now_ms() - activators->reports_ms >= TICK_MS) {
+        tt_map_free(activators->reports);
+        activators->reports = tt_map_new(ACTIVATORS_MAX, tt_free);
+        activators->reports_ms = now_ms();
+    }
+    size_t *count = tt_map_get(activators->reports, ns);
+    if (count == NULL) {
+        count = TT_NEW(size_t);
+        if (tt_map_set(activators->reports, ns, count, NULL) != TT_OK) {
+            tt_free(count);
+            return false;
+        }
+    }
+    return (*count)++ < REPORTS_MAX;
+}
+
 static void report_if_due(struct activators *activators, struct activator *activator)
 {
     static const struct tt_api_resource resource = {"network.tutti.dev", "v1", "activators"};
@@ -130,9 +151,12 @@ static void report_if_due(struct activators *activators, struct activator *activ
     if (!activator->has_arrivals || !is_enabled(activator) || now_ms() < activator->due_ms) {
         return;
     }
+    split_key(activator, &ns, &name);
+    if (!take_report(activators, ns)) {
+        return;
+    }
     activator->due_ms = now_ms() + RETRY_MS;
     struct report *report = TT_NEW(struct report);
-    split_key(activator, &ns, &name);
     tt_buf_init(&report->path, 2 * KEY_SIZE);
     tt_api_path(&report->path, &resource, ns, name, TT_STR("status"), TT_STR_NONE);
     /* Nodes that report at the same time write the same number, which is stored once. */
@@ -472,6 +496,7 @@ static void tick_closed(struct tt_timer *timer)
 {
     struct activators *activators = TT_CONTAINER_OF(timer, struct activators, tick);
     tt_map_free(activators->all);
+    tt_map_free(activators->reports);
     tt_share_pool_free(activators->shares);
     tt_free(activators);
 }

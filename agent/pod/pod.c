@@ -181,6 +181,10 @@ struct pod_resources pod_requests(const struct pod *pod)
         int64_t memory = 0;
         (void)pod_quantity(&pod->containers[i], "requests", "cpu", &cpu); /* 0 if absent */
         (void)pod_quantity(&pod->containers[i], "requests", "memory", &memory);
+        /* The scheduler reuses a decrease at once, even if a hook delays its allocation. */
+        const int64_t *desired = pod->containers[i].desired.requests;
+        cpu = cpu < desired[TT_CPU] ? cpu : desired[TT_CPU];
+        memory = memory < desired[TT_MEMORY] ? memory : desired[TT_MEMORY];
         if (pod->containers[i].is_init && !pod->containers[i].is_sidecar) {
             cpu += sum.cpu_milli;
             memory += sum.memory;

@@ -6,6 +6,7 @@
  * Failure: 400 for an invalid parameter, 403 without the permission, 413 for too many rows. */
 #include "api/routes/cost.h"
 
+#include "api/admission/context.h"
 #include "api/admission/object.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
@@ -142,6 +143,20 @@ static int parse_query(struct api_request *rq, struct tt_report_query *query, bo
     return r != TT_OK ? r : parse_period(&parameters, query, err);
 }
 
+/* Sets query->ns_uid if the namespace exists. */
+static int find_namespace(struct api_request *rq, struct tt_version *version,
+                          struct tt_report_query *query, struct tt_err *err)
+{
+    struct tt_admission admission = {.version = version, .arena = rq->arena, .kinds = rq->kinds};
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = query->ns};
+    struct tt_str key = query->ns.len > 0 ? admission_key(&admission, &ref) : TT_STR("");
+    const struct tt_item *item = key.len > 0 ? tt_version_get(version, key) : NULL;
+    yyjson_doc *doc = NULL;
+    int r = item != NULL ? tt_json_read(rq->arena, item->value.bytes, &doc, err) : TT_OK;
+    query->ns_uid = tt_json_get_str(yyjson_doc_get_root(doc), "metadata.uid");
+    return r;
+}
+
 static int add_accounts(struct tt_report *report, const struct tt_report_query *query,
                         struct tt_version *version, struct tt_err *err)
 {
@@ -168,6 +183,10 @@ static int respond(struct api_request *rq, struct tt_version *version, struct tt
         return TT_FAIL(
             err, TT_EFORBIDDEN, "you need permission to get costreports.cost.tutti.dev in %s%.*s",
             query.ns.len > 0 ? "the namespace " : "all namespaces", TT_STR_ARG(query.ns));
+    }
+    r = find_namespace(rq, version, &query, err);
+    if (r != TT_OK) {
+        return r;
     }
     TT_AUTO(tt_prices) prices = api_prices_new(version);
     query.prices = prices;

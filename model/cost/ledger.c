@@ -44,6 +44,7 @@ void tt_ledger_read(yyjson_val *row, struct tt_ledger_account *ret_account)
                                                   .rate = tt_json_get_i64(row, "rate", 0),
                                                   .is_priced = tt_json_get(row, "rate") != NULL,
                                                   .decision = tt_json_get_str(row, "decision")};
+    ret_account->ns_uid = tt_json_get_str(row, "namespaceUID");
     ret_account->since_ms = (uint64_t)tt_json_get_i64(row, "since", 0);
     ret_account->span_count = 0;
     yyjson_arr_iter spans = yyjson_arr_iter_with(tt_json_get(row, "spans"));
@@ -82,6 +83,9 @@ void tt_ledger_write(const struct tt_ledger_account *account, struct tt_buf *row
     tt_json_begin(&w, row);
     tt_json_object(&w, NULL);
     tt_json_str(&w, "namespace", target->ns);
+    if (account->ns_uid.len > 0) {
+        tt_json_str(&w, "namespaceUID", account->ns_uid);
+    }
     tt_json_str(&w, "kind", target->kind);
     tt_json_str(&w, "name", target->name);
     tt_json_c(&w, "class", CLASSES[target->class]);

@@ -66,6 +66,7 @@ struct tt_ledger_span {
 
 struct tt_ledger_account {
     struct tt_ledger_target target;
+    struct tt_str ns_uid; /* of the Namespace when the account was opened; "": unknown */
     struct tt_ledger_state state;
     uint64_t since_ms; /* the spans end and the state begins at this wall time */
     struct tt_ledger_span spans[TT_LEDGER_SPANS_MAX + 4]; /* with room for one accrual */

@@ -261,7 +261,9 @@ int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *er
         return TT_WRAP(err, r, "read the cost ledger");
     }
     tt_ledger_read(yyjson_doc_get_root(doc), &account);
-    if (!is_selected(report, &account.target)) {
+    struct tt_str ns_uid = report->query->ns_uid;
+    if ((ns_uid.len > 0 && account.ns_uid.len > 0 && !tt_str_eq(ns_uid, account.ns_uid)) ||
+        !is_selected(report, &account.target)) {
         return TT_OK;
     }
     if (!report->is_allocating || account.target.class != TT_COST_WORKLOAD) {

@@ -22,7 +22,8 @@ enum tt_report_by {
 };
 
 struct tt_report_query {
-    struct tt_str ns;                         /* "": the whole cluster */
+    struct tt_str ns;     /* "": the whole cluster */
+    struct tt_str ns_uid; /* if set, omits the accounts of earlier namespaces of that name */
     const struct tt_label_selector *selector; /* NULL: every target */
     enum tt_report_by by;
     struct tt_str label;     /* the key, for TT_REPORT_BY_LABEL */

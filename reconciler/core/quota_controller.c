@@ -128,14 +128,8 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
     return r;
 }
 
-/* Reports whether the pod may be charged for a size that its node has not released yet. */
-static bool is_resizing(const struct tt_item *pod)
-{
-    return tt_str_find_str(pod->value.bytes, TT_STR("\"PodResize")) >= 0;
-}
-
-/* Reports whether a change may release quota: any deletion, a pod that has terminated or was
- * resized, or an update of a Service. */
+/* Reports whether a change may release quota: any deletion, a pod that has terminated, a resized
+ * pod, whose node may have applied a decrease, or an update of a Service. */
 static bool releases_quota(const struct tt_change *change, const struct tt_object_ref *ref,
                            struct tt_observer *observer)
 {
@@ -151,8 +145,7 @@ static bool releases_quota(const struct tt_change *change, const struct tt_objec
     struct tt_str phase =
         tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase"));
     return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed") ||
-           tt_observe_is_resized(observer, change) || is_resizing(change->prev) ||
-           is_resizing(change->item);
+           tt_pod_may_be_resized(change->item);
 }
 
 static const struct tt_controller declaration = {

@@ -11,6 +11,7 @@
 #include "model/cost/report.h"
 #include "reconciler/cost/bounds.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/ledger.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/deputy.h"
 
@@ -70,6 +71,7 @@ static int measure(struct budget_pass *rec, struct tt_err *err)
     int r = selector != NULL
                 ? tt_label_selector_ifrom(pass->arena, selector, &this_month.selector, err)
                 : TT_OK;
+    r = r != TT_OK ? r : tt_pass_namespace_uid(pass, this_month.ns, &this_month.ns_uid, err);
     if (r != TT_OK) {
         return r;
     }

@@ -25,6 +25,12 @@
 enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
 enum { STACK_SIZE_MAX = 63 + 1 + 253 /* NAMESPACE/NAME */ };
 enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
+enum { NAME_SIZE_MAX = 253 };
+enum {
+    COVER_MS = 300000, /* the longest termination of a controller's pod that is not billed */
+    DOUBT_MS = 10000,  /* between checks of an owner reference that does not cover its object */
+    LAG_MS = 2000,     /* for a controller to count a dependent that has changed */
+};
 enum { NESTING_MAX = 32 /* of Stacks */ };
 
 struct ledger_controller {
@@ -57,30 +63,6 @@ static struct tt_str stack_of(yyjson_val *object)
     struct tt_str stack = tt_json_str_of(
         yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
     return stack.len <= STACK_SIZE_MAX ? stack : TT_STR("");
-}
-
-/* Reports whether the pod or Job has a controller whose account covers it, without parsing it. */
-static bool is_covered(const struct tt_item *item)
-{
-    static const char *const owners[] = {"\"kind\":\"ReplicaSet\"",
-                                         "\"kind\":\"StatefulSet\"",
-                                         "\"kind\":\"DaemonSet\"",
-                                         "\"kind\":\"Job\"",
-                                         "\"kind\":\"CronJob\"",
-                                         "\"kind\":\"Deployment\"",
-                                         "\"kind\":\"ReplicationController\""};
-    ptrdiff_t at = tt_str_find_str(item->value.bytes, TT_STR("\"ownerReferences\":["));
-    if (at < 0) {
-        return false;
-    }
-    struct tt_str list = tt_str_skip(item->value.bytes, (size_t)at);
-    list = tt_str_head(list, (size_t)tt_str_find(list, ']'));
-    for (size_t i = 0; i < sizeof owners / sizeof owners[0]; i++) {
-        if (tt_str_find_str(list, tt_str_c(owners[i])) >= 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void read_replicas(struct entry *entry)
@@ -244,14 +226,87 @@ static const struct billable *billable_of(const struct tt_object_ref *ref)
     return NULL;
 }
 
+/* The kinds whose accounts cover the objects that they control. */
+static const struct {
+    const char *resource, *kind, *group, *plural; /* of the dependent; of its controller */
+} COVERS[] = {
+    {"pods", "ReplicaSet", "apps", "replicasets"},
+    {"pods", "StatefulSet", "apps", "statefulsets"},
+    {"pods", "DaemonSet", "apps", "daemonsets"},
+    {"pods", "Job", "batch", "jobs"},
+    {"pods", "ReplicationController", "", "replicationcontrollers"},
+    {"replicasets", "Deployment", "apps", "deployments"},
+    {"jobs", "CronJob", "batch", "cronjobs"},
+};
+
+/* Reports whether the owner's status counts the entry's object. */
+static bool is_counted(const struct entry *entry, const struct tt_view *owner)
+{
+    struct entry counted = {.self = entry->self, .pass = entry->pass, .view = *owner};
+    const struct billable *billable = billable_of(&owner->ref);
+    if (billable->read != read_cron_job) {
+        billable->read(&counted);
+        return counted.state.running > 0;
+    }
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(owner->root, "status.active"));
+    for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        if (tt_str_eq(tt_json_get_str(one, "name"), entry->view.ref.name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets is_billed_elsewhere if the account of the object's controller covers it. Any client can
+ * write an owner reference, so the controller must exist and count the object. Controllers do not
+ * count terminating pods; those that end soon are not worth an account. */
+static int find_cover(struct entry *entry, struct tt_err *err)
+{
+    struct tt_object_ref ref = {.ns = entry->view.ref.ns};
+    struct tt_str kind, uid;
+    struct tt_view owner = {.item = NULL};
+    if (entry->state.running == 0 || !tt_view_controller(&entry->view, &kind, &ref.name, &uid)) {
+        return TT_OK;
+    }
+    for (size_t i = 0; i < sizeof COVERS / sizeof COVERS[0]; i++) {
+        if (tt_str_eq_c(entry->view.ref.resource, COVERS[i].resource) &&
+            tt_str_eq_c(kind, COVERS[i].kind)) {
+            ref.group = tt_str_c(COVERS[i].group);
+            ref.resource = tt_str_c(COVERS[i].plural);
+        }
+    }
+    if (ref.resource.len == 0 || ref.name.len == 0 || ref.name.len > NAME_SIZE_MAX) {
+        return TT_OK;
+    }
+    uint64_t end_ms = 0, now_ms = entry->pass->now_ms;
+    if (tt_str_eq_c(entry->view.ref.resource, "pods") &&
+        tt_time_parse(tt_view_str(&entry->view, "metadata.deletionTimestamp"), &end_ms)) {
+        entry->is_billed_elsewhere = end_ms <= now_ms + COVER_MS;
+        return TT_OK;
+    }
+    int r = tt_pass_get(entry->pass, &ref, &owner, err);
+    bool is_covered = r == TT_OK && owner.root != NULL && tt_str_eq(tt_view_uid(&owner), uid) &&
+                      is_counted(entry, &owner);
+    /* The controller's changes do not enqueue the object. */
+    entry->is_billed_elsewhere = is_covered;
+    tt_pass_requeue_after(entry->pass, is_covered ? SWEEP_MS : DOUBT_MS);
+    return r;
+}
+
 /* ---- Observing ---- */
 
-static void enqueue(struct tt_observer *observer, const struct tt_object_ref *ref)
+static void enqueue_after(struct tt_observer *observer, const struct tt_object_ref *ref,
+                          uint64_t delay_ms)
 {
     char key[TT_OBJECT_KEY_SIZE_MAX];
     snprintf(key, sizeof key, "%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->group),
              TT_STR_ARG(ref->resource), TT_STR_ARG(ref->name));
-    tt_observe_add(observer, tt_str_c(key), 0);
+    tt_observe_add(observer, tt_str_c(key), delay_ms);
+}
+
+static void enqueue(struct tt_observer *observer, const struct tt_object_ref *ref)
+{
+    enqueue_after(observer, ref, 0);
 }
 
 static void enqueue_all(struct tt_observer *observer, const struct billable *billable)
@@ -264,7 +319,7 @@ static void enqueue_all(struct tt_observer *observer, const struct billable *bil
     struct tt_object_ref ref;
     int r = tt_scan_new(observer->version, tt_str_c(from), tt_str_c(to), 0, &scan, NULL);
     for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
-        if (!(billable->may_be_covered && is_covered(item)) && tt_key_parse(item->key, &ref)) {
+        if (tt_key_parse(item->key, &ref)) {
             enqueue(observer, &ref);
         }
     }
@@ -342,10 +397,10 @@ static void observe(struct tt_controller *controller, const struct tt_change *ch
     if (billable->read == read_server || billable->read == read_node) {
         observe_machine(self, change, ref, billable->read == read_server, observer);
     }
-    if (tt_ledger_is_enabled(observer->version) &&
-        (!billable->may_be_covered || (change->item != NULL && !is_covered(change->item)) ||
-         (change->prev != NULL && !is_covered(change->prev)))) {
-        enqueue(observer, ref);
+    if (tt_ledger_is_enabled(observer->version)) {
+        bool may_lag = billable->may_be_covered && change->item != NULL &&
+                       tt_observe_contains(observer, change->item, "\"controller\":true");
+        enqueue_after(observer, ref, may_lag ? LAG_MS : 0);
     }
 }
 
@@ -462,8 +517,11 @@ static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass
         entry.target.owner = entry.view.item->key;
         entry.target.labels = tt_json_get(entry.view.root, "metadata.labels");
         entry.target.stack = stack_of(entry.view.root);
-        entry.is_billed_elsewhere = billable->may_be_covered && is_covered(entry.view.item);
         billable->read(&entry);
+        r = billable->may_be_covered ? find_cover(&entry, err) : TT_OK;
+    }
+    if (r != TT_OK) {
+        return r;
     }
     if (entry.view.root == NULL || entry.is_billed_elsewhere) {
         return tt_pass_ledger_record(pass, &entry.target, NULL, change_time_ms(pass), err);

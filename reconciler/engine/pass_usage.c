@@ -18,19 +18,45 @@ static void collect(void *ctx, const struct tt_usage_hour *hour)
     }
 }
 
+/* Raises query->from_hour to the hour in which the namespace was created, because the rows outlive
+ * an earlier namespace of the same name. */
+static int skip_predecessor(struct tt_pass *pass, struct tt_usage_query *query, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = query->workload.ns};
+    TT_AUTO_BUF struct tt_buf key;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(4096, TT_PASS_ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    uint64_t created_ms = 0;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(pass->version, tt_buf_view(&key))
+                                     : NULL;
+    int r = item != NULL ? tt_json_read(scratch, item->value.bytes, &doc, err) : TT_OK;
+    if (tt_time_parse(tt_json_get_str(yyjson_doc_get_root(doc), "metadata.creationTimestamp"),
+                      &created_ms)) {
+        query->from_hour = tt_u64_max(query->from_hour, created_ms / TT_USAGE_HOUR_MS);
+    }
+    return r;
+}
+
 int tt_pass_usage(struct tt_pass *pass, const struct tt_usage_query *query,
                   struct tt_usage_hour ret_hours[TT_USAGE_HOURS_MAX], size_t *ret_count,
                   struct tt_err *err)
 {
-    struct collector collector = {query, ret_hours, 0};
+    struct tt_usage_query own = *query;
+    struct collector collector = {&own, ret_hours, 0};
     uint64_t today = pass->now_ms / TT_USAGE_HOUR_MS / 24;
     uint64_t oldest = today - tt_u64_min(today, TT_USAGE_RETENTION_DAYS);
     *ret_count = 0;
-    for (uint64_t day = tt_u64_max(oldest, query->from_hour / 24); day <= today; day++) {
+    int r = own.workload.ns.len > 0 ? skip_predecessor(pass, &own, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    for (uint64_t day = tt_u64_max(oldest, own.from_hour / 24); day <= today; day++) {
         char id[TT_USAGE_ID_SIZE];
         const struct tt_item *item = NULL;
-        int r = tt_pass_row(pass, TT_STR(TT_USAGE_TABLE),
-                            tt_usage_row_id(&query->workload, day, id), &item, err);
+        r = tt_pass_row(pass, TT_STR(TT_USAGE_TABLE), tt_usage_row_id(&query->workload, day, id),
+                        &item, err);
         if (r != TT_OK) {
             return r;
         }

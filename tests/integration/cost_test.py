@@ -151,6 +151,17 @@ class Cost(unittest.TestCase):
                                   cwd=packages)  # fmt: skip
             self.assertIn("Validation succeeded", done.stdout, done.stderr)
 
+    def test_recreated_namespace_starts_without_costs(self):
+        path = "/api/v1/namespaces"
+        self.apply(deployment("web", 2))
+        self.wait_rate(1)
+        self.step(1)
+        self.cluster.call("DELETE", f"{path}/{self.ns}")
+        wait_for("the namespace is recreated", lambda: self.cluster.call(
+            "POST", path, {"metadata": {"name": self.ns}}, codes=(201, 409))["kind"] == "Namespace")
+        self.assertEqual(self.report()["groups"], [])
+        self.assertIn(self.ns, [one["name"] for one in self.ctl.json("cost", "-A")["groups"]])
+
     def test_oversized_stack_annotation_is_not_recorded(self):
         for name, size in (("a", 2000), ("b", 100000)):
             item = deployment(name, 1)

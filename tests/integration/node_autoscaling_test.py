@@ -17,6 +17,7 @@ from cluster import HANG_S, Cluster, run_tests, wait_for
 
 MERGE = {"Content-Type": "application/merge-patch+json"}
 NODES = "/api/v1/nodes"
+SHARED = "tutti.dev/shared-nodes"
 # A file notice-NAME in the provider directory holds the time of that machine's interruption.
 PROVIDER = """#!/bin/sh
 name=$(sed 's/.*"name":"\\([^"]*\\)".*/\\1/')
@@ -174,6 +175,28 @@ class Kubelets(PoolTest):
         self.until("a large node runs the pod", lambda: self.running("two"))
         self.assertEqual(self.sizes(), ["large", "small"])
         self.why("deployment/huge", "no node is added: the pod would not fit on a new node")
+
+    def test_another_namespace_does_not_stop_growth(self):
+        other = "/namespaces/a-neighbour"
+        self.create("/api/v1/namespaces", "a-neighbour")
+        self.addCleanup(self.cluster.call, "DELETE", f"/api/v1{other}")
+        # A DaemonSet that would fill each new node but has no pods.
+        self.create(f"/api/v1{other}/resourcequotas", "none", spec={"hard": {"pods": "0"}})
+        apps, self.apps = self.apps, f"/apis/apps/v1{other}"
+        self.deploy("filler", 0, "2", "daemonsets", nodeSelector={"infra.tutti.dev/pool": "n1"})
+        self.apps = apps
+        # More upcoming nodes than a pass can simulate. The quota keeps them from being created.
+        self.create(f"/api/v1{other}/resourcequotas", "servers",
+                    spec={"hard": {"count/servers.infra.tutti.dev": "0"}})
+        for index in range(6):
+            self.create(f"/apis/infra.tutti.dev/v1{other}/serverpools", f"p{index}", spec={
+                "replicas": 100, "server": location("small"), "healthCheck": {"agent": True},
+                "nodeAutoscaling": {"maxReplicas": 100}})  # fmt: skip
+        self.patch(f"/api/v1/namespaces/{self.ns}", metadata={"annotations": {SHARED: "true"}})
+        self.addCleanup(self.cluster.call, "DELETE", self.pool_path)
+        self.create_pool({"maxReplicas": 1, "templates": [template(0, "small")]})
+        self.deploy("web", 1, "1")
+        wait_for("the pool grows", self.servers)
 
     def test_growth_follows_anti_affinity_within_bounds(self):
         term = {"labelSelector": {"matchLabels": {"app": "web"}},

@@ -121,6 +121,43 @@ class Rightsizing(unittest.TestCase):
         self.start("newcomer", large)  # the scheduler has released both decreases
         self.resize("newcomer", SMALL)
 
+    def test_unapplied_decrease_keeps_its_quota_and_rejects_no_other_pod(self):
+        ns = "/api/v1/namespaces/hooked"
+        self.start("first")  # the node is ready
+        cpu = self.cluster.call("GET", "/api/v1/nodes/n1")["status"]["allocatable"]["cpu"]
+        most = f"{(int(cpu[:-1]) if cpu.endswith('m') else int(cpu) * 1000) * 6 // 10 + 1}m"
+        large = size(most, "16Mi", most, "1Gi")
+        hook = {"postStart": {"exec": {"command": ["sleep", "1000"]}}}
+        self.create("/api/v1/namespaces", {"metadata": {"name": "hooked"}})
+        self.create(f"{ns}/resourcequotas",
+                    {"metadata": {"name": "q"}, "spec": {"hard": {"limits.memory": "1200Mi"}}})
+
+        def used():
+            status = self.cluster.call("GET", f"{ns}/resourcequotas/q").get("status", {})
+            return status.get("used", {}).get("limits.memory")
+
+        wait_for("the quota's usage", used)
+        self.create(f"{ns}/pods", pod("stuck", container(IDLE, resources=large, lifecycle=hook)))
+        self.addCleanup(self.cluster.call, "DELETE", f"{ns}/pods/stuck?gracePeriodSeconds=0")
+        wait_for("the container starts", lambda: self.cluster.call(
+            "GET", f"{ns}/events?fieldSelector=reason%3DCreated")["items"])  # fmt: skip
+        wait_for("its size is reported", lambda: status_of(
+            self.cluster.call("GET", f"{ns}/pods/stuck")).get("resources"))  # fmt: skip
+        body = {"spec": {"containers": [{"name": "main", "resources": SMALL}]}}
+        self.cluster.call("PATCH", f"{ns}/pods/stuck/resize", body, PATCH)
+        self.create(PODS, pod("neighbour", container(IDLE, resources=large)))
+        self.addCleanup(self.cluster.call, "DELETE", f"{PODS}/neighbour?gracePeriodSeconds=0")
+        found = self.wait("neighbour", "is admitted or not",
+                          lambda p: p["status"]["phase"] != "Pending")
+        self.assertEqual((found["status"]["phase"], used()), ("Running", "1Gi"))
+
+    def test_vpa_policies_are_limited(self):
+        for policies in ([{"containerName": "*", "controlledResources": ["cpu"] * 3}],
+                         [{"containerName": f"c{i}"} for i in range(257)]):
+            self.cluster.call("POST", VPAS, {"metadata": {"name": "long"}, "spec": {
+                "targetRef": {"kind": "Job", "name": "x"},
+                "resourcePolicy": {"containerPolicies": policies}}}, codes=(422,))  # fmt: skip
+
     def test_vpa_needs_the_permission_to_resize(self):
         self.cluster.issue("user", "bob")
         rule = {"apiGroups": ["autoscaling.k8s.io"], "resources": ["*"], "verbs": ["*"]}

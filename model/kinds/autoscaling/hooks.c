@@ -5,6 +5,8 @@
 
 #define NEVER_EVICTS "has no effect, because pods are resized in place and never evicted"
 
+enum { POLICIES_MAX = 256 };
+
 static const struct tt_field_warning vpa_warnings[] = {
     {"spec.updatePolicy.updateMode", "Recreate", "pods are resized in place and never evicted"},
     {"spec.updatePolicy.evictionRequirements", NULL, NEVER_EVICTS},
@@ -29,7 +31,13 @@ static void check_policy(struct rule_check *ctx, yyjson_mut_val *policy,
                        "Forbidden: max resource for %s is lower than min", resource);
         }
     }
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(policy, "controlledResources"), i, n, name)
+    yyjson_mut_val *controlled = yyjson_mut_obj_get(policy, "controlledResources");
+    if (yyjson_mut_arr_size(controlled) > TT_RESOURCES) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "controlledResources",
+                   "Too many: must have at most %d items", TT_RESOURCES);
+        return;
+    }
+    yyjson_mut_arr_foreach(controlled, i, n, name)
     {
         if (!yyjson_mut_equals_str(name, "cpu") && !yyjson_mut_equals_str(name, "memory")) {
             rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "controlledResources",
@@ -39,7 +47,18 @@ static void check_policy(struct rule_check *ctx, yyjson_mut_val *policy,
     }
 }
 
+/* Limits the lists that admission and the controller search for each container of each pod. */
+static void check_policies(struct rule_check *ctx, yyjson_mut_val *all,
+                           const struct tt_field_path *path)
+{
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(all, "containerPolicies")) > POLICIES_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "containerPolicies",
+                   "Too many: must have at most %d items", POLICIES_MAX);
+    }
+}
+
 static const struct tt_rule rules[] = {
+    {"podResourcePolicy", NULL, check_policies, NULL},
     {"containerResourcePolicy", NULL, check_policy, NULL},
     {.name = NULL},
 };

@@ -172,8 +172,8 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     return any;
 }
 
-/* Raises *amount to what the containers still hold while a resize is incomplete, because a process
- * can keep the kernel from lowering its memory limit. */
+/* Raises *amount to what the containers still hold according to their node. A decrease can stay
+ * unapplied for long: in a postStart hook, during termination, or while the memory is in use. */
 static void raise_to_actual(yyjson_val *pod, const char *list, struct tt_str name,
                             struct tt_quantity *amount)
 {
@@ -181,10 +181,12 @@ static void raise_to_actual(yyjson_val *pod, const char *list, struct tt_str nam
     struct tt_quantity one, sum = {.nano = 0};
     yyjson_val *status;
     size_t i, n;
-    for (size_t k = 0; k < 2 && tt_json_get_str(pod, "status.resize").len > 0; k++) {
+    for (size_t k = 0; k < 2; k++) {
+        yyjson_arr_iter inits = yyjson_arr_iter_with(tt_json_get(pod, "spec.initContainers"));
         yyjson_arr_foreach(tt_json_get(pod, lists[k]), i, n, status)
         {
-            if (tt_json_get(status, "state.running") != NULL &&
+            bool is_resizable = k == 0 || tt_pod_is_sidecar(yyjson_arr_iter_next(&inits));
+            if (is_resizable &&
                 read_quantity(yyjson_obj_get(yyjson_obj_get(status, "resources"), list), name,
                               &one)) {
                 tt_quota_add(&sum, &one);

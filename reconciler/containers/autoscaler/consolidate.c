@@ -16,9 +16,11 @@
 #define KEEP_NODE     "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 enum {
     DAY_MS = 86400000,
-    PODS_MAX = 256,       /* on one node */
-    WORKLOADS_MAX = 1024, /* recorded per pool */
-    EVALUATIONS_MAX = 8,  /* nodes with pods per pass */
+    PODS_MAX = 256,          /* on one node */
+    PODS_SIZE_MAX = 2 << 20, /* of the pods on one node */
+    MOVED_MAX = 1 << 18,     /* recorded by all pools */
+    WORKLOADS_MAX = 1024,    /* recorded per pool */
+    EVALUATIONS_MAX = 8,     /* nodes with pods per pass */
     IDLE_PERIOD_MS = 30000,
 };
 
@@ -35,6 +37,7 @@ static int load_pods(const struct node_pool *pool, struct candidate *candidate, 
 {
     const struct node_info *node = candidate->member->node;
     int r = TT_OK;
+    size_t size = 0;
     candidate->count = 0;
     for (struct tt_list *at = node != NULL ? node->pods.next : NULL;
          r == TT_OK && at != NULL && at != &node->pods; at = at->next) {
@@ -42,7 +45,9 @@ static int load_pods(const struct node_pool *pool, struct candidate *candidate, 
         if (info->is_daemon || info->is_deleting) {
             continue;
         }
-        if (candidate->count == PODS_MAX) {
+        const struct tt_item *item = tt_version_get(pool->scaler->pass->version, info->key);
+        size += item != NULL ? item->value.bytes.len : 0;
+        if (candidate->count == PODS_MAX || size > PODS_SIZE_MAX) {
             candidate->facts.lacks_room = true;
             break;
         }
@@ -85,19 +90,45 @@ static struct tt_str workload_of(struct tt_pass *pass, const struct tt_view *pod
     return tt_str_c(text != NULL ? text : "");
 }
 
+static int collect_moved(void *ctx, const struct tt_view *pool, struct tt_err *err)
+{
+    yyjson_arr_iter all =
+        yyjson_arr_iter_with(tt_json_get(pool->root, "status.nodeAutoscaling.movedWorkloads"));
+    int r = TT_OK;
+    for (yyjson_val *one; r == TT_OK && (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        r = tt_map_set(ctx, tt_json_get_str(one, "name"), ctx, err);
+    }
+    return r;
+}
+
+/* Reports whether any pool has recently moved the workload of one of the candidate's pods. Reads
+ * only the status of pools, because any tenant can write a workload's hash elsewhere. */
+static bool has_moved_pod(struct tt_pass *pass, const struct candidate *candidate)
+{
+    const struct tt_object_ref pools = {.group = TT_STR(NODE_POOL_GROUP),
+                                        .resource = TT_STR("serverpools")};
+    struct tt_map *moved = tt_map_new(MOVED_MAX, NULL);
+    const struct tt_pass_search search = {&pools, TT_STR("\"movedWorkloads\":["), collect_moved,
+                                          moved};
+    bool is_found = tt_pass_search(pass, &search, NULL) != TT_OK;
+    for (size_t i = 0; !is_found && i < candidate->count; i++) {
+        is_found = tt_map_get(moved, workload_of(pass, &candidate->pods[i].view)) != NULL;
+    }
+    tt_map_free(moved);
+    return is_found;
+}
+
 static int stop_search(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     (void)ctx, (void)view, (void)err;
     return TT_EEXISTS;
 }
 
-/* Reports whether the text of any object of the resource contains `needle`. */
-static bool is_mentioned(struct tt_pass *pass, const char *resource, struct tt_str needle)
+static bool has_quarantines(struct tt_pass *pass)
 {
     const struct tt_object_ref all = {.group = TT_STR(NODE_POOL_GROUP),
-                                      .resource = tt_str_c(resource)};
-    const struct tt_pass_search search = {&all, needle, stop_search, NULL};
-    return tt_pass_search(pass, &search, NULL) != TT_OK;
+                                      .resource = TT_STR("quarantines")};
+    return tt_pass_each(pass, &all, stop_search, NULL, NULL) != TT_OK;
 }
 
 /* Reports whether the pods fit on the other nodes. An empty pool member is no destination, because
@@ -169,10 +200,11 @@ static int examine(const struct node_pool *pool, struct candidate *candidate, st
     for (size_t i = 0; r == TT_OK && i < candidate->count; i++) {
         const struct tt_view *pod = &candidate->pods[i].view;
         facts->has_pinned_pod |= is_pinned(pod);
-        facts->has_disrupted_pod = facts->has_disrupted_pod || is_full ||
-                                   is_mentioned(pass, "serverpools", workload_of(pass, pod));
-        facts->is_budget_exhausted = facts->is_budget_exhausted || !tt_pass_may_evict(pass, pod);
+        facts->is_budget_exhausted = facts->is_budget_exhausted || movable_lacks_memory(pass) ||
+                                     !tt_pass_may_evict(pass, pod);
     }
+    facts->has_disrupted_pod =
+        r == TT_OK && candidate->count > 0 && (is_full || has_moved_pod(pass, candidate));
     if (r == TT_OK && consolidation_decide(facts) == CONSOLIDATE) {
         facts->lacks_room = !fits_elsewhere(pool->scaler->cache, candidate);
     }
@@ -257,7 +289,7 @@ static bool may_shrink(const struct node_pool *pool)
     int64_t least = tt_json_get_i64(pool->view.root, "spec.replicas", 0);
     return pool->active == pool->size && pool->size > least &&
            tt_scaling_decide(pool->view.root, pool->size - 1).count < pool->size &&
-           !is_mentioned(pool->scaler->pass, "quarantines", TT_STR(""));
+           !has_quarantines(pool->scaler->pass);
 }
 
 struct survey {
@@ -279,7 +311,8 @@ static int survey_member(struct node_pool *pool, struct survey *survey,
         (uint64_t)tt_json_get_i64(pool->settings, "consolidateAfterSeconds", 0) * 1000;
     /* Sampling bounds the work of a pass without starving any node. */
     bool is_sampled =
-        drain_count(member->node) == 0 || tt_rng_below(&pass->rng, pool->count) < EVALUATIONS_MAX;
+        drain_count(member->node) == 0 ||
+        (tt_rng_below(&pass->rng, pool->count) < EVALUATIONS_MAX && !movable_lacks_memory(pass));
     if (survey->may_shrink && autoscaler_age_ms(pass, since) >= wait_ms && is_sampled) {
         survey->current.member = member;
         int r = examine(pool, &survey->current, err);

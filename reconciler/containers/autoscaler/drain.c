@@ -45,7 +45,8 @@ static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_n
 static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct tt_err *err)
 {
     for (struct tt_list *at = node->pods.next;
-         at != &node->pods && pass->write_count < EVICTIONS_MAX && !tt_pass_is_full(pass);
+         at != &node->pods && pass->write_count < EVICTIONS_MAX && !tt_pass_is_full(pass) &&
+         !movable_lacks_memory(pass);
          at = at->next) {
         struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, on_node);
         struct movable pod;

@@ -1,11 +1,15 @@
-/* Grows one pool per pass:
+/* Grows the pools for the unschedulable pods:
  *
  *   unschedulable pods → place them on the nodes that are already being created
  *   → pack the rest onto new nodes of each location → choose the cheapest per pod
  *
  * If no known location fits, a location without a template gets one member, from which its template
  * is learned. Pods beyond the limits of a pass are considered once the earlier ones are bound.
- * A pass that grows no pool tells each pod in an Event whether a node is coming, or why not. */
+ * A pass that grows no pool tells each pod in an Event whether a node is coming, or why not.
+ *
+ * All namespaces share a pass, so each has a budget for it. The pods, pools and DaemonSets of a
+ * namespace that has spent its budget are left out, and the pass continues with the others. */
+#include "base/clock.h"
 #include "base/hash.h"
 #include "model/cost/scaling.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
@@ -21,6 +25,22 @@ enum {
     NEW_NODES_MAX = 512,
     NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
     WORK_MAX = 4000000,       /* node evaluations per pass */
+    GROWN_MAX = 4,            /* pools per pass */
+    /* The budget of a namespace whose nodes are not shared: */
+    TENANT_DAEMONS_MAX = 32,
+    TENANT_NEW_NODES_MAX = 128,  /* that are being created and are dedicated to it */
+    TENANT_SIZE_MAX = 2 << 20,   /* of its pods; pools get 1/4 of this, DaemonSets 1/8 */
+    TENANT_ARENA_MAX = 16 << 20, /* for its objects and its simulated nodes */
+    TENANT_CPU_NS_MAX = 250000000,
+    TENANTS_MAX = PODS_MAX + POOLS_MAX + DAEMONS_MAX,
+};
+
+/* What the objects of one namespace have cost in this pass. */
+struct tenant {
+    bool is_trusted; /* an administrator shares its nodes, so it needs no budget */
+    bool is_done;    /* its pods cause no further growth in this pass */
+    size_t pod_size, pool_size, daemon_size, daemon_count, arena_size;
+    uint64_t cpu_ns;
 };
 
 struct growth {
@@ -30,6 +50,7 @@ struct growth {
     struct movable pods[PODS_MAX];
     size_t pod_count;
     struct tt_view daemons[DAEMONS_MAX]; /* the pod templates of DaemonSets */
+    bool has_pods[DAEMONS_MAX];
     size_t daemon_count;
     struct node_info *nodes[NEW_NODES_MAX];            /* simulated, in order of addition */
     const struct node_pool *node_pools[NEW_NODES_MAX]; /* the pool of each */
@@ -38,6 +59,10 @@ struct growth {
     struct growth_option best;
     struct node_pool *best_pool; /* NULL: no location fits */
     int64_t best_location;
+    struct tt_map *tenants; /* owned; namespace → struct tenant */
+    struct tenant others;   /* shared by the namespaces beyond TENANTS_MAX */
+    uint64_t charged_ns;    /* the thread's CPU time at the last charge */
+    size_t charged_size;    /* the arena's size at the last charge */
 };
 
 /* Records an Event about a pod, unless it repeats the last one. The reasons are those of
@@ -59,6 +84,51 @@ static void notify(struct growth *growth, const struct movable *pod, bool is_tri
     }
 }
 
+/* ---- budgets ---- */
+
+static struct tenant *tenant_of(struct growth *growth, struct tt_str ns)
+{
+    struct tenant *tenant = tt_map_get(growth->tenants, ns);
+    if (tenant == NULL && tt_map_count(growth->tenants) < TENANTS_MAX) {
+        tenant = TT_NEW(struct tenant);
+        tenant->is_trusted = template_is_shared(growth->scaler->pass, ns);
+        int r = tt_map_set(growth->tenants, ns, tenant, NULL);
+        TT_ASSERT(r == TT_OK);
+    }
+    return tenant != NULL ? tenant : &growth->others;
+}
+
+/* Charges the CPU time and memory used since the last call to `tenant`, or to nobody if NULL. */
+static void charge(struct growth *growth, struct tenant *tenant)
+{
+    uint64_t now_ns = tt_clock_thread_ns();
+    size_t size = tt_arena_used(growth->scaler->pass->arena);
+    if (tenant != NULL) {
+        tenant->cpu_ns += now_ns - growth->charged_ns;
+        tenant->arena_size += size - growth->charged_size;
+    }
+    growth->charged_ns = now_ns;
+    growth->charged_size = size;
+}
+
+static bool is_spent(const struct tenant *tenant)
+{
+    return !tenant->is_trusted &&
+           (tenant->cpu_ns > TENANT_CPU_NS_MAX || tenant->arena_size > TENANT_ARENA_MAX);
+}
+
+/* Adds the item's size to *used, one of the tenant's sums, unless that would exceed `most`. */
+static bool afford(const struct tenant *tenant, size_t *used, const struct tt_item *item,
+                   size_t most)
+{
+    if (item == NULL || is_spent(tenant) ||
+        (!tenant->is_trusted && *used + item->value.bytes.len > most)) {
+        return false;
+    }
+    *used += item->value.bytes.len;
+    return true;
+}
+
 /* ---- loading ---- */
 
 /* Reports whether the pass has used half of its arena, so that it should read no more objects. */
@@ -78,10 +148,16 @@ static int add_pool(void *ctx, const struct tt_view *peeked, struct tt_err *err)
          tt_str_eq(growth->pools[count - POOLS_PER_NAMESPACE_MAX].view.ref.ns, peeked->ref.ns))) {
         return TT_OK;
     }
+    struct tenant *tenant = tenant_of(growth, peeked->ref.ns);
+    if (!afford(tenant, &tenant->pool_size, peeked->item, TENANT_SIZE_MAX / 4)) {
+        return TT_OK;
+    }
+    charge(growth, NULL);
     int r = tt_pass_view(growth->scaler->pass, peeked->item, &view, err);
     if (r == TT_OK && node_pool_load(growth->scaler, &view, &growth->pools[count], NULL) == TT_OK) {
         growth->pool_count++;
     }
+    charge(growth, tenant);
     return r;
 }
 
@@ -91,6 +167,14 @@ static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *er
     if (growth->daemon_count == DAEMONS_MAX || is_crowded(growth)) {
         return TT_OK;
     }
+    struct tenant *tenant = tenant_of(growth, peeked->ref.ns);
+    if ((!tenant->is_trusted && tenant->daemon_count == TENANT_DAEMONS_MAX) ||
+        !afford(tenant, &tenant->daemon_size, peeked->item, TENANT_SIZE_MAX / 8)) {
+        return TT_OK;
+    }
+    tenant->daemon_count++;
+    growth->has_pods[growth->daemon_count] =
+        tt_view_i64(peeked, "status.currentNumberScheduled", 0) > 0;
     struct tt_view *view = &growth->daemons[growth->daemon_count++];
     int r = tt_pass_view(growth->scaler->pass, peeked->item, view, err);
     view->root = r == TT_OK ? tt_json_get(view->root, "spec.template") : NULL;
@@ -104,10 +188,15 @@ static void add_pod(struct growth *growth, struct pod_info *info)
     struct tt_pass *pass = growth->scaler->pass;
     struct movable *pod = &growth->pods[growth->pod_count];
     struct claims claims;
+    struct tenant *tenant = tenant_of(growth, info->ns);
+    charge(growth, NULL);
     if (info->nominee != NULL || info->is_daemon ||
         (info->priority < -10 && info->growth_note != 0) ||
+        !afford(tenant, &tenant->pod_size, tt_version_get(pass->version, info->key),
+                TENANT_SIZE_MAX) ||
         movable_load(pass, info, pod, NULL) != TT_OK ||
         claims_of_pod(pass, &pod->view, &claims, NULL) != TT_OK || claims.problem != NULL) {
+        charge(growth, tenant);
         return;
     }
     if (info->priority < -10) {
@@ -117,11 +206,13 @@ static void add_pod(struct growth *growth, struct pod_info *info)
     } else {
         growth->pod_count++;
     }
+    charge(growth, tenant);
 }
 
 static void add_pods(struct growth *growth, struct tt_list *waiting, size_t most)
 {
     struct tt_map *counts = tt_map_new(PODS_MAX, tt_free);
+    size_t share = tt_u64_min(PODS_PER_NAMESPACE_MAX, (most + 1) / 2);
     most = growth->pod_count + most;
     for (struct tt_list *at = waiting->next;
          at != waiting && growth->pod_count < most && !is_crowded(growth); at = at->next) {
@@ -132,7 +223,7 @@ static void add_pods(struct growth *growth, struct tt_list *waiting, size_t most
             int r = tt_map_set(counts, info->ns, count, NULL);
             TT_ASSERT(r == TT_OK);
         }
-        if (count != NULL && (*count)++ < PODS_PER_NAMESPACE_MAX) {
+        if (count != NULL && (*count)++ < share) {
             add_pod(growth, info);
         }
     }
@@ -176,31 +267,61 @@ static int load(struct growth *growth, struct tt_err *err)
 
 /* ---- simulated nodes ---- */
 
-/* Adds a node of the location, charged with the DaemonSet pods that it would run. */
+static void add_daemon_pod(struct node_info *node, const struct tt_view *pod)
+{
+    const struct demand demand = {.pod = pod};
+    struct resources requests;
+    struct tt_str extra;
+    if (!ranking_allows(node, &demand)) {
+        return;
+    }
+    resources_of_pod(pod, &requests);
+    if (resources_check(&node->allocatable, &node->requested, &requests, &extra) == RESOURCES_FIT) {
+        resources_add(&node->requested, &requests);
+    }
+    resources_fini(&requests);
+}
+
+/* Adds a node of the location, charged with the DaemonSet pods that it would run. Another tenant's
+ * DaemonSet counts only if it has a pod, because its quota may admit none. */
 static bool push_node(struct growth *growth, const struct node_pool *pool, int64_t location)
 {
-    struct node_info *node =
-        growth->node_count < NEW_NODES_MAX ? template_add_node(pool, location) : NULL;
+    struct tenant *owner = tenant_of(growth, pool->view.ref.ns);
+    charge(growth, NULL);
+    struct node_info *node = growth->node_count < NEW_NODES_MAX && !is_spent(owner)
+                                 ? template_add_node(pool, location)
+                                 : NULL;
+    charge(growth, owner);
     if (node == NULL) {
         return false;
     }
     growth->node_pools[growth->node_count] = pool;
     growth->nodes[growth->node_count++] = node;
     for (size_t i = 0; i < growth->daemon_count; i++) {
-        const struct demand demand = {.pod = &growth->daemons[i]};
-        struct resources requests;
-        struct tt_str extra;
-        if (!ranking_allows(node, &demand)) {
-            continue;
+        struct tenant *tenant = tenant_of(growth, growth->daemons[i].ref.ns);
+        if ((tenant->is_trusted || tenant == owner || growth->has_pods[i]) && !is_spent(tenant)) {
+            add_daemon_pod(node, &growth->daemons[i]);
+            charge(growth, tenant);
         }
-        resources_of_pod(demand.pod, &requests);
-        if (resources_check(&node->allocatable, &node->requested, &requests, &extra) ==
-            RESOURCES_FIT) {
-            resources_add(&node->requested, &requests);
-        }
-        resources_fini(&requests);
     }
     return true;
+}
+
+/* Places an unplaced pod on one of the simulated nodes from index `first` on. */
+static bool place(struct growth *growth, const struct movable *pod, size_t first)
+{
+    struct tenant *tenant = tenant_of(growth, pod->info->ns);
+    if (pod->info->node != NULL || tenant->is_done || is_spent(tenant) ||
+        first == growth->node_count ||
+        (growth->node_count - first == 1 &&
+         !tt_node_accepts(growth->nodes[first]->dedicated, pod->info->ns))) {
+        return false;
+    }
+    charge(growth, NULL);
+    bool is_placed = simulation_place(growth->scaler->cache, pod, growth->nodes + first,
+                                      growth->node_count - first);
+    charge(growth, tenant);
+    return is_placed;
 }
 
 static void pop_nodes(struct growth *growth, size_t count)
@@ -261,7 +382,6 @@ static int64_t headroom_of(const struct node_pool *pool, int64_t location, const
 static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
                                  int64_t location, int64_t headroom)
 {
-    struct sched_cache *cache = growth->scaler->cache;
     struct growth_option option = {
         .rate = node_pool_rate(pool, location),
         .is_spot = tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)location))};
@@ -270,8 +390,7 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
     option.cpu_milli = has_spare ? (int64_t)growth->nodes[first]->allocatable.cpu_milli : 0;
     for (size_t i = 0; i < growth->pod_count; i++) {
         const struct movable *pod = &growth->pods[i];
-        if (pod->info->node != NULL ||
-            !simulation_place(cache, pod, growth->nodes + first, growth->node_count - first)) {
+        if (!place(growth, pod, first)) {
             continue;
         }
         option.pods++;
@@ -287,7 +406,8 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
 static void evaluate(struct growth *growth, struct node_pool *pool, bool is_probe)
 {
     for (int64_t i = 0; i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
-        if (tt_pool_location(pool->view.root, (size_t)i) == NULL || is_crowded(growth)) {
+        if (tt_pool_location(pool->view.root, (size_t)i) == NULL || is_crowded(growth) ||
+            is_spent(tenant_of(growth, pool->view.ref.ns))) {
             return;
         }
         const char *reason;
@@ -326,8 +446,7 @@ static void find_obstacle(struct growth *growth, const struct node_pool *pool, i
                         TT_STR_ARG(pool->view.ref.ns), TT_STR_ARG(pool->view.ref.name), reason);
     for (size_t i = 0; i < growth->pod_count; i++) {
         const struct movable *pod = &growth->pods[i];
-        if (pod->info->node == NULL && growth->obstacles[i] == NULL &&
-            simulation_place(cache, pod, growth->nodes + first, 1)) {
+        if (growth->obstacles[i] == NULL && place(growth, pod, first)) {
             growth->obstacles[i] = obstacle;
             sched_cache_move(cache, pod->info, NULL);
         }
@@ -347,6 +466,11 @@ static void explain_pod(struct growth *growth, size_t index)
                                    TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name)));
             return;
         }
+    }
+    const struct tenant *tenant = tenant_of(growth, pod->info->ns);
+    if (tenant->is_done || is_spent(tenant)) {
+        notify(growth, pod, false, "the namespace has reached a limit of the node autoscaler");
+        return;
     }
     notify(growth, pod, false,
            growth->obstacles[index] != NULL
@@ -373,28 +497,44 @@ static void explain(struct growth *growth)
 
 /* ---- the pass ---- */
 
+/* Places pods on the nodes that are being created. Returns false if shared ones are missing, so
+ * that any pod might get a second node. Missing dedicated ones concern only their namespace. */
+static bool place_on_upcoming(struct growth *growth)
+{
+    size_t first = 0; /* the first node of the namespace; its pools are adjacent */
+    for (size_t i = 0; i < growth->pool_count; i++) {
+        struct tt_str ns = growth->pools[i].view.ref.ns;
+        struct tenant *tenant = tenant_of(growth, ns);
+        bool is_shared = tenant->is_trusted;
+        if (i > 0 && !tt_str_eq(ns, growth->pools[i - 1].view.ref.ns)) {
+            first = growth->node_count;
+        }
+        bool ok = !tenant->is_done && push_upcoming(growth, &growth->pools[i]);
+        if (is_shared && !ok) {
+            return false;
+        }
+        if (!is_shared && (!ok || growth->node_count - first > TENANT_NEW_NODES_MAX)) {
+            tenant->is_done = true;
+            pop_nodes(growth, first);
+        }
+    }
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        (void)place(growth, &growth->pods[i], 0); /* or it remains for the options */
+    }
+    return true;
+}
+
 static void choose(struct growth *growth)
 {
-    bool ok = true;
-    for (size_t i = 0; ok && i < growth->pool_count; i++) {
-        ok = push_upcoming(growth, &growth->pools[i]);
-    }
-    for (size_t i = 0; ok && i < growth->pod_count; i++) {
-        /* A pod that does not fit remains for the options. */
-        (void)simulation_place(growth->scaler->cache, &growth->pods[i], growth->nodes,
-                               growth->node_count);
-    }
+    growth->best = (struct growth_option){0};
+    growth->best_pool = NULL;
     /* A random start keeps costly pools from using up every pass before the others. */
     size_t first = tt_rng_below(&growth->scaler->pass->rng, growth->pool_count);
-    for (int round = 0; ok && round < 2 && growth->best_pool == NULL; round++) {
+    for (int round = 0; round < 2 && growth->best_pool == NULL; round++) {
         for (size_t i = 0; i < growth->pool_count; i++) {
             evaluate(growth, &growth->pools[(first + i) % growth->pool_count], round == 1);
         }
     }
-    if (ok && growth->best_pool == NULL) {
-        explain(growth);
-    }
-    pop_nodes(growth, 0);
 }
 
 static int grow(struct growth *growth, struct tt_err *err)
@@ -417,6 +557,28 @@ static int grow(struct growth *growth, struct tt_err *err)
     return tt_pass_update_status(growth->scaler->pass, &pool->view, &pool->object, err);
 }
 
+/* Grows the best pool. If it serves only one namespace, repeats this for the other namespaces, so
+ * that a pool that is always the cheapest does not keep the others from growing. */
+static int grow_best(struct growth *growth, struct tt_err *err)
+{
+    for (int i = 0; i < GROWN_MAX; i++) {
+        choose(growth);
+        if (growth->best_pool == NULL && i == 0) {
+            explain(growth);
+        }
+        if (growth->best_pool == NULL) {
+            break;
+        }
+        struct tt_str ns = growth->best_pool->view.ref.ns;
+        int r = grow(growth, err);
+        if (r != TT_OK || tenant_of(growth, ns)->is_trusted) {
+            return r;
+        }
+        tenant_of(growth, ns)->is_done = true;
+    }
+    return TT_OK;
+}
+
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
 {
     const struct sched_cache *cache = scaler->cache;
@@ -428,11 +590,13 @@ int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
     }
     TT_AUTO_FREE struct growth *growth = TT_NEW(struct growth);
     growth->scaler = scaler;
+    growth->tenants = tt_map_new(TENANTS_MAX, tt_free);
     int r = load(growth, err);
-    if (r != TT_OK || growth->pool_count == 0) {
-        return r;
+    if (r == TT_OK && growth->pool_count > 0) {
+        tt_pass_requeue_after(scaler->pass, 5 * NODE_POOL_PERIOD_MS); /* members become overdue */
+        r = place_on_upcoming(growth) ? grow_best(growth, err) : TT_OK;
+        pop_nodes(growth, 0);
     }
-    tt_pass_requeue_after(scaler->pass, 5 * NODE_POOL_PERIOD_MS); /* members become overdue */
-    choose(growth);
-    return growth->best_pool != NULL ? grow(growth, err) : TT_OK;
+    tt_map_free(growth->tenants);
+    return r;
 }

@@ -67,8 +67,10 @@ bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_
 bool template_learn(struct node_pool *pool);
 /* Returns the learned or else the declared template of a location, or NULL if it has neither. */
 yyjson_val *template_of(const struct node_pool *pool, int64_t location);
+/* Reports whether the nodes of the namespace's pools accept the pods of all namespaces. */
+bool template_is_shared(struct tt_pass *pass, struct tt_str ns);
 /* Adds an empty node like those of the location to the scheduler's cache. Without a template, the
- * node is practically unlimited. Returns NULL if there is no room. */
+ * node is practically unlimited. Returns NULL if there is no room or the template is too large. */
 struct node_info *template_add_node(const struct node_pool *pool, int64_t location);
 
 /* ---- simulation.c ---- */
@@ -78,6 +80,8 @@ struct movable {
     struct tt_view view;
     struct pod_info *info; /* borrowed from the cache */
 };
+/* Reports whether the pass has used so much of its arena that it should load no more pods. */
+bool movable_lacks_memory(const struct tt_pass *pass);
 /* Reads the object of a cached pod. */
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,
                  struct tt_err *err) TT_MUST_USE;

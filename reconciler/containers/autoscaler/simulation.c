@@ -3,6 +3,11 @@
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/containers/scheduler/ranking.h"
 
+bool movable_lacks_memory(const struct tt_pass *pass)
+{
+    return tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 4;
+}
+
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,
                  struct tt_err *err)
 {

@@ -113,20 +113,23 @@ bool template_learn(struct node_pool *pool)
     return ok && node_pool_set(pool, "templates", list);
 }
 
+bool template_is_shared(struct tt_pass *pass, struct tt_str ns)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
+    struct tt_view view;
+    return tt_namespace_is_system(ns) ||
+           (tt_pass_get(pass, &ref, &view, NULL) == TT_OK &&
+            tt_str_eq_c(tt_node_annotation(view.root, TT_SHARED_NODES_ANNOTATION), "true"));
+}
+
 /* Labels a new node as admission would (ADR 0367), whatever its template says. */
 static bool dedicate(const struct node_pool *pool, yyjson_mut_doc *doc, yyjson_mut_val *labels)
 {
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = pool->view.ref.ns};
-    struct tt_view ns;
-    if (tt_pass_get(pool->scaler->pass, &ref, &ns, NULL) != TT_OK) {
-        return false;
-    }
-    if (tt_namespace_is_system(ref.name) ||
-        tt_str_eq_c(tt_node_annotation(ns.root, TT_SHARED_NODES_ANNOTATION), "true")) {
+    if (template_is_shared(pool->scaler->pass, pool->view.ref.ns)) {
         (void)tt_json_remove(labels, TT_STR(TT_DEDICATED_LABEL)); /* may be absent */
         return true;
     }
-    return tt_json_put_str(doc, labels, TT_STR(TT_DEDICATED_LABEL), ref.name);
+    return tt_json_put_str(doc, labels, TT_STR(TT_DEDICATED_LABEL), pool->view.ref.ns);
 }
 
 static yyjson_mut_val *labels_of(const struct node_pool *pool, int64_t location,
@@ -148,7 +151,9 @@ struct node_info *template_add_node(const struct node_pool *pool, int64_t locati
     yyjson_mut_doc *doc = tt_json_new(arena);
     /* No pod can refer to this name, because it is not a valid one. */
     const char *name = tt_arena_printf(arena, "new node %zu", cache->node_count);
-    if (doc == NULL || name == NULL) {
+    size_t entries = yyjson_obj_size(given) +
+                     yyjson_obj_size(yyjson_obj_get(template_of(pool, location), "labels"));
+    if (doc == NULL || name == NULL || entries > TEMPLATE_ENTRIES_MAX) {
         return NULL;
     }
     yyjson_mut_val *allocatable =

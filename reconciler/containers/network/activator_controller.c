@@ -23,6 +23,7 @@
 enum {
     OBJECTS_MAX = 1 << 20,
     TARGETS_MAX = 16, /* per Service */
+    LABELS_MAX = 256, /* of a pod; comparing more would take quadratic time */
     IDLE_S = 300,
     HOLD_S = 100, /* Linux clients give up after 127 s */
     SECONDS_MIN = 3,
@@ -71,6 +72,9 @@ static bool selects(const struct tt_view *service, const struct tt_view *workloa
     size_t i, count;
     yyjson_val *key, *value, *selector = tt_json_get(service->root, "spec.selector");
     yyjson_val *labels = tt_json_get(workload->root, "spec.template.metadata.labels");
+    if (yyjson_obj_size(selector) > LABELS_MAX || yyjson_obj_size(labels) > LABELS_MAX) {
+        return false;
+    }
     yyjson_obj_foreach(selector, i, count, key, value)
     {
         if (!yyjson_equals(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {

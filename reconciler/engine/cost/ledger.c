@@ -16,6 +16,16 @@ bool tt_ledger_is_enabled(const struct tt_version *version)
                                   TT_STR(TT_PRICE_BOOKS_PREFIX "~")) > 0;
 }
 
+int tt_pass_namespace_uid(struct tt_pass *pass, struct tt_str ns, struct tt_str *ret_uid,
+                          struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
+    struct tt_view view = {.item = NULL};
+    int r = ns.len > 0 ? tt_pass_get(pass, &ref, &view, err) : TT_OK;
+    *ret_uid = r == TT_OK && view.root != NULL ? tt_view_uid(&view) : TT_STR("");
+    return r;
+}
+
 static void open_id(struct tt_buf *id, const struct tt_ledger_target *target)
 {
     tt_buf_init(id, TT_OBJECT_KEY_SIZE_MAX);
@@ -119,6 +129,22 @@ static int update_account(struct tt_pass *pass, struct tt_str id, struct tt_ledg
     return r != TT_OK ? r : put_account(pass, id, account, err);
 }
 
+/* Assigns the account to the target's Namespace. If it belongs to an earlier namespace of that
+ * name, archives its hours up to `at_ms` first. */
+static int claim(struct tt_pass *pass, const struct tt_ledger_target *target,
+                 struct tt_ledger_account *account, uint64_t at_ms, struct tt_err *err)
+{
+    struct tt_str uid;
+    int r = tt_pass_namespace_uid(pass, target->ns, &uid, err);
+    if (r == TT_OK && uid.len > 0 && account->ns_uid.len > 0 && !tt_str_eq(uid, account->ns_uid)) {
+        tt_ledger_accrue(account, at_ms);
+        r = archive(pass, account, 0, err);
+    }
+    account->ns_uid = uid.len > 0 ? uid : account->ns_uid;
+    account->target = *target;
+    return r;
+}
+
 static bool is_stored(struct tt_ledger_account account, const struct tt_ledger_state *state,
                       struct tt_str stored)
 {
@@ -146,8 +172,8 @@ int tt_pass_ledger_record(struct tt_pass *pass, const struct tt_ledger_target *t
     if (state == NULL) {
         r = close_account(pass, tt_buf_view(&id), &account, at_ms, err);
     } else {
-        account.target = *target;
-        if (!is_stored(account, state, stored)) {
+        r = claim(pass, target, &account, at_ms, err);
+        if (r == TT_OK && !is_stored(account, state, stored)) {
             r = update_account(pass, tt_buf_view(&id), &account, state, at_ms, err);
         }
     }
@@ -169,8 +195,9 @@ int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *t
     usage.is_usage = true;
     open_id(&id, &usage);
     int r = read_account(pass, tt_buf_view(&id), &account, &stored, err);
-    size_t span_count = account.span_count, write_count = pass->write_count;
-    account.target = usage;
+    size_t write_count = pass->write_count;
+    r = r != TT_OK ? r : claim(pass, &usage, &account, 0, err);
+    size_t span_count = account.span_count;
     for (size_t i = 0; i < count; i++) {
         if (costs[i] > 0 && (first_hour + i) * TT_HOUR_MS >= account.since_ms) {
             account.spans[account.span_count++] = (struct tt_ledger_span){
@@ -179,6 +206,7 @@ int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *t
         }
     }
     if (r != TT_OK || account.span_count == span_count) {
+        tt_pass_truncate(pass, write_count);
         return r;
     }
     r = update_account(pass, tt_buf_view(&id), &account, &(struct tt_ledger_state){0}, 0, err);

@@ -31,6 +31,9 @@ int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *t
 /* Reads the open account of `target` into the pass's arena. Its since_ms is 0 if there is none. */
 int tt_pass_ledger_get(struct tt_pass *pass, const struct tt_ledger_target *target,
                        struct tt_ledger_account *ret_account, struct tt_err *err) TT_MUST_USE;
+/* Stores the uid of the Namespace `ns`, or "" if there is none. */
+int tt_pass_namespace_uid(struct tt_pass *pass, struct tt_str ns, struct tt_str *ret_uid,
+                          struct tt_err *err) TT_MUST_USE;
 /* Reports whether `version` has a PriceBook, which turns the ledger on. */
 bool tt_ledger_is_enabled(const struct tt_version *version);
 

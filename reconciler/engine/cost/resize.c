@@ -19,6 +19,11 @@ static uint64_t generation_of(const struct tt_item *item)
     return generation;
 }
 
+bool tt_pod_may_be_resized(const struct tt_item *pod)
+{
+    return generation_of(pod) > 1;
+}
+
 bool tt_observe_is_resized(struct tt_observer *observer, const struct tt_change *change)
 {
     struct tt_view before, now;

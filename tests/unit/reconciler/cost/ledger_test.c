@@ -255,6 +255,78 @@ static void account_of_another_controller_closes_with_its_owner_and_expires(void
         tt_version_count_range(version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~")), 0);
 }
 
+static void create_owned_pod(struct world *world, const char *name, const char *kind,
+                             const char *uid)
+{
+    char json[512];
+    snprintf(json, sizeof json,
+             "{\"metadata\":{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+             "\"kind\":\"%s\",\"name\":\"web\",\"uid\":\"%s\",\"controller\":true}]},\"spec\":{"
+             "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{"
+             "\"cpu\":\"10\"}}}]}}",
+             name, kind, uid);
+    world_create(world, "v1", "Pod", "dev", json);
+    set_status(world, world_ref("", "pods", "dev", name), "{\"phase\":\"Running\"}");
+}
+
+static void copy_uid(struct world *world, struct tt_object_ref ref, char out[64])
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    snprintf(out, 64, "%.*s", TT_STR_ARG(tt_view_uid(&view)));
+    tt_pass_free(pass);
+}
+
+static void forged_owner_reference_does_not_hide_a_pod(void **state)
+{
+    struct world *world = *state;
+    char deployment[64], set[64];
+    create_deployment(world, "dev", 1);
+    world_create(world, "apps/v1", "ReplicaSet", "dev",
+                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+                 "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}");
+    set_status(world, world_ref("apps", "replicasets", "dev", "web"), "{\"replicas\":1}");
+    copy_uid(world, world_ref("apps", "deployments", "dev", "web"), deployment);
+    copy_uid(world, world_ref("apps", "replicasets", "dev", "web"), set);
+    create_owned_pod(world, "covered", "ReplicaSet", set);
+    create_owned_pod(world, "wrong-uid", "ReplicaSet", deployment);
+    create_owned_pod(world, "wrong-kind", "Deployment", deployment);
+    create_owned_pod(world, "no-owner", "StatefulSet", set);
+    world_observe(world);
+    world->now_ms += 60000;
+    world_settle(world);
+    /* The Deployment and three pods: 31 cores. */
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":22630.0");
+}
+
+static void recreated_namespace_does_not_see_its_predecessor(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref ns = world_ref("", "namespaces", "", "reused");
+    char uid[64];
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"reused\"}}");
+    create_deployment(world, "reused", 7);
+    world->now_ms += TT_HOUR_MS;
+    /* The controller sees only the end result, so the predecessor's account is still open. */
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref refs[] = {ns, world_ref("apps", "deployments", "reused", "web")};
+    for (size_t i = 0; i < 2; i++) {
+        struct tt_view view;
+        assert_int_equal(tt_pass_get(pass, &refs[i], &view, NULL), 0);
+        assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
+    }
+    world_commit(world, pass);
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"reused\"}}");
+    create_deployment(world, "reused", 2);
+    world->now_ms += TT_HOUR_MS;
+    copy_uid(world, ns, uid);
+    expect(world, (struct tt_report_query){.ns = ns.name, .ns_uid = tt_str_c(uid)},
+           "\"cost\":2.000000000");
+    expect(world, (struct tt_report_query){.ns = ns.name}, "\"cost\":9.000000000");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -264,6 +336,8 @@ int main(void)
         TEST(transition_before_an_outage_keeps_its_time),
         TEST(clock_set_back_books_no_hour_twice),
         TEST(unpriced_is_not_free),
+        TEST(forged_owner_reference_does_not_hide_a_pod),
+        TEST(recreated_namespace_does_not_see_its_predecessor),
         TEST(new_price_applies_from_its_start_date),
         TEST(allocation_adds_up_and_idle_is_never_negative),
         TEST(usage_beyond_the_request_is_charged_once),
