@@ -12,6 +12,9 @@
 /* The defaults of Kubernetes for excluding the CPU usage of starting pods. */
 enum { INITIALIZATION_MS = 300000, READINESS_DELAY_MS = 30000 };
 enum { FRESH_MS = 2000 }; /* how late a sample may be, beyond two of its windows */
+/* A stabilization window of at least SMOOTHED_WINDOW_S applies to CPU usage that is averaged over
+ * at least AVERAGE_MS. */
+enum { SMOOTHED_WINDOW_S = 60, AVERAGE_MS = 15000 };
 
 struct reading {
     struct hpa_pass *run;
@@ -53,21 +56,29 @@ static bool is_starting(const struct hpa_replica *replica, const struct tt_metri
     return !replica->is_ready && replica->start_ms + READINESS_DELAY_MS > replica->ready_change_ms;
 }
 
+/* Returns the usage of the metric's container or of the whole pod, or NULL if there is none. */
+static const struct tt_resource_usage *usage_of(const struct reading *reading,
+                                                const struct tt_metrics *metrics)
+{
+    struct tt_str container = tt_json_get_str(reading->source, "container");
+    for (size_t i = 0; container.len > 0 && i < metrics->container_count; i++) {
+        if (tt_str_eq_c(container, metrics->containers[i].name)) {
+            return &metrics->containers[i].usage;
+        }
+    }
+    return container.len == 0 ? &metrics->usage : NULL;
+}
+
 static struct hpa_sample sample_usage(const struct reading *reading,
                                       const struct hpa_replica *replica)
 {
     struct hpa_sample sample = {state_without_value(replica), 0, replica->requests[reading->index]};
-    struct tt_str container = tt_json_get_str(reading->source, "container");
     struct tt_metrics metrics;
     if (replica->is_pending ||
         !tt_metric_store_get(reading->run->store, &replica->id, 0, &metrics)) {
         return sample;
     }
-    const struct tt_resource_usage *usage = container.len == 0 ? &metrics.usage : NULL;
-    for (size_t i = 0; usage == NULL && i < metrics.container_count; i++) {
-        usage = tt_str_eq_c(container, metrics.containers[i].name) ? &metrics.containers[i].usage
-                                                                   : NULL;
-    }
+    const struct tt_resource_usage *usage = usage_of(reading, &metrics);
     uint64_t fresh_ms = FRESH_MS + 2 * (uint64_t)metrics.window_ms;
     if (usage == NULL || metrics.wall_ms + fresh_ms < reading->run->pass->now_ms) {
         return sample;
@@ -103,6 +114,40 @@ static bool is_idle(const struct reading *reading, const struct hpa_proposal *pr
                : yyjson_arr_size(run->metrics) > 1;
 }
 
+/* Returns the count that the average CPU usage calls for, or `latest`, the count for the latest
+ * samples, if that moves in a direction with a short stabilization window. A window keeps the most
+ * extreme count, so a single brief spike or dip per window would otherwise prevent all scaling.
+ * Overwrites the samples. */
+static int64_t smooth(struct reading *reading, int64_t latest)
+{
+    const struct hpa_pass *run = reading->run;
+    int64_t current = run->counts.current;
+    bool smooths_up = tt_json_get_i64(run->spec, "behavior.scaleUp.stabilizationWindowSeconds",
+                                      0) >= SMOOTHED_WINDOW_S;
+    bool smooths_down = tt_json_get_i64(run->spec, "behavior.scaleDown.stabilizationWindowSeconds",
+                                        SMOOTHED_WINDOW_S) >= SMOOTHED_WINDOW_S;
+    if ((!smooths_up && latest > current) || (!smooths_down && latest < current)) {
+        return latest;
+    }
+    struct hpa_sample *sample = reading->samples;
+    for (const struct hpa_replica *at = run->memory->replicas; at != NULL;
+         at = at->next, sample++) {
+        struct tt_metrics metrics;
+        bool is_known = sample->state == HPA_SAMPLE_KNOWN &&
+                        tt_metric_store_get(run->store, &at->id, AVERAGE_MS, &metrics);
+        const struct tt_resource_usage *usage = is_known ? usage_of(reading, &metrics) : NULL;
+        if (usage != NULL && usage->cpu_nanocores / 1000000 < HPA_VALUE_MAX) {
+            sample->value = (int64_t)(((tt_i128)usage->cpu_nanocores + 999999) / 1000000);
+        }
+    }
+    int64_t average = hpa_propose_per_replica(&reading->target, current, reading->samples,
+                                              run->memory->replica_count)
+                          .replicas;
+    average = average > 0 ? average : 1; /* only the latest samples can stop the last replica */
+    return (!smooths_up && average > current) || (!smooths_down && average < current) ? current
+                                                                                      : average;
+}
+
 static struct hpa_proposal read_resource(struct reading *reading)
 {
     struct hpa_pass *run = reading->run;
@@ -125,6 +170,10 @@ static struct hpa_proposal read_resource(struct reading *reading)
     struct hpa_proposal proposal =
         hpa_propose_per_replica(&reading->target, run->counts.current, reading->samples, count);
     proposal.replicas = is_idle(reading, &proposal) ? 0 : proposal.replicas;
+    bool stops = proposal.replicas == 0 && tt_json_get_i64(run->spec, "minReplicas", 1) == 0;
+    if (proposal.problem == NULL && !stops && tt_str_eq_c(reading->name, "cpu")) {
+        proposal.replicas = smooth(reading, proposal.replicas);
+    }
     return proposal;
 }
 

@@ -229,6 +229,24 @@ class AutoscalerTest(unittest.TestCase):
         self.assertLess(len(versions), 4)
         self.assertEqual(self.widgets.size("calm"), 2)
 
+    def test_long_window_applies_to_average_cpu_usage(self):
+        def report(milli):
+            self.agent.usage, count = {"dip-0": milli}, self.agent.count
+            wait_for("a report", lambda: self.agent.count > count + 1)
+
+        def recommends_more_during_a_dip():
+            report(50000)
+            report(1)
+            self.create(HPAS, autoscaler("dip", metrics=[cpu(50)], behavior={
+                "scaleUp": {"stabilizationWindowSeconds": 600}}))
+            conditions = wait_for("the status", lambda: self.call(
+                "GET", f"{HPAS}/dip")["status"].get("conditions"))
+            self.call("DELETE", f"{HPAS}/dip")
+            return "ScaleUpStabilized" in str(conditions)
+
+        self.widgets.create("dip", 1)
+        wait_for("a recommendation from the average", recommends_more_during_a_dip)
+
     def test_idle_cpu_scales_to_zero_only_if_something_can_wake_the_target(self):
         self.widgets.create("nap", 1)
         self.agent.usage = {"nap-0": 1}
