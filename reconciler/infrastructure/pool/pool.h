@@ -38,6 +38,8 @@ struct member {
     bool is_healthy;            /* passes its health checks, if any */
     bool is_health_known;       /* is_healthy is certain */
     bool is_new_step;           /* the step changed in this pass */
+    bool is_retained;           /* replaced, and kept stopped until a user deletes its Server */
+    size_t stopped_size;        /* if it is protected: the pool's size when it stopped; else 0 */
     uint64_t unpublished_ms;    /* Unix time of its removal from DNS; 0: not yet */
     int64_t location;           /* index of its template, or POOL_NO_LOCATION */
     struct member_check check;  /* the pool's; an outdated member keeps its old one */
@@ -96,10 +98,14 @@ void pool_load_replicas(struct pool *pool);
 bool pool_is_suspended(const struct member *member);
 /* Moves the member to POOL_LEAVING, POOL_STOPPING or POOL_STARTING. */
 void pool_move(const struct pool *pool, struct member *member, enum pool_step step);
-/* Reports whether a member that the pool does not need now is stopped rather than deleted. */
-bool pool_keeps(const struct pool *pool, const struct member *member);
+/* Protects the members that are stopped, and ends the protection of those that serve again. */
+void pool_protect(struct pool *pool);
+/* Stops, retains or deletes a member that the pool does not need now. */
+void pool_dismiss(const struct pool *pool, struct member *member);
+/* Returns the status message of a retained member. */
+struct tt_str pool_retained_message(void);
 /* Starts a stopped member in place of the new one that `choice` requests, or else removes a stopped
- * member that exceeds the pool's size. */
+ * member after the pool's size was reduced. */
 void pool_resume(struct pool *pool, struct pool_decision *choice);
 /* Adds the next write that stops a suspended member, whose backend is drained first, or that starts
  * the Server of any other member. */

@@ -79,14 +79,15 @@ static bool report_member(struct pool *pool, const struct member *member, yyjson
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
                       " failedTime: %?, dnsRemovalTime: %?, health: %?, failure: %?,"
                       " checkPort: %?, checkPath: %?, checkAgent: %?, location: %?, stuck: %?,"
-                      " interruptionTime: %?}",
+                      " interruptionTime: %?, stoppedAtReplicas: %?, retained: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
                       TT_IN(member->since), TT_IN(member->message), TT_IN(member->state.has_served),
                       TT_IN(pool_time(pool, member->state.failed_ms)),
                       TT_IN(pool_time(pool, member->unpublished_ms)), TT_IN(member->health),
                       TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
                       TT_IN(member->check.has_agent), TT_IN(member->location),
-                      TT_IN(member->state.is_stuck), TT_IN(member->interruption)));
+                      TT_IN(member->state.is_stuck), TT_IN(member->interruption),
+                      TT_IN((int64_t)member->stopped_size), TT_IN(member->is_retained)));
 }
 
 /* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
@@ -116,20 +117,28 @@ static void check_records(const struct pool *pool, struct tt_condition *ready)
     *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
 }
 
+/* Returns `text`, which may be NULL, followed by `count` and `what` unless the count is 0. */
+static const char *with_count(const struct pool *pool, const char *text, int64_t count,
+                              const char *what)
+{
+    return text != NULL && count > 0
+               ? tt_arena_printf(pool->pass->arena, "%s, %lld %s", text, (long long)count, what)
+               : text;
+}
+
 /* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
  * are ready. */
 static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
-    int64_t replicas = (int64_t)pool->replicas, stopped = 0;
+    int64_t replicas = (int64_t)pool->replicas, stopped = 0, retained = 0;
     for (size_t i = 0; i < pool->count; i++) {
-        stopped += pool->members[i].state.step == POOL_STOPPED;
+        retained += pool->members[i].is_retained;
+        stopped += pool->members[i].state.step == POOL_STOPPED && !pool->members[i].is_retained;
     }
     const struct tt_view *records = &pool->records;
     const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving",
                                        (long long)serving, (long long)replicas);
-    if (text != NULL && stopped > 0) {
-        text = tt_arena_printf(pool->pass->arena, "%s, %lld stopped", text, (long long)stopped);
-    }
+    text = with_count(pool, with_count(pool, text, stopped, "stopped"), retained, "retained");
     struct tt_condition ready = {"Ready", "True",
                                  stopped > 0 && replicas == 0 ? "Stopped" : "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
@@ -137,7 +146,8 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
         ready = (struct tt_condition){
             "Ready", "False", "NameConflict",
             TT_STR("a DNSRecordSet with the pool's name exists and is not owned by the pool")};
-    } else if (serving < replicas || (int64_t)pool->count - stopped != replicas || outdated > 0) {
+    } else if (serving < replicas || (int64_t)pool->count - stopped - retained != replicas ||
+               outdated > 0) {
         ready.status = "False";
         ready.reason = "Updating";
     } else if (pool_needs_records(pool)) {
@@ -155,7 +165,7 @@ static int update_status(struct pool *pool, struct tt_err *err)
     bool ok = list != NULL;
     for (size_t i = 0; ok && i < pool->count; i++) {
         serving += pool->members[i].state.step == POOL_SERVING;
-        replicas += pool->members[i].state.step != POOL_LEAVING;
+        replicas += pool->members[i].state.step != POOL_LEAVING && !pool->members[i].is_retained;
         outdated += pool->members[i].state.is_outdated && !pool_is_suspended(&pool->members[i]);
         ok = report_member(pool, &pool->members[i], list);
     }
@@ -191,7 +201,7 @@ static void start_leaving(struct pool *pool, int64_t leaving)
         member->message =
             TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
     } else if (member != NULL) {
-        pool_move(pool, member, pool_keeps(pool, member) ? POOL_STOPPING : POOL_LEAVING);
+        pool_dismiss(pool, member);
     }
 }
 
@@ -232,6 +242,7 @@ static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
 
 static int reconcile_members(struct pool *pool, struct tt_err *err)
 {
+    pool_protect(pool);
     pool_rank_members(pool);
     struct pool_decision choice = choose(pool);
     pool_resume(pool, &choice);

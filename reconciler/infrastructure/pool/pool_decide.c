@@ -58,7 +58,9 @@ static struct counts count_members(const struct pool_member *members, size_t cou
         if (is_active(member)) {
             counts.all++;
             counts.good += member->step != POOL_FAILED && !member->is_outdated && !member->is_stuck;
-            counts.preparing += !member->has_served && !member->is_stuck;
+            /* An outdated member that never serves again must not hold up its replacement. */
+            counts.preparing += !member->has_served && !member->is_stuck &&
+                                !(member->is_protected && member->is_outdated);
             counts.stuck += member->is_stuck;
             counts.serving += serves(member);
             counts.served += member->has_served;
@@ -95,19 +97,20 @@ static bool can_remove(const struct pool_desired *desired, const struct pool_mem
         return false;
     }
     if (!member->has_served) {
-        return true;
+        return !(is_obsolete && member->is_protected) || counts->serving >= desired->replicas;
     }
     return member->step == POOL_FAILED ? counts->served - 1 >= desired->replicas
                                        : counts->serving - serves(member) >= desired->replicas;
 }
 
-/* Reports whether `a` is removed before `b`. Ties go to the highest price, then to the latest
- * failure, then to the last name. */
+/* Reports whether `a` is removed before `b`. Ties go to an unprotected member, then to the highest
+ * price, then to the latest failure, then to the last name. */
 static bool is_removed_first(const struct pool_member *a, const struct pool_member *b)
 {
-    return removal_rank(a) != removal_rank(b) ? removal_rank(a) > removal_rank(b)
-           : a->rate != b->rate               ? a->rate > b->rate
-                                              : a->failed_ms >= b->failed_ms;
+    return removal_rank(a) != removal_rank(b)   ? removal_rank(a) > removal_rank(b)
+           : a->is_protected != b->is_protected ? b->is_protected
+           : a->rate != b->rate                 ? a->rate > b->rate
+                                                : a->failed_ms >= b->failed_ms;
 }
 
 struct pool_decision pool_decide(const struct pool_desired *desired,

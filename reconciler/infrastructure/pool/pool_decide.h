@@ -52,6 +52,7 @@ struct pool_member {
     bool has_served;        /* at least once */
     bool is_unknown;        /* unknown whether it serves */
     bool is_stuck;          /* creation keeps failing; other locations exist */
+    bool is_protected;      /* was stopped, and has not served up to date since */
     bool is_last_on_demand; /* the only dependable member besides spot members */
     int64_t rate;           /* its price or POOL_UNPRICED; 0 if the pool ignores prices */
     uint64_t failed_ms;     /* Unix time at which its latest failure began; 0: never */

@@ -80,7 +80,7 @@ static struct pool_place place_of(const struct pool *pool, size_t index, yyjson_
             continue;
         }
         place.is_interrupted |= member->interruption.len > 0;
-        if (member->state.step != POOL_LEAVING) {
+        if (member->state.step != POOL_LEAVING && !member->is_retained) {
             place.load += member->state.step == POOL_FAILED ? 2 : 1;
             place.is_stuck |= member->state.is_stuck;
         }

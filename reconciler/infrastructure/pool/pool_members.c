@@ -219,6 +219,7 @@ static struct tt_str message_of(const struct member *member)
     case POOL_LEAVING:
         return pool_leaving_message(member);
     case POOL_STOPPED:
+        return member->is_retained ? pool_retained_message() : TT_STR("");
     case POOL_SERVING:
         break;
     }
@@ -291,6 +292,7 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
     observed.is_grace_over =
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
+    observed.is_stopped |= member->is_retained && was_at(known, POOL_STOPPED);
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
     member->state.has_served =
@@ -338,6 +340,9 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
     member->address = tt_view_str(&member->server, "status.address");
     member->location = location_of(pool, member);
     member->state.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    member->stopped_size = (size_t)tt_json_get_i64(known, "stoppedAtReplicas", 0);
+    member->is_retained =
+        yyjson_is_true(yyjson_obj_get(known, "retained")) && !tt_view_is_deleting(&pool->view);
     member->interruption = tt_view_str(&member->server, "status.interruptionTime");
     member->state.is_outdated =
         is_outdated(pool, member) || member->interruption.len > 0 ||

@@ -4,7 +4,9 @@
  *   Serving → removed from DNS → Stopping: drained, then its Server stopped → Stopped
  *   Stopped → Starting → Installing → Joining → Serving
  *
- * pool_decide sees only the other members, so a stopped one is never failed or replaced. */
+ * pool_decide sees only the other members, so a stopped one is never failed or replaced. It then
+ * stays protected until it serves with the current template. A protected member that the pool
+ * replaces is retained: stopped for good, but not deleted. See ADR 0387. */
 #include "model/cost/scaling.h"
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/infra/power.h"
@@ -41,37 +43,96 @@ void pool_move(const struct pool *pool, struct member *member, enum pool_step st
     }
 }
 
-bool pool_keeps(const struct pool *pool, const struct member *member)
+/* Counts the members that are neither leaving nor retained. */
+static size_t count_kept(const struct pool *pool)
 {
-    const struct pool_member *state = &member->state;
-    bool is_obsolete = state->is_outdated || state->is_stuck || state->step == POOL_FAILED;
     size_t count = 0;
     for (size_t i = 0; i < pool->count; i++) {
-        count += pool->members[i].state.step != POOL_LEAVING;
+        count += pool->members[i].state.step != POOL_LEAVING && !pool->members[i].is_retained;
     }
-    return pool->replicas < pool->size && count <= pool->size &&
-           (!is_obsolete || pool->replicas == 0);
+    return count;
+}
+
+/* Reports whether the pool has no surplus, apart from protected members that await replacement. */
+static bool fits_size(const struct pool *pool)
+{
+    size_t replaced = 0;
+    for (struct member *member = pool->members; member < pool->members + pool->count; member++) {
+        replaced += member->stopped_size > 0 && !pool_is_suspended(member) &&
+                    member->state.step != POOL_LEAVING &&
+                    (member->state.is_outdated || member->state.is_stuck);
+    }
+    return count_kept(pool) <= pool->size + replaced;
+}
+
+void pool_protect(struct pool *pool)
+{
+    bool fits = pool->size > 0 && fits_size(pool);
+    struct tt_str removing = tt_view_str(&pool->view, "status.nodeAutoscaling.removing");
+    for (struct member *member = pool->members; member < pool->members + pool->count; member++) {
+        bool is_back = member->state.step == POOL_SERVING && !member->state.is_outdated;
+        if (is_back || member->interruption.len > 0 || tt_str_eq(member->name, removing)) {
+            member->stopped_size = 0;
+        } else if (member->stopped_size > 0 ? fits && pool->size < member->stopped_size
+                                            : pool_is_suspended(member)) {
+            member->stopped_size = pool->size;
+        }
+        member->state.is_protected = member->stopped_size > 0;
+    }
+}
+
+/* Reports whether the member may be deleted: it is unprotected, or the pool has shrunk. */
+static bool may_delete(const struct pool *pool, const struct member *member)
+{
+    return member->stopped_size == 0 || pool->size < member->stopped_size;
+}
+
+struct tt_str pool_retained_message(void)
+{
+    return TT_STR("replaced, and retained with its disk; delete its Server to release the disk");
+}
+
+void pool_dismiss(const struct pool *pool, struct member *member)
+{
+    const struct pool_member *state = &member->state;
+    bool is_obsolete = state->is_outdated || state->step == POOL_FAILED ||
+                       (state->is_stuck && !state->is_protected);
+    if (pool->replicas < pool->size && count_kept(pool) <= pool->size &&
+        (!is_obsolete || pool->replicas == 0)) {
+        pool_move(pool, member, POOL_STOPPING);
+        member->stopped_size = pool->size;
+    } else if (may_delete(pool, member)) {
+        pool_move(pool, member, POOL_LEAVING);
+    } else {
+        pool_move(pool, member, POOL_STOPPING);
+        member->is_retained = true;
+        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Retained", "%.*s: %.*s",
+                      TT_STR_ARG(member->name), TT_STR_ARG(pool_retained_message()));
+    }
 }
 
 void pool_resume(struct pool *pool, struct pool_decision *choice)
 {
     struct member *first = NULL, *last = NULL;
-    size_t active = 0, suspended = 0;
-    for (size_t i = 0; i < pool->count; i++) {
-        struct member *member = &pool->members[i];
-        if (pool_is_suspended(member)) {
+    size_t suspended = 0;
+    for (struct member *member = pool->members; member < pool->members + pool->count; member++) {
+        if (pool_is_suspended(member) && !member->is_retained) {
             first = first == NULL || first->state.is_outdated ? member : first;
             last = member;
             suspended++;
-        } else {
-            active += member->state.step != POOL_LEAVING;
         }
     }
-    if (first != NULL && (choice->needs_new || active < pool->replicas)) {
+    if (first == NULL) {
+        return;
+    }
+    bool is_needed = count_kept(pool) - suspended < pool->replicas ||
+                     (choice->needs_new && !first->state.is_outdated);
+    bool has_surplus = suspended > pool->size - pool->replicas;
+    if (!is_needed && has_surplus && may_delete(pool, last)) {
+        pool_move(pool, last, POOL_LEAVING);
+    } else if (is_needed || has_surplus) {
         pool_move(pool, first, POOL_STARTING);
         choice->needs_new = false;
-    } else if (last != NULL && suspended > pool->size - pool->replicas) {
-        pool_move(pool, last, POOL_LEAVING);
     }
 }
 
@@ -79,6 +140,9 @@ int pool_sync_power(struct pool *pool, const struct member *member, struct tt_er
 {
     bool should_stop = pool_is_suspended(member);
     struct tt_object object;
+    if (member->is_retained && member->state.step == POOL_STOPPED) {
+        return TT_OK; /* a user may start it to copy its data */
+    }
     if (should_stop && member->backend.item != NULL) {
         return tt_view_is_deleting(&member->backend)
                    ? TT_OK

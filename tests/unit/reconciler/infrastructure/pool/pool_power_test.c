@@ -210,6 +210,156 @@ static void a_provider_that_cannot_stop_says_so(void **state)
     assert_string_equal(steps(world), "Joining Joining");
 }
 
+/* ---- disks ---- */
+
+static const char *edit_path, *edit_value; /* what set_field() writes; the value is JSON */
+
+static void set_field(struct tt_object *object)
+{
+    yyjson_doc *value = yyjson_read(edit_value, strlen(edit_value), 0);
+    assert_true(tt_json_set(object->doc, object->root, edit_path,
+                            yyjson_val_mut_copy(object->doc, yyjson_doc_get_root(value))));
+    yyjson_doc_free(value);
+}
+
+static void edit(struct world *world, const char *resource, const char *name, const char *path,
+                 const char *value)
+{
+    edit_path = path;
+    edit_value = value;
+    world_edit(world, world_ref(INFRA, resource, "default", name), set_field);
+    world_settle(world);
+}
+
+/* Lets every operation succeed for some minutes, except the starts of the Servers in `broken`.
+ * Returns the number of deleted machines. */
+static size_t run(struct world *world, const struct found *broken)
+{
+    size_t deleted = 0;
+    for (int round = 0; round < 12; round++) {
+        for (size_t i = 0; broken != NULL && i < broken->count; i++) {
+            const struct tt_object_ref ref =
+                world_ref(INFRA, "servers", "default", broken->names[i]);
+            TT_AUTO(tt_pass) pass = world_pass(world);
+            struct tt_view view;
+            struct tt_effect_row row;
+            assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+            assert_non_null(view.item);
+            assert_int_equal(tt_effect_get(pass, &view, "run", &row, NULL), 0);
+            if (row.state == TT_EFFECT_OPEN &&
+                tt_str_eq_c(tt_json_get_str(row.request, "do"), "apply")) {
+                world_end_effect(world, ref, "run", TT_ETIMEOUT, "{}");
+            }
+        }
+        (void)respond(world, "servers", "apply", TT_OK, STOPS);
+        (void)respond(world, "servers", "look", TT_OK, STOPS);
+        (void)respond(world, "servers", "stop", TT_OK, "{}");
+        (void)respond(world, "software", "apply", TT_OK, "{\"hash\":\"1\"}");
+        deleted += respond(world, "servers", "delete", TT_OK, "{}");
+        report_status(world, "loadbalancerbackends", "True", "");
+        report_status(world, "dnsrecordsets", "True", "");
+        world->now_ms += 31000;
+        world_settle(world);
+    }
+    return deleted;
+}
+
+static struct found start_and_stop(struct world *world)
+{
+    start(world, STOPS);
+    limit(world, 0);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2);
+    return find(world, INFRA, "servers");
+}
+
+static void a_template_change_during_the_stop_retains_the_disks(void **state)
+{
+    struct world *world = *state;
+    const struct found old = start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    limit(world, 2);
+    assert_string_equal(steps(world), "Creating Starting Starting");
+    assert_int_equal(run(world, NULL), 0);
+    assert_string_equal(steps(world), "Serving Serving Stopped Stopped");
+    assert_true(has(world, "serverpools", "status.conditions", "2 of 2 serving, 2 retained"));
+    assert_true(has(world, "serverpools", "status.conditions", "True"));
+    assert_true(world_has_event(world, "Warning Retained"));
+
+    limit(world, 0); /* the next night does not affect them */
+    assert_int_equal(run(world, NULL), 0);
+    limit(world, 2);
+    assert_string_equal(steps(world), "Stopped Stopped Starting Starting");
+    assert_int_equal(run(world, NULL), 0);
+
+    (void)respond(world, "servers", "stop", TT_OK, "{}"); /* the periodic ones */
+    (void)respond(world, "servers", "look", TT_OK, STOPS);
+    edit(world, "servers", old.names[0], "spec.powerState", "\"Running\"");
+    assert_int_equal(respond(world, "servers", "apply", TT_OK, STOPS), 1);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 0);
+    world_delete(world, world_ref(INFRA, "servers", "default", old.names[0]));
+    assert_int_equal(run(world, NULL), 1);
+    assert_string_equal(steps(world), "Serving Serving Stopped");
+    world_delete(world, world_ref(INFRA, "serverpools", "default", "web"));
+    assert_int_equal(run(world, NULL), 3);
+}
+
+static void a_partly_stopped_pool_retains_outdated_disks(void **state)
+{
+    struct world *world = *state;
+    (void)start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    limit(world, 1);
+    assert_string_equal(steps(world), "Creating Stopped Starting");
+    limit(world, 2); /* the replacement does not displace the stopped member */
+    assert_int_equal(run(world, NULL), 0);
+    assert_string_equal(steps(world), "Serving Serving Stopped Stopped");
+}
+
+static void members_that_cannot_start_are_retained(void **state)
+{
+    struct world *world = *state;
+    const struct found old = start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.additionalLocations", "[{\"provider\":\"q\"}]");
+    limit(world, 2);
+    assert_int_equal(run(world, &old), 0);
+    assert_string_equal(steps(world), "Serving Serving Stopped Stopped");
+    assert_true(has(world, "serverpools", "status.conditions", "2 retained"));
+}
+
+static void the_protection_ends_when_a_member_serves_again(void **state)
+{
+    struct world *world = *state;
+    (void)start_and_stop(world);
+    limit(world, 2);
+    assert_int_equal(run(world, NULL), 0);
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    assert_int_equal(run(world, NULL), 2);
+    assert_string_equal(steps(world), "Serving Serving");
+}
+
+static void shrinking_a_stopped_pool_deletes_only_the_surplus(void **state)
+{
+    struct world *world = *state;
+    (void)start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.replicas", "1");
+    assert_int_equal(run(world, NULL), 1);
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    limit(world, 2);
+    assert_int_equal(run(world, NULL), 0);
+    assert_string_equal(steps(world), "Serving Stopped");
+}
+
+static void shrinking_during_the_replacement_retains_the_disks(void **state)
+{
+    struct world *world = *state;
+    (void)start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    limit(world, 2);
+    edit(world, "serverpools", "web", "spec.replicas", "1");
+    assert_int_equal(run(world, NULL), 0);
+    assert_string_equal(steps(world), "Serving Stopped Stopped");
+}
+
 #define POWER_TEST(name) cmocka_unit_test_setup_teardown(name, setup_all, teardown)
 
 int main(void)
@@ -220,6 +370,12 @@ int main(void)
         POWER_TEST(a_start_without_capacity_is_retried),
         POWER_TEST(a_lower_bound_stops_only_the_surplus),
         POWER_TEST(a_stopped_pool_can_be_deleted),
+        POWER_TEST(shrinking_during_the_replacement_retains_the_disks),
+        POWER_TEST(a_template_change_during_the_stop_retains_the_disks),
+        POWER_TEST(a_partly_stopped_pool_retains_outdated_disks),
+        POWER_TEST(members_that_cannot_start_are_retained),
+        POWER_TEST(the_protection_ends_when_a_member_serves_again),
+        POWER_TEST(shrinking_a_stopped_pool_deletes_only_the_surplus),
         POWER_TEST(a_provider_that_cannot_stop_says_so)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
