@@ -7,12 +7,17 @@
 #define API_ADMISSION_SCALING_H
 
 #include "api/admission/object.h"
+#include "model/cost/instances.h"
 #include "model/cost/scaling.h"
 
 /* Authorizes admission->subject, if there is one, to scale or update the object `name`, or every
  * object of the kind in `ns` if `name` is empty. */
 int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling_kind *kind,
                          struct tt_str ns, struct tt_str name, struct tt_err *err) TT_MUST_USE;
+/* Authorizes admission->subject, if there is one, to get the credentials of an AWS instance, or to
+ * update a provider's resource. */
+int tt_authorize_instance(struct tt_admission *admission, struct tt_str ns,
+                          const struct tt_instance_ref *instance, struct tt_err *err) TT_MUST_USE;
 /* Authorizes admission->subject, if there is one, for everything that a Schedule's `spec` names. */
 int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                           struct tt_err *err) TT_MUST_USE;

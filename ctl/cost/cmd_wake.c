@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
+#include "ctl/cost/instances.h"
 #include "model/cost/scaling.h"
 #include "model/cost/schedule.h"
 #include "model/schema/quantity.h"
@@ -19,7 +20,9 @@ struct override {
     bool wants_clear;       /* --clear */
     bool is_wake;
     char expires[TT_TIME_TEXT_SIZE]; /* "": never */
-    yyjson_val *object;              /* the current target; borrowed */
+    struct tt_instance_ref target;   /* the current one; of an object, only the kind and the name */
+    struct tt_str singular, name;    /* the target as the name of the bound has it */
+    yyjson_val *object;              /* the target, or the Schedule of an AWS instance; borrowed */
     struct ctl_session *session;     /* borrowed */
 };
 
@@ -65,9 +68,9 @@ static int parse_until(struct override *override, struct tt_err *err)
     return TT_OK;
 }
 
-static void write_bound(const struct override *override, const struct ctl_target *target,
-                        const char *name, struct tt_buf *body)
+static void write_bound(const struct override *override, const char *name, struct tt_buf *body)
 {
+    const struct tt_instance_ref *target = &override->target;
     const char *reason = override->is_wake ? "woken manually" : "put to sleep manually";
     struct tt_json_writer w;
     tt_json_begin(&w, body);
@@ -78,17 +81,25 @@ static void write_bound(const struct override *override, const struct ctl_target
     tt_json_c(&w, "name", name);
     tt_json_array(&w, "ownerReferences"); /* a later object of the same name starts without it */
     tt_json_object(&w, NULL);
-    tt_json_str(&w, "apiVersion", tt_json_get_str(override->object, "apiVersion"));
-    tt_json_str(&w, "kind", target->resource->kind);
-    tt_json_str(&w, "name", target->name);
+    tt_json_str(&w, "apiVersion",
+                target->region.len > 0 ? TT_STR(TT_COST_VERSION)
+                                       : tt_json_get_str(override->object, "apiVersion"));
+    tt_json_str(&w, "kind", target->region.len > 0 ? TT_STR("Schedule") : target->kind);
+    tt_json_str(&w, "name", tt_json_get_str(override->object, "metadata.name"));
     tt_json_str(&w, "uid", tt_json_get_str(override->object, "metadata.uid"));
     tt_json_object_end(&w);
     tt_json_array_end(&w);
     tt_json_object_end(&w);
     tt_json_object(&w, "spec");
     tt_json_object(&w, "targetRef");
-    tt_json_str(&w, "kind", target->resource->kind);
+    tt_json_str(&w, "kind", target->kind);
     tt_json_str(&w, "name", target->name);
+    if (target->region.len > 0) {
+        tt_json_str(&w, "region", target->region);
+        tt_json_str(&w, "secretName", target->secret);
+    } else if (tt_scaling_kind(target->kind) == NULL) {
+        tt_json_c(&w, "apiVersion", TT_INSTANCE_PROVIDER_VERSION);
+    }
     tt_json_object_end(&w);
     tt_json_c(&w, "source", "Override");
     tt_json_i64(&w, override->is_wake ? "min" : "max", override->is_wake ? 1 : 0);
@@ -101,17 +112,15 @@ static void write_bound(const struct override *override, const struct ctl_target
 }
 
 /* Applies or deletes the bound. Server-side apply replaces the other command's limit atomically. */
-static int send_bound(const struct override *override, const struct ctl_target *target,
-                      struct tt_err *err)
+static int send_bound(const struct override *override, struct tt_err *err)
 {
-    struct tt_str part = tt_str_head(target->name, NAME_PART_SIZE_MAX);
+    struct tt_str part = tt_str_head(override->name, NAME_PART_SIZE_MAX);
     part.len -= tt_str_ends(part, TT_STR(".")) ? 1 : 0;
     TT_AUTO_FREE char *name =
-        part.len == target->name.len
-            ? tt_xasprintf("override-%.*s-%.*s", TT_STR_ARG(target->resource->singular),
-                           TT_STR_ARG(part))
-            : tt_xasprintf("override-%.*s-%.*s-%08x", TT_STR_ARG(target->resource->singular),
-                           TT_STR_ARG(part), tt_crc32c(0, target->name.ptr, target->name.len));
+        part.len == override->name.len
+            ? tt_xasprintf("override-%.*s-%.*s", TT_STR_ARG(override->singular), TT_STR_ARG(part))
+            : tt_xasprintf("override-%.*s-%.*s-%08x", TT_STR_ARG(override->singular),
+                           TT_STR_ARG(part), tt_crc32c(0, override->name.ptr, override->name.len));
     TT_AUTO_FREE char *path =
         tt_xasprintf("/apis/" TT_COST_VERSION "/namespaces/%.*s/" TT_SCALING_BOUNDS "/%s%s",
                      TT_STR_ARG(ctl_session_namespace(override->session)), name,
@@ -121,7 +130,7 @@ static int send_bound(const struct override *override, const struct ctl_target *
     struct ctl_request request = {.method = "DELETE", .path = tt_str_c(path)};
     tt_buf_init(&body, BODY_SIZE_MAX);
     if (!override->wants_clear) {
-        write_bound(override, target, name, &body);
+        write_bound(override, name, &body);
         request.method = "PATCH";
         request.content_type = "application/apply-patch+yaml";
         request.body = tt_buf_view(&body);
@@ -134,38 +143,97 @@ static int send_bound(const struct override *override, const struct ctl_target *
     return r;
 }
 
+static int apply_override(const struct override *override, const char *label, struct tt_err *err)
+{
+    int r = send_bound(override, err);
+    if (r == TT_OK && override->wants_clear) {
+        ctl_print("%s has no manual override\n", label);
+    } else if (r == TT_OK) {
+        ctl_print("%s %s until %s\n", label, override->is_wake ? "runs" : "sleeps",
+                  override->expires[0] != '\0' ? override->expires : "the override is cleared");
+    }
+    return r;
+}
+
+static int override_instance(struct override *override, const char *word, struct tt_err *err)
+{
+    struct tt_instance_ref wanted;
+    struct ctl_instance found;
+    if (!ctl_instance_parse(word, &wanted)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s is not an AWS instance; name objects in a separate command", word);
+    }
+    int r = ctl_instance_find(override->session, wanted.kind, wanted.name, &found, err);
+    if (r == TT_OK) {
+        TT_AUTO_FREE char *name =
+            tt_xasprintf("%.*s.%.*s", TT_STR_ARG(found.ref.name), TT_STR_ARG(found.ref.region));
+        override->target = found.ref;
+        override->singular =
+            tt_str_c(tt_str_eq_c(wanted.kind, TT_INSTANCE_EC2) ? "ec2instance" : "rdsinstance");
+        override->name = tt_str_c(name);
+        override->object = found.schedule;
+        r = apply_override(override, word, err);
+    }
+    ctl_response_fini(&found.response);
+    return r;
+}
+
+static int override_instances(struct override *override, const struct ctl_args *args,
+                              struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < args->word_count; i++) {
+        r = override_instance(override, args->words[i], err);
+    }
+    return r;
+}
+
+/* Checks that a bound can affect the target. Only a Schedule knows how to stop a provider's
+ * resource. */
+static int check_target(const struct override *override, const struct ctl_target *target,
+                        struct tt_err *err)
+{
+    bool is_provided = tt_str_eq_c(target->resource->group, "terraform.tutti.dev");
+    struct ctl_instance found;
+    if (target->name.len == 0 ||
+        (!is_provided &&
+         tt_scaling_resource(target->resource->group, target->resource->plural) == NULL)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "name a Deployment, StatefulSet, CronJob, Server, ServerPool or Stack, "
+                       "such as stack/shop, or an instance of a Schedule, such as rdsinstance/db");
+    }
+    if (!is_provided || override->wants_clear) {
+        return TT_OK;
+    }
+    int r = ctl_instance_find(override->session, target->resource->kind, target->name, &found, err);
+    ctl_response_fini(&found.response);
+    return r;
+}
+
 static int override_one(struct override *override, const struct ctl_target *target,
                         struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     CTL_AUTO_RESPONSE struct ctl_response object = {0};
-    if (tt_scaling_resource(target->resource->group, target->resource->plural) == NULL ||
-        target->name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "name a Deployment, StatefulSet, CronJob, Server, ServerPool or Stack, "
-                       "such as stack/shop");
-    }
     tt_buf_init(&text, CTL_PATH_SIZE_MAX);
+    int r = check_target(override, target, err);
+    if (r != TT_OK) {
+        return r;
+    }
     ctl_resource_path(target->resource, ctl_session_namespace(override->session), target->name,
                       &text);
-    int r = ctl_get(override->session, tt_buf_view(&text), &object, err);
+    r = ctl_get(override->session, tt_buf_view(&text), &object, err);
     if (r != TT_OK) {
         return r;
     }
+    override->target =
+        (struct tt_instance_ref){.kind = target->resource->kind, .name = target->name};
+    override->singular = target->resource->singular;
+    override->name = target->name;
     override->object = yyjson_doc_get_root(object.doc);
-    r = send_bound(override, target, err);
-    if (r != TT_OK) {
-        return r;
-    }
     tt_buf_reset(&text);
     ctl_resource_label(target->resource, target->name, &text);
-    if (override->wants_clear) {
-        ctl_print("%s has no manual override\n", text.ptr);
-    } else {
-        ctl_print("%s %s until %s\n", text.ptr, override->is_wake ? "runs" : "sleeps",
-                  override->expires[0] != '\0' ? override->expires : "the override is cleared");
-    }
-    return TT_OK;
+    return apply_override(override, text.ptr, err);
 }
 
 static int run_override(const struct ctl_args *args, bool is_wake, struct tt_err *err)
@@ -185,6 +253,10 @@ static int run_override(const struct ctl_args *args, bool is_wake, struct tt_err
     r = ctl_resources_load(args->session, &resources, err);
     if (r != TT_OK) {
         return r;
+    }
+    struct tt_instance_ref instance;
+    if (ctl_instance_parse(args->words[0], &instance)) {
+        return override_instances(override, args, err);
     }
     r = ctl_targets_parse(resources, args->words, args->word_count, &targets, err);
     for (size_t i = 0; r == TT_OK && i < targets.count; i++) {
@@ -222,6 +294,7 @@ const struct ctl_command ctl_wake_commands[] = {
                 "Examples:\n"
                 "  tuttictl wake stack/shop --until 22:00\n"
                 "  tuttictl wake deployment/web --until 30m --reason \"demo\"\n"
+                "  tuttictl wake ec2instance/i-0abc rdsinstance/db\n"
                 "  tuttictl wake stack/shop --clear",
         .options = override_options,
         .state = CTL_ZERO_STATE(struct override),
@@ -239,6 +312,7 @@ const struct ctl_command ctl_wake_commands[] = {
                 "Volumes and disks are kept.\n\n"
                 "Examples:\n"
                 "  tuttictl sleep stack/shop --until 08:00\n"
+                "  tuttictl sleep rdsinstance/db\n"
                 "  tuttictl sleep stack/shop --clear",
         .options = override_options,
         .state = CTL_ZERO_STATE(struct override),

@@ -28,24 +28,12 @@ static void write_bound(const struct tt_scaling_bound *bound, const char *role, 
     tt_buf_char(text, '\n');
 }
 
-void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
+static void write_bounds(yyjson_val *entries, int64_t desired, struct tt_buf *text)
 {
-    const struct tt_scaling_kind *kind = tt_scaling_kind(tt_json_get_str(object, "kind"));
-    yyjson_val *entries = tt_json_get(object, "status.scaling.bounds"), *entry;
-    int64_t desired = tt_json_get_i64(object, "spec.replicas", 1);
-    struct tt_scaling_decision decision = tt_scaling_decide(object, desired);
+    struct tt_scaling_decision decision = tt_scaling_clamp(entries, desired);
+    yyjson_val *entry;
     size_t i, count;
     bool has_losers = false;
-    if (kind == NULL || yyjson_arr_size(entries) == 0) {
-        return;
-    }
-    tt_buf_c(text, "Scaling: ");
-    (void)ctl_write_printable(text, tt_json_get_str(object, "status.scaling.phase"));
-    if (kind->has_replicas) {
-        tt_buf_printf(text, ", with %lld of the %lld replicas that the spec or autoscaler requests",
-                      (long long)decision.count, (long long)desired);
-    }
-    tt_buf_c(text, ".\n");
     yyjson_arr_foreach(entries, i, count, entry)
     {
         has_losers |= tt_scaling_bound_read(entry).is_overruled;
@@ -58,6 +46,38 @@ void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
                                         : i == 0 && has_losers;
         write_bound(&bound, wins ? "wins:" : bound.is_overruled ? "loses:" : "holds:", text);
     }
+}
+
+void ctl_scaling_write_instance(yyjson_val *entry, struct tt_buf *text)
+{
+    struct tt_str message = tt_json_get_str(entry, "message");
+    tt_buf_c(text, "Scaling: ");
+    (void)ctl_write_printable(text, tt_json_get_str(entry, "state"));
+    tt_buf_c(text, "; the desired state is ");
+    (void)ctl_write_printable(text, tt_json_get_str(entry, "desiredState"));
+    tt_buf_c(text, message.len > 0 ? ", but: " : ".");
+    (void)ctl_write_printable(text, message);
+    tt_buf_char(text, '\n');
+    write_bounds(yyjson_obj_get(entry, "bounds"), 1, text);
+}
+
+void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
+{
+    const struct tt_scaling_kind *kind = tt_scaling_kind(tt_json_get_str(object, "kind"));
+    yyjson_val *entries = tt_json_get(object, "status.scaling.bounds");
+    int64_t desired = tt_json_get_i64(object, "spec.replicas", 1);
+    struct tt_scaling_decision decision = tt_scaling_decide(object, desired);
+    if (kind == NULL || yyjson_arr_size(entries) == 0) {
+        return;
+    }
+    tt_buf_c(text, "Scaling: ");
+    (void)ctl_write_printable(text, tt_json_get_str(object, "status.scaling.phase"));
+    if (kind->has_replicas) {
+        tt_buf_printf(text, ", with %lld of the %lld replicas that the spec or autoscaler requests",
+                      (long long)decision.count, (long long)desired);
+    }
+    tt_buf_c(text, ".\n");
+    write_bounds(entries, desired, text);
 }
 
 static void write_member(yyjson_val *entry, const char *state, const char *otherwise,

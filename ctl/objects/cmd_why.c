@@ -8,6 +8,8 @@
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
+#include "ctl/cost/instances.h"
+#include "ctl/cost/scaling_text.h"
 #include "ctl/objects/chain.h"
 #include "ctl/objects/why.h"
 #include "lib/json/json.h"
@@ -245,6 +247,43 @@ static void write_pause(struct ctl_session *session, struct tt_buf *text)
     }
 }
 
+/* Appends the decision about a provider's resource, if a readable Schedule lists it. */
+static void write_scheduled(struct ctl_session *session, const struct ctl_object_id *id,
+                            struct tt_buf *text)
+{
+    struct ctl_instance found = {.entry = NULL};
+    if (tt_str_eq_c(id->api_version, TT_INSTANCE_PROVIDER_VERSION) &&
+        ctl_instance_find(session, id->kind, id->name, &found, NULL) == TT_OK) {
+        ctl_scaling_write_instance(found.entry, text);
+    }
+    ctl_response_fini(&found.response);
+}
+
+/* Explains an EC2 or RDS instance, which has no object. */
+static int explain_instance(struct ctl_session *session, const struct tt_instance_ref *wanted,
+                            struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct ctl_instance found;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    int r = ctl_instance_find(session, wanted->kind, wanted->name, &found, err);
+    if (r == TT_OK) {
+        tt_buf_printf(&text, "%.*s %.*s in %.*s: is selected by Schedule %.*s\n",
+                      TT_STR_ARG(found.ref.kind), TT_STR_ARG(found.ref.name),
+                      TT_STR_ARG(found.ref.region),
+                      TT_STR_ARG(tt_json_get_str(found.schedule, "metadata.name")));
+        ctl_scaling_write_instance(found.entry, &text);
+        write_pause(session, &text);
+        ctl_print_buf(&text);
+        r = tt_str_eq(tt_json_get_str(found.entry, "state"),
+                      tt_json_get_str(found.entry, "desiredState"))
+                ? TT_OK
+                : EXIT_NOT_READY;
+    }
+    ctl_response_fini(&found.response);
+    return r;
+}
+
 static int explain(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_session *session = args->session;
@@ -275,6 +314,7 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                                       "the name of a %.*s is required: tuttictl why %.*s NAME",
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
         is_any_blocked = is_any_blocked || is_blocked;
+        write_scheduled(session, &id, &text);
     }
     if (r == TT_OK) {
         write_pause(session, &text);
@@ -319,7 +359,13 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A require --can");
     }
     if (!why->can) {
-        return explain(args, err);
+        struct tt_instance_ref instance;
+        TT_AUTO_FREE char *word =
+            args->word_count == 2 && strchr(args->words[0], '/') == NULL
+                ? tt_xasprintf("%s/%s", args->words[0], args->words[1])
+                : tt_xasprintf("%s", args->word_count == 1 ? args->words[0] : "");
+        return ctl_instance_parse(word, &instance) ? explain_instance(args->session, &instance, err)
+                                                   : explain(args, err);
     }
     if (args->word_count != 3) {
         return TT_FAIL(
@@ -356,6 +402,7 @@ const struct ctl_command ctl_why_commands[] = {
                 "Examples:\n"
                 "  tuttictl why stack shop\n"
                 "  tuttictl why deployment web -n shop\n"
+                "  tuttictl why rdsinstance/db\n"
                 "  tuttictl why --can alice delete deployments -n shop\n"
                 "  tuttictl why --can alice --group=devs get secrets/db -n shop\n"
                 "  tuttictl why --can system:serviceaccount:ci:deploy patch deploy "

@@ -132,10 +132,14 @@ struct tt_scaling_range tt_scaling_resolve(struct tt_scaling_bound *bounds, size
 
 struct tt_scaling_decision tt_scaling_decide(yyjson_val *target, int64_t desired)
 {
+    return tt_scaling_clamp(tt_json_get(target, "status.scaling.bounds"), desired);
+}
+
+struct tt_scaling_decision tt_scaling_clamp(yyjson_val *entries, int64_t desired)
+{
     struct tt_scaling_decision decision = {.count = desired};
     yyjson_val *entry;
     size_t i, count;
-    yyjson_val *entries = tt_json_get(target, "status.scaling.bounds");
     yyjson_arr_foreach(entries, i, count, entry)
     {
         struct tt_scaling_bound bound = tt_scaling_bound_read(entry);

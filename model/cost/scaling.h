@@ -77,6 +77,8 @@ struct tt_scaling_decision {
 /* Clamps `desired`, the count from the spec or the autoscaler, to the bounds in status.scaling of
  * the object `target`. */
 struct tt_scaling_decision tt_scaling_decide(yyjson_val *target, int64_t desired);
+/* Does the same for a list of resolved bounds, such as that of a Schedule's instance. */
+struct tt_scaling_decision tt_scaling_clamp(yyjson_val *entries, int64_t desired);
 /* Returns the effective value of spec.replicas. */
 int64_t tt_scaling_replicas(yyjson_val *target);
 /* Reports whether a bound limits the target to 0. It may still be stopping. */

@@ -94,7 +94,6 @@ static void collect_bound(void *ctx, struct tt_str name)
     const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
                                       collector->ns, name};
     struct tt_view view = {.item = NULL};
-    struct tt_str kind, owner, uid;
     uint64_t expires_ms;
     if (collector->r == TT_OK) {
         collector->r = tt_pass_get(rec->pass, &ref, &view, collector->err);
@@ -109,12 +108,7 @@ static void collect_bound(void *ctx, struct tt_str name)
         }
         bounds_requeue_at(rec->pass, expires_ms);
     }
-    struct tt_scaling_bound *bound = &rec->bounds[rec->count++];
-    *bound = tt_scaling_bound_read(yyjson_obj_get(view.root, "spec"));
-    bound->name = view.ref.name;
-    if (tt_view_controller(&view, &kind, &owner, &uid)) {
-        bound->owner = bounds_text(rec->pass, "%.*s/%.*s", TT_STR_ARG(kind), TT_STR_ARG(owner));
-    }
+    rec->bounds[rec->count++] = bounds_read(rec->pass, &view);
 }
 
 /* ---- phases ---- */
@@ -231,23 +225,6 @@ static void find_phase(struct arbitration *rec)
 
 /* ---- the record ---- */
 
-static yyjson_mut_val *build_bounds(const struct arbitration *rec, yyjson_mut_doc *doc)
-{
-    yyjson_mut_val *list = yyjson_mut_arr(doc);
-    for (size_t i = 0; i < rec->count; i++) {
-        const struct tt_scaling_bound *bound = &rec->bounds[i];
-        yyjson_mut_val *entry = TT_JSON_BUILD(
-            doc, "{name: %, owner: %?, source: %, reason: %?, until: %?, overruled: %?}",
-            TT_IN(bound->name), TT_IN(bound->owner), TT_IN(tt_scaling_sources[bound->source]),
-            TT_IN(bound->reason), TT_IN(bounds_time(rec->pass, bound->until_ms)),
-            TT_IN(bound->is_overruled));
-        if (!yyjson_mut_arr_append(list, bounds_with_limits(doc, entry, bound))) {
-            return NULL;
-        }
-    }
-    return list;
-}
-
 /* A Stack's start time is computed from its resources, so it keeps only the latest. */
 static yyjson_mut_val *build_samples(const struct arbitration *rec, yyjson_mut_doc *doc)
 {
@@ -308,7 +285,8 @@ static int write_record(struct arbitration *rec, struct tt_err *err)
         "{phase: %, since: %, until: %?, lastStartTime: %?, bounds: %, startSeconds: %}",
         TT_IN(rec->phase), TT_IN(bounds_time(pass, since_ms)),
         TT_IN(bounds_time(pass, rec->range.until_ms)), TT_IN(bounds_time(pass, last_start_ms(rec))),
-        TT_IN(build_bounds(rec, object.doc)), TT_IN(build_samples(rec, object.doc)));
+        TT_IN(bounds_build_resolved(pass, object.doc, rec->bounds, rec->count)),
+        TT_IN(build_samples(rec, object.doc)));
     if (!tt_json_set(object.doc, object.root, "status.scaling", record)) {
         return TT_TOO_LARGE(err, "the pass");
     }
@@ -345,8 +323,7 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
     struct arbitration rec = {.pass = pass, .rbac = &self->rbac, .since_ms = pass->now_ms};
     struct collector collector = {.rec = &rec, .err = err};
     struct tt_str name = key, kind;
-    if (!tt_str_cut(&name, '/', &collector.ns) || !tt_str_cut(&name, '/', &kind) ||
-        (rec.kind = tt_scaling_kind(kind)) == NULL) {
+    if (!tt_str_cut(&name, '/', &collector.ns) || !tt_str_cut(&name, '/', &kind)) {
         return TT_OK;
     }
     rec.bounds =
@@ -355,7 +332,8 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
         return TT_TOO_LARGE(err, "the list of bounds");
     }
     tt_index_each(self->bounds, key, collect_bound, &collector);
-    if (collector.r != TT_OK) {
+    rec.kind = tt_scaling_kind(kind);
+    if (collector.r != TT_OK || rec.kind == NULL) { /* a Schedule resolves those of instances */
         return collector.r;
     }
     const struct tt_object_ref ref = {tt_str_c(rec.kind->group), tt_str_c(rec.kind->plural),

@@ -52,13 +52,26 @@ int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
                const struct tt_scaling_kind *kind, struct tt_str target,
                struct bound_slot *ret_slot, struct tt_err *err)
 {
-    struct tt_str id = bounds_text(pass, "%.*s/%s/%.*s", TT_STR_ARG(tt_view_uid(owner)), kind->kind,
-                                   TT_STR_ARG(target));
-    struct tt_str name = bounds_text(pass, "%.*s-%.*s-%08x", TT_STR_ARG(name_part(owner->ref.name)),
-                                     TT_STR_ARG(name_part(target)), tt_crc32c(0, id.ptr, id.len));
+    const struct tt_instance_ref ref = {.kind = tt_str_c(kind->kind), .name = target};
+    return bounds_get_instance(pass, owner, &ref, ret_slot, err);
+}
+
+int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
+                        const struct tt_instance_ref *target, struct bound_slot *ret_slot,
+                        struct tt_err *err)
+{
+    struct tt_str id = bounds_text(pass, "%.*s/%.*s/%.*s", TT_STR_ARG(tt_view_uid(owner)),
+                                   TT_STR_ARG(target->kind), TT_STR_ARG(target->name));
+    if (target->region.len > 0) {
+        id = bounds_text(pass, "%.*s/%.*s/%.*s", TT_STR_ARG(id), TT_STR_ARG(target->region),
+                         TT_STR_ARG(target->secret));
+    }
+    struct tt_str name =
+        bounds_text(pass, "%.*s-%.*s-%08x", TT_STR_ARG(name_part(owner->ref.name)),
+                    TT_STR_ARG(name_part(target->name)), tt_crc32c(0, id.ptr, id.len));
     const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
                                       owner->ref.ns, name};
-    *ret_slot = (struct bound_slot){.owner = owner, .kind = kind, .target = target, .name = name};
+    *ret_slot = (struct bound_slot){.owner = owner, .target = *target, .name = name};
     if (id.len == 0 || name.len == 0) {
         return TT_TOO_LARGE(err, "the pass");
     }
@@ -77,16 +90,49 @@ yyjson_mut_val *bounds_with_limits(yyjson_mut_doc *doc, yyjson_mut_val *value,
     return ok ? value : NULL;
 }
 
+struct tt_scaling_bound bounds_read(struct tt_pass *pass, const struct tt_view *view)
+{
+    struct tt_scaling_bound bound = tt_scaling_bound_read(yyjson_obj_get(view->root, "spec"));
+    struct tt_str kind, owner, uid;
+    bound.name = view->ref.name;
+    if (tt_view_controller(view, &kind, &owner, &uid)) {
+        bound.owner = bounds_text(pass, "%.*s/%.*s", TT_STR_ARG(kind), TT_STR_ARG(owner));
+    }
+    return bound;
+}
+
+yyjson_mut_val *bounds_build_resolved(struct tt_pass *pass, yyjson_mut_doc *doc,
+                                      const struct tt_scaling_bound *bounds, size_t count)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    for (const struct tt_scaling_bound *bound = bounds; bound < bounds + count; bound++) {
+        yyjson_mut_val *entry = TT_JSON_BUILD(
+            doc, "{name: %?, owner: %?, source: %, reason: %?, until: %?, overruled: %?}",
+            TT_IN(bound->name), TT_IN(bound->owner), TT_IN(tt_scaling_sources[bound->source]),
+            TT_IN(bound->reason), TT_IN(bounds_time(pass, bound->until_ms)),
+            TT_IN(bound->is_overruled));
+        if (!yyjson_mut_arr_append(list, bounds_with_limits(doc, entry, bound))) {
+            return NULL;
+        }
+    }
+    return list;
+}
+
 static yyjson_mut_val *build_spec(struct tt_pass *pass, yyjson_mut_doc *doc,
                                   const struct bound_slot *slot,
                                   const struct tt_scaling_bound *bound)
 {
+    const struct tt_instance_ref *target = &slot->target;
+    bool is_provided = tt_scaling_kind(target->kind) == NULL && !tt_instance_is_aws(target->kind);
     return bounds_with_limits(
         doc,
-        TT_JSON_BUILD(doc, "{targetRef: {kind: %, name: %}, source: %, reason: %?, until: %?}",
-                      TT_IN(slot->kind->kind), TT_IN(slot->target),
-                      TT_IN(tt_scaling_sources[bound->source]), TT_IN(bound->reason),
-                      TT_IN(bounds_time(pass, bound->until_ms))),
+        TT_JSON_BUILD(doc,
+                      "{targetRef: {apiVersion: %?, kind: %, name: %, region: %?,"
+                      " secretName: %?}, source: %, reason: %?, until: %?}",
+                      TT_IN(tt_str_c(is_provided ? TT_INSTANCE_PROVIDER_VERSION : "")),
+                      TT_IN(target->kind), TT_IN(target->name), TT_IN(target->region),
+                      TT_IN(target->secret), TT_IN(tt_scaling_sources[bound->source]),
+                      TT_IN(bound->reason), TT_IN(bounds_time(pass, bound->until_ms))),
         bound);
 }
 
@@ -119,8 +165,8 @@ static int skip_rejected(struct tt_pass *pass, const struct bound_slot *slot, in
         return r;
     }
     tt_pass_event(pass, slot->owner, TT_EVENT_WARNING, "FailedCreate",
-                  "cannot create a ScalingBound for %s %.*s: %s", slot->kind->kind,
-                  TT_STR_ARG(slot->target), tt_err_cause(err));
+                  "cannot create a ScalingBound for %.*s %.*s: %s", TT_STR_ARG(slot->target.kind),
+                  TT_STR_ARG(slot->target.name), tt_err_cause(err));
     tt_pass_requeue_after(pass, BOUNDS_POLL_MS);
     tt_err_init(err);
     return TT_OK;

@@ -6,6 +6,7 @@
 #ifndef RECONCILER_COST_BOUNDS_H
 #define RECONCILER_COST_BOUNDS_H
 
+#include "model/cost/instances.h"
 #include "model/cost/scaling.h"
 #include "reconciler/engine/pass.h"
 
@@ -15,8 +16,8 @@ enum { BOUNDS_POLL_MS = 5000 };
 /* The bound of one owner on one target, both in the same namespace. */
 struct bound_slot {
     const struct tt_view *owner;
-    const struct tt_scaling_kind *kind;
-    struct tt_str target, name;
+    struct tt_instance_ref target; /* of an object, only the kind and the name */
+    struct tt_str name;
     struct tt_view view;            /* item is NULL if the bound does not exist */
     struct tt_scaling_bound stored; /* unbounded if it does not exist */
 };
@@ -24,12 +25,22 @@ struct bound_slot {
 int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
                const struct tt_scaling_kind *kind, struct tt_str target,
                struct bound_slot *ret_slot, struct tt_err *err) TT_MUST_USE;
+/* Reads the bound of `owner` on an instance of a Schedule. */
+int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
+                        const struct tt_instance_ref *target, struct bound_slot *ret_slot,
+                        struct tt_err *err) TT_MUST_USE;
 /* Creates or updates the slot's bound, as pass->deputy, unless it already equals `bound`. */
 int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                const struct tt_scaling_bound *bound, struct tt_err *err) TT_MUST_USE;
 /* Deletes the bounds of `owner` except those in `names`, which it sorts. */
 int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,
                  size_t count, struct tt_err *err) TT_MUST_USE;
+
+/* Reads a stored ScalingBound, with its name and its owner. */
+struct tt_scaling_bound bounds_read(struct tt_pass *pass, const struct tt_view *view);
+/* Builds a list of ResolvedBounds. Returns NULL if the arena is full. */
+yyjson_mut_val *bounds_build_resolved(struct tt_pass *pass, yyjson_mut_doc *doc,
+                                      const struct tt_scaling_bound *bounds, size_t count);
 
 /* Returns the formatted text, or "" if the arena is full. */
 struct tt_str bounds_text(struct tt_pass *pass, const char *fmt, ...) TT_PRINTF(2, 3);

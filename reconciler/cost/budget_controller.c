@@ -9,6 +9,7 @@
 #include "api/admission/scaling.h"
 #include "base/intmath.h"
 #include "model/cost/report.h"
+#include "model/object/selector.h"
 #include "reconciler/cost/bounds.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/ledger.h"
@@ -31,6 +32,10 @@ struct budget_pass {
     int64_t amount, spent, projected;
     bool has_unpriced;
     struct tt_condition ready;
+    struct tt_identity identity;
+    bool is_stopping;     /* the amount is spent, and the Budget may act */
+    struct tt_str *names; /* owned; of the bounds to keep */
+    size_t name_count, name_capacity;
 };
 
 static int fill_report(const struct budget_pass *rec, const struct tt_report_query *query,
@@ -101,7 +106,7 @@ static int find_targets(struct budget_controller *self, struct budget_pass *rec,
                         struct tt_schedule_targets *ret_targets, struct tt_err *err)
 {
     struct tt_pass *pass = rec->pass;
-    struct tt_identity identity;
+    struct tt_identity *identity = &rec->identity;
     struct tt_err cause;
     tt_err_init(&cause);
     if (tt_prices_currency(rec->prices)[0] == '\0') {
@@ -114,13 +119,14 @@ static int find_targets(struct budget_controller *self, struct budget_pass *rec,
         return TT_OK;
     }
     struct tt_str ns = rec->view->ref.ns;
-    if (tt_pass_identity(pass, &self->rbac, ns, rec->view->root, &identity, &cause) != TT_OK ||
-        tt_authorize_schedule(&identity.admission, ns, rec->spec, &cause) != TT_OK) {
+    if (tt_pass_identity(pass, &self->rbac, ns, rec->view->root, identity, &cause) != TT_OK ||
+        tt_authorize_schedule(&identity->admission, ns, rec->spec, &cause) != TT_OK) {
         rec->ready = (struct tt_condition){"Ready", "False", TT_REASON_PAUSED,
-                                           tt_pass_pause(pass, &identity, &cause)};
+                                           tt_pass_pause(pass, identity, &cause)};
         return TT_OK;
     }
-    pass->deputy = identity.deputy;
+    pass->deputy = identity->deputy;
+    rec->is_stopping = rec->spent >= rec->amount;
     const struct tt_schedule_query query = {.version = pass->version,
                                             .arena = pass->arena,
                                             .ns = ns,
@@ -128,30 +134,107 @@ static int find_targets(struct budget_controller *self, struct budget_pass *rec,
                                             .now_ms = pass->now_ms,
                                             .text = open_item,
                                             .ctx = pass->seal};
-    return rec->spent >= rec->amount ? tt_schedule_find_targets(&query, ret_targets, err) : TT_OK;
+    return rec->is_stopping ? tt_schedule_find_targets(&query, ret_targets, err) : TT_OK;
 }
 
-static int write_bounds(const struct budget_pass *rec, const struct tt_schedule_targets *targets,
-                        struct tt_err *err)
+static int put_stop(struct budget_pass *rec, const struct bound_slot *slot, struct tt_err *err)
 {
     const struct tt_scaling_bound stop = {.source = TT_SOURCE_BUDGET,
                                           .reason = TT_STR("this month's amount is spent"),
                                           .until_ms = tt_month_end_ms(rec->pass->now_ms)};
-    TT_AUTO_FREE struct tt_str *names = tt_xcalloc(targets->count + 1, sizeof *names);
-    size_t count = 0;
-    for (size_t i = 0; i < targets->count; i++) {
+    if (rec->name_count == rec->name_capacity) {
+        rec->name_capacity = rec->name_capacity * 2 + 1;
+        rec->names = tt_xrealloc(rec->names, rec->name_capacity * sizeof *rec->names);
+    }
+    rec->names[rec->name_count++] = slot->name;
+    return bounds_put(rec->pass, slot, &stop, err);
+}
+
+static bool selects(const struct budget_pass *rec, struct tt_str kind, yyjson_val *labels)
+{
+    const char *text = tt_arena_strndup(rec->pass->arena, kind.ptr, kind.len);
+    yyjson_arr_iter all = yyjson_arr_iter_with(yyjson_obj_get(rec->spec, "targets"));
+    for (yyjson_val *target; text != NULL && (target = yyjson_arr_iter_next(&all)) != NULL;) {
+        const struct tt_label_selector *selector;
+        if (tt_schedule_selects_kind(target, text) &&
+            tt_label_selector_ifrom(rec->pass->arena, yyjson_obj_get(target, "selector"), &selector,
+                                    NULL) == TT_OK &&
+            tt_label_selector_imatch(selector, labels)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Stops an instance that a Schedule lists, if the Budget selects it. As in the ledger, the labels
+ * of an AWS instance are the tags by which the Schedule selects it. */
+static int stop_instance(struct budget_pass *rec, const struct tt_view *schedule, yyjson_val *entry,
+                         struct tt_err *err)
+{
+    const struct tt_instance_ref instance = tt_instance_ref_read(entry);
+    const struct tt_object_ref ref = {TT_STR("terraform.tutti.dev"),
+                                      tt_json_get_str(entry, "resource"), schedule->ref.ns,
+                                      instance.name};
+    struct tt_view resource = {.root = NULL};
+    struct bound_slot slot;
+    struct tt_err cause;
+    int r = ref.resource.len > 0 ? tt_pass_get(rec->pass, &ref, &resource, err) : TT_OK;
+    yyjson_val *labels = ref.resource.len > 0
+                             ? tt_json_get(resource.root, "metadata.labels")
+                             : tt_json_get(tt_instance_target(schedule->root, entry), "aws.tags");
+    if (r != TT_OK || !selects(rec, instance.kind, labels)) {
+        return r;
+    }
+    tt_err_init(&cause);
+    if (tt_authorize_instance(&rec->identity.admission, ref.ns, &instance, &cause) != TT_OK) {
+        rec->ready = (struct tt_condition){
+            "Ready", "False", "Forbidden",
+            bounds_text(rec->pass, "%.*s %.*s is not stopped: %s", TT_STR_ARG(instance.kind),
+                        TT_STR_ARG(instance.name), tt_err_cause(&cause))};
+        return TT_OK;
+    }
+    r = bounds_get_instance(rec->pass, rec->view, &instance, &slot, err);
+    for (size_t i = 0; r == TT_OK && i < rec->name_count; i++) {
+        if (tt_str_eq(rec->names[i], slot.name)) {
+            return TT_OK; /* another Schedule lists it too */
+        }
+    }
+    return r == TT_OK ? put_stop(rec, &slot, err) : r;
+}
+
+static int stop_instances(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+{
+    struct budget_pass *rec = ctx;
+    struct tt_view schedule = {.root = NULL};
+    int r = tt_pass_view(rec->pass, peeked->item, &schedule, err);
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(schedule.root, "status.instances"));
+    for (yyjson_val *entry; r == TT_OK && (entry = yyjson_arr_iter_next(&all)) != NULL;) {
+        r = stop_instance(rec, &schedule, entry, err);
+    }
+    return r;
+}
+
+static int write_bounds(struct budget_pass *rec, const struct tt_schedule_targets *targets,
+                        struct tt_err *err)
+{
+    const struct tt_object_ref schedules = {TT_STR(TT_COST_GROUP), TT_STR("schedules"),
+                                            rec->view->ref.ns, TT_STR("")};
+    const struct tt_pass_search search = {&schedules, TT_STR("\"desiredState\""), stop_instances,
+                                          rec};
+    int r = rec->is_stopping ? tt_pass_search(rec->pass, &search, err) : TT_OK;
+    for (size_t i = 0; r == TT_OK && i < targets->count; i++) {
         const struct tt_schedule_target *target = &targets->items[i];
         struct bound_slot slot;
-        if (target->is_covered) {
-            continue;
+        if (!target->is_covered && (r = bounds_get(rec->pass, rec->view, target->kind, target->name,
+                                                   &slot, err)) == TT_OK) {
+            r = put_stop(rec, &slot, err);
         }
-        int r = bounds_get(rec->pass, rec->view, target->kind, target->name, &slot, err);
-        if (r != TT_OK || (r = bounds_put(rec->pass, &slot, &stop, err)) != TT_OK) {
-            return r;
-        }
-        names[count++] = slot.name;
     }
-    return bounds_prune(rec->pass, rec->view, names, count, err);
+    if (r == TT_OK) {
+        r = bounds_prune(rec->pass, rec->view, rec->names, rec->name_count, err);
+    }
+    tt_free(TT_TAKE(rec->names));
+    return r;
 }
 
 static struct tt_condition evaluate(const struct budget_pass *rec)
@@ -245,6 +328,10 @@ static const struct tt_controller declaration = {
                  .delay_ms = CHANGE_DELAY_MS},
                 {.group = TT_COST_GROUP,
                  .plural = TT_SCALING_BOUNDS,
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = CHANGE_DELAY_MS},
+                {.group = TT_COST_GROUP,
+                 .plural = "schedules",
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
                  .delay_ms = CHANGE_DELAY_MS}},
     .reconcile_object = reconcile_budget,

@@ -4,6 +4,9 @@
  *   aws:           list → compare with the state desired now → start or stop → list ...
  *   providerField: list the objects → publish the field's value, which their controller applies
  *
+ * The desired state is the arbiter's result for the Schedule's own bound and the instance's
+ * ScalingBounds (instances_bounds.c).
+ *
  * Every pass compares states, so a missed boundary, a rejected request and a start by AWS itself
  * are all corrected by the next poll. Databases start before EC2 instances and stop after them.
  *
@@ -25,14 +28,14 @@ enum {
     MACHINE_START_S = 120, /* until one was measured */
     DATABASE_START_S = 600,
 };
-#define TERRAFORM "terraform.tutti.dev"
-#define RUNNING   TT_SCALING_RUNNING
-#define STOPPED   TT_SCALING_STOPPED
+#define RUNNING TT_SCALING_RUNNING
+#define STOPPED TT_SCALING_STOPPED
 
 struct instance {
     struct tt_str kind, name, region, type, state; /* observed */
     struct tt_str wake_until, unsupported, error;  /* observed; may be empty */
     yyjson_val *known;                             /* its entry in the last status, or NULL */
+    struct instance_decision decision;
     bool should_run;
     bool is_shared;       /* another Schedule needs it now */
     int64_t start_s;      /* its measured start time; 0: unknown */
@@ -47,6 +50,8 @@ struct fleet {
     bool is_waiting;         /* for a response from AWS */
     yyjson_mut_val *entries; /* the new status.instances */
     struct tt_str problem;   /* the first one, for the condition */
+    struct tt_str owner;     /* "Schedule/NAME" */
+    struct instance_bounds bounds;
     /* The current target. */
     int64_t index;
     yyjson_val *target;
@@ -150,26 +155,53 @@ static uint64_t lead_ms(const struct instance *instance)
            CHANGING_POLL_MS;
 }
 
-/* Decides whether the instance should run now. `ahead_ms` is how long before a window it starts. */
-static void decide(const struct fleet *fleet, struct instance *instance, uint64_t ahead_ms)
+/* Returns the Schedule's own bound on the instance. `ahead_ms` is how long before a window the
+ * instance starts. */
+static struct tt_scaling_bound own_bound(const struct fleet *fleet, struct instance *instance,
+                                         uint64_t ahead_ms)
 {
     const struct instances_input *window = fleet->input;
-    uint64_t now_ms = fleet->pass->now_ms, wake_ms = time_of(instance->wake_until);
-    bool starts = tt_str_eq_c(tt_view_str(fleet->view, "spec.start"), "OnSchedule");
+    uint64_t now_ms = fleet->pass->now_ms;
+    bool starts = tt_str_eq_c(tt_view_str(fleet->view, "spec.start"), "OnSchedule"), runs = false;
+    struct tt_str reason = window->reason;
     if (window->is_open) {
-        instance->should_run =
-            starts || is_in(instance, RUNNING) || is_in(instance, TT_SCALING_STARTING);
+        runs = starts || is_in(instance, RUNNING) || is_in(instance, TT_SCALING_STARTING);
+        reason = runs ? reason : TT_STR("the Schedule does not start it; use \"tuttictl wake\"");
     } else if (starts && window->change_ms > 0) {
         /* An instance that started faster than expected keeps running. */
-        instance->should_run =
-            now_ms + ahead_ms >= window->change_ms ||
-            time_of(tt_json_get_str(instance->known, "windowTime")) == window->change_ms;
-        instance->needed_ms = instance->should_run ? window->change_ms : 0;
-        tt_pass_requeue_after(fleet->pass,
-                              instance->should_run ? 0 : window->change_ms - ahead_ms - now_ms);
+        runs = now_ms + ahead_ms >= window->change_ms ||
+               time_of(tt_json_get_str(instance->known, "windowTime")) == window->change_ms;
+        reason = runs ? TT_STR("started early, to be ready when the window opens") : reason;
+        instance->needed_ms = runs ? window->change_ms : 0;
+        tt_pass_requeue_after(fleet->pass, runs ? 0 : window->change_ms - ahead_ms - now_ms);
     }
-    instance->should_run |= wake_ms > now_ms;
-    tt_pass_requeue_after(fleet->pass, wake_ms > now_ms ? wake_ms - now_ms : 0);
+    return (struct tt_scaling_bound){.owner = fleet->owner,
+                                     .reason = reason,
+                                     .source = TT_SOURCE_SCHEDULE,
+                                     .max = runs ? TT_SCALING_UNBOUNDED : 0};
+}
+
+static struct tt_str secret_of(const struct fleet *fleet)
+{
+    return tt_json_get_str(fleet->target, "aws.credentialsSecretRef.name");
+}
+
+/* Decides whether the instance should run now. */
+static void decide(const struct fleet *fleet, struct instance *instance, uint64_t ahead_ms)
+{
+    const struct tt_instance_ref ref = {instance->kind, instance->name, instance->region,
+                                        secret_of(fleet)};
+    const struct tt_scaling_bound tag = {.name = TT_STR(TT_WAKE_UNTIL),
+                                         .source = TT_SOURCE_OVERRIDE,
+                                         .min = 1,
+                                         .max = TT_SCALING_UNBOUNDED,
+                                         .until_ms = time_of(instance->wake_until)};
+    instances_add_bound(&instance->decision, own_bound(fleet, instance, ahead_ms));
+    if (tag.until_ms > fleet->pass->now_ms) {
+        instances_add_bound(&instance->decision, tag);
+        tt_pass_requeue_after(fleet->pass, tag.until_ms - fleet->pass->now_ms);
+    }
+    instance->should_run = instances_resolve(&fleet->bounds, &ref, &instance->decision);
 }
 
 static void decide_all(struct fleet *fleet)
@@ -203,13 +235,15 @@ static bool add_entry(struct fleet *fleet, const struct instance *instance)
         fleet->entries,
         TT_JSON_BUILD(
             fleet->doc,
-            "{target: %, kind: %, resource: %?, name: %, region: %?, type: %?, desiredState: %, "
-            "state: %,"
+            "{target: %, kind: %, resource: %?, name: %, region: %?, secretName: %?, type: %?,"
+            " bounds: %, desiredState: %, state: %,"
             " since: %, path: %?, value: %?, startSeconds: %?, startRequestTime: %?,"
             " windowTime: %?, message: %?}",
             TT_IN(fleet->index), TT_IN(instance->kind),
             TT_IN(field != NULL ? fleet->resource : TT_STR("")), TT_IN(instance->name),
-            TT_IN(instance->region), TT_IN(instance->type),
+            TT_IN(instance->region), TT_IN(secret_of(fleet)), TT_IN(instance->type),
+            TT_IN(bounds_build_resolved(fleet->pass, fleet->doc, instance->decision.bounds,
+                                        instance->decision.count)),
             TT_IN(tt_str_c(instance->should_run ? RUNNING : STOPPED)), TT_IN(instance->state),
             TT_IN(is_new ? bounds_time(fleet->pass, fleet->pass->now_ms)
                          : tt_json_get_str(instance->known, "since")),
@@ -489,7 +523,8 @@ static int read_resource(void *ctx, const struct tt_view *peeked, struct tt_err 
 static int sync_field(struct fleet *fleet, struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(fleet->target, "providerField.kind");
-    const struct tt_kind *kind = tt_kinds_kind(fleet->pass->kinds, TT_STR(TERRAFORM "/v1"), name);
+    const struct tt_kind *kind =
+        tt_kinds_kind(fleet->pass->kinds, TT_STR(TT_INSTANCE_PROVIDER_VERSION), name);
     if (kind == NULL) {
         add_problem(fleet, name, TT_STR("no Provider defines this kind"));
         return TT_OK;
@@ -517,6 +552,11 @@ static int sync_target(struct fleet *fleet, struct tt_err *err)
     }
     if (fleet->list == NULL) {
         fleet->list = tt_arena_alloc(fleet->pass->arena, TT_INSTANCES_MAX * sizeof *fleet->list);
+        fleet->owner = bounds_text(fleet->pass, "Schedule/%.*s", TT_STR_ARG(fleet->view->ref.name));
+        int r = instances_load_bounds(fleet->pass, fleet->view->ref.ns, &fleet->bounds, err);
+        if (r != TT_OK) {
+            return r;
+        }
     }
     if (fleet->list == NULL) {
         return TT_TOO_LARGE(err, "the list of instances");

@@ -6,7 +6,9 @@
 #ifndef RECONCILER_COST_INSTANCES_H
 #define RECONCILER_COST_INSTANCES_H
 
+#include "model/cost/instances.h"
 #include "model/cost/price.h"
+#include "model/cost/scaling.h"
 #include "reconciler/engine/deputy.h"
 
 struct instances_input {
@@ -14,8 +16,9 @@ struct instances_input {
     const struct tt_view *schedule;
     struct tt_identity *identity; /* NULL: the Schedule may not act, and lists nothing */
     const struct tt_prices *prices;
-    bool is_open;       /* a window is open */
-    uint64_t change_ms; /* when it next closes or opens; 0: not within a year */
+    struct tt_str reason; /* describes the window */
+    bool is_open;         /* a window is open */
+    uint64_t change_ms;   /* when it next closes or opens; 0: not within a year */
 };
 /* Starts and stops the instances, and sets status.instances in `object`, the edited Schedule. */
 int instances_sync(const struct instances_input *input, struct tt_object *object,
@@ -24,5 +27,26 @@ int instances_sync(const struct instances_input *input, struct tt_object *object
  * of those that `object` no longer lists. Call it last, because it may fill the pass. */
 int instances_record(const struct instances_input *input, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
+
+/* The ScalingBounds of a namespace that stop or start instances. */
+struct instance_bounds {
+    struct tt_pass *pass;
+    struct instance_bound *items;
+    size_t count, capacity;
+};
+int instances_load_bounds(struct tt_pass *pass, struct tt_str ns, struct instance_bounds *ret_all,
+                          struct tt_err *err) TT_MUST_USE;
+
+enum { INSTANCE_BOUNDS_MAX = 4 };
+/* The strongest bounds of one instance. */
+struct instance_decision {
+    struct tt_scaling_bound bounds[INSTANCE_BOUNDS_MAX + 1];
+    size_t count;
+};
+void instances_add_bound(struct instance_decision *decision, struct tt_scaling_bound bound);
+/* Adds the ScalingBounds of `target` to `decision`, resolves it, and returns whether the instance
+ * should run. */
+bool instances_resolve(const struct instance_bounds *all, const struct tt_instance_ref *target,
+                       struct instance_decision *decision);
 
 #endif

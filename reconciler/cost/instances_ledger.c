@@ -30,9 +30,11 @@ static struct tt_ledger_state state_of(const struct instances_input *input, yyjs
                                          .sku = tt_json_get_str(entry, "type")};
     struct tt_ledger_state state = {
         .running = !tt_str_eq_c(tt_json_get_str(entry, "state"), TT_SCALING_STOPPED)};
-    if (tt_str_eq_c(tt_json_get_str(entry, "desiredState"), TT_SCALING_STOPPED)) {
-        state.decision =
-            bounds_text(input->pass, "Schedule/%.*s", TT_STR_ARG(input->schedule->ref.name));
+    const struct tt_scaling_decision stop = tt_scaling_clamp(yyjson_obj_get(entry, "bounds"), 1);
+    if (stop.is_bounded) {
+        state.decision = stop.winner.owner.len > 0 ? stop.winner.owner
+                                                   : bounds_text(input->pass, "ScalingBound/%.*s",
+                                                                 TT_STR_ARG(stop.winner.name));
     } else if (state.running == 0) {
         state.decision = before->decision;
     }
@@ -45,8 +47,7 @@ static int record(const struct instances_input *input, yyjson_val *entry, bool i
                   struct tt_err *err)
 {
     struct tt_pass *pass = input->pass;
-    yyjson_val *source = yyjson_arr_get(tt_json_get(input->schedule->root, "spec.targets"),
-                                        (size_t)tt_json_get_i64(entry, "target", 0));
+    yyjson_val *source = tt_instance_target(input->schedule->root, entry);
     const struct tt_ledger_target target = {
         .ns = input->schedule->ref.ns,
         .kind = tt_json_get_str(entry, "kind"),

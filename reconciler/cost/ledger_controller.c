@@ -155,12 +155,9 @@ static void read_provider_kind(struct entry *entry)
     if (entry->state.running > 0 &&
         tt_pass_scheduled_field(entry->pass, &entry->view, &field, NULL) == TT_OK &&
         field.is_stop) {
-        const char *owner =
-            tt_arena_printf(entry->pass->arena, "Schedule/%.*s", TT_STR_ARG(field.schedule));
         entry->state.running = !field.is_reached;
         entry->desired = 1;
-        entry->decision =
-            (struct tt_scaling_decision){.is_bounded = true, .winner.owner = tt_str_c(owner)};
+        entry->decision = tt_scaling_clamp(field.bounds, 1);
     }
 }
 

@@ -204,6 +204,7 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
     pass->deputy = identity->deputy;
     rec->instances.identity = identity;
     rec->instances.prices = tt_price_cache_get(&self->prices, pass->version);
+    rec->instances.reason = describe(rec, rec->state.is_open);
     rec->instances.is_open = rec->state.is_open;
     rec->instances.change_ms = (uint64_t)rec->state.change * 1000;
     rec->ready.message =

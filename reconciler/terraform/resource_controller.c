@@ -176,8 +176,12 @@ static int64_t count_applies(const struct resource_pass *res)
     }
     bool is_in_sync = last_run(res) == RUN_REFRESH && is_ok && pending(res) == PENDING_NOTHING &&
                       res->taint.len == 0 && yyjson_obj_get(request, "proposal") == NULL;
-    if (is_in_sync || tt_json_get_i64(request, "generation", 0) !=
-                          tt_view_i64(&res->view, "metadata.generation", 0)) {
+    yyjson_val *scheduled = yyjson_obj_get(request, "scheduled");
+    bool is_switched = /* a start or a stop is a new desired state, like a new spec */
+        scheduled != res->scheduled.value && !yyjson_equals(scheduled, res->scheduled.value);
+    if (is_in_sync || is_switched ||
+        tt_json_get_i64(request, "generation", 0) !=
+            tt_view_i64(&res->view, "metadata.generation", 0)) {
         return 0;
     }
     return tt_json_get_i64(request, "applies", 0) +
@@ -253,16 +257,26 @@ static bool carry_sensitive(struct resource_pass *res)
             tt_json_put_i64(doc, res->request, TT_STR("sensitiveVersion"), version));
 }
 
+/* Records the count of applies in the next request, with the desired state that it refers to. */
+static bool carry_applies(struct resource_pass *res)
+{
+    yyjson_mut_doc *doc = res->object.doc;
+    return tt_json_put_i64(doc, res->request, TT_STR("applies"), res->applies) &&
+           tt_json_put_i64(doc, res->request, TT_STR("generation"),
+                           tt_view_i64(&res->view, "metadata.generation", 0)) &&
+           (res->scheduled.value == NULL ||
+            tt_json_set(doc, res->request, "scheduled",
+                        yyjson_val_mut_copy(doc, res->scheduled.value)));
+}
+
 static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
 {
     yyjson_mut_doc *doc = res->object.doc;
     bool is_refresh = strcmp(verb, "look") == 0 || strcmp(verb, "read") == 0;
     bool ok = tt_json_set_str(doc, res->request, "do", tt_str_c(verb)) &&
               tt_json_set_str(doc, res->request, "by", resource_provider_name(res)) &&
-              tt_json_put_i64(doc, res->request, TT_STR("applies"), res->applies) &&
-              tt_json_put_i64(doc, res->request, TT_STR("generation"),
-                              tt_view_i64(&res->view, "metadata.generation", 0)) &&
-              carry_state(res, is_refresh) && carry_sensitive(res) && record_import(res);
+              carry_applies(res) && carry_state(res, is_refresh) && carry_sensitive(res) &&
+              record_import(res);
     if (ok && strcmp(verb, "apply") == 0 && !res->state.exists) {
         ok = tt_json_set_str(doc, res->object.root, "status.pending", TT_STR("Create"));
     }

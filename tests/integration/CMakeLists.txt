@@ -80,7 +80,7 @@ tt_integration_test(volumes 40)
 
 # Infrastructure
 tt_integration_test(aws 60 NEEDS moto)
-tt_integration_test(aws_schedule 45 NEEDS moto)
+tt_integration_test(aws_schedule 80 NEEDS moto)
 tt_integration_test(aws_services 60 NEEDS moto)
 tt_integration_test(idle 30 NEEDS moto)
 tt_integration_test(aws_three_tier 300 FULL ISOLATED NEEDS moto)

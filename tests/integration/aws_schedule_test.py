@@ -137,6 +137,72 @@ class Instances(unittest.TestCase):
         self.assertGreater(row["baselineSeconds"] - row["runningSeconds"], 5 * HOUR)
         self.assertEqual(row["unpricedSeconds"], 0)
 
+    def why(self, name):
+        return self.cluster.ctl("why", name, code=None)
+
+    def test_the_arbiter_decides(self):
+        machine = self.launch({"env": "staging"})
+        self.create_database("db", "staging")
+        self.post(f"{COST}/pricebooks", {
+            "apiVersion": "cost.tutti.dev/v1", "kind": "PriceBook", "metadata": {"name": "aws"},
+            "spec": {"prices": [{"provider": "aws", "sku": "db.t3.micro", "price": 1000}]}})
+        aws = {"region": "eu-central-1", "credentialsSecretRef": {"name": "aws"},
+               "tags": {"env": "staging"}}  # fmt: skip
+
+        def create(kind, name, code=201, **spec):
+            return self.post(f"{COST}/namespaces/default/{kind.lower()}s", {
+                "apiVersion": "cost.tutti.dev/v1", "kind": kind, "metadata": {"name": name},
+                "spec": spec}, code)  # fmt: skip
+
+        def bounds():
+            return self.cluster.call("GET", f"{COST}/namespaces/default/scalingbounds")["items"]
+
+        create("Schedule", "office", timeZone="UTC", targets=[{"aws": aws}],
+               windows=[{"start": "00:00", "end": "24:00"}])  # fmt: skip
+        self.until("both are listed", lambda: self.all_are("Running", machine, "db"))
+        with self.assertRaisesRegex(RuntimeError, "no Schedule in namespace default selects"):
+            self.cluster.ctl("sleep", "rdsinstance/missing")
+        ref = {"kind": "RDSInstance", "name": "db", "region": "eu-central-1"}
+        self.assertIn("targetRef.secretName",
+                      create("ScalingBound", "x", 422, targetRef=ref, max=0)["message"])
+        create("ScalingBound", "foreign", targetRef={**ref, "secretName": "other"}, max=0)
+
+        self.cluster.ctl("sleep", f"ec2instance/{machine}")
+        self.until("it sleeps in an open window", lambda: self.all_are("Stopped", machine))
+        self.assertEqual((self.state(machine), self.state("db")), ("stopped", "available"))
+        self.assertRegex(self.why(f"ec2instance/{machine}"), "wins: +Override .*sleep manually")
+        self.cluster.ctl("sleep", f"ec2instance/{machine}", "--clear")
+        self.until("it runs again", lambda: self.all_are("Running", machine))
+
+        targets = [{"selector": {"matchLabels": {"env": "staging"}}, "kinds": ["RDSInstance"]}]
+        self.post("/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "weak"}})
+        self.post(f"{RBAC}/roles", {"metadata": {"name": "weak"}, "rules": [
+            {"apiGroups": ["cost.tutti.dev"], "resources": ["*"], "verbs": ["*"]}]})
+        self.post(f"{RBAC}/rolebindings", {
+            "metadata": {"name": "weak"}, "roleRef": {"kind": "Role", "name": "weak"},
+            "subjects": [{"kind": "ServiceAccount", "name": "weak", "namespace": "default"}]})
+        create("Budget", "weak", amount=0.01, targets=targets, serviceAccountName="weak")
+        self.until("a Budget needs the credentials", lambda: "get secrets/aws" in str(
+            self.cluster.call("GET", f"{COST}/namespaces/default/budgets/weak")["status"]))
+        self.assertEqual([each["metadata"]["name"] for each in bounds()], ["foreign"])
+        create("Budget", "monthly", amount=0.01, targets=targets)
+        self.until("the Budget stops the database", lambda: self.all_are("Stopped", "db"))
+        self.assertEqual((self.state(machine), self.state("db")), ("running", "stopped"))
+        self.assertRegex(self.why("rdsinstance/db"), r"wins: +Budget \(Budget/monthly\)")
+        self.until("the ledger names the Budget", lambda: any(
+            row["decision"] == "Budget/monthly" for row in
+            self.cluster.call("GET", "/tutti/v1/cost?view=savings&namespace=default")["groups"]))
+
+        self.cluster.ctl("wake", "rdsinstance/db.eu-central-1", "--until", "3h")
+        self.until("the override wins", lambda: self.all_are("Running", "db"))
+        self.assertRegex(self.why("rdsinstance/db"), "wins: +Override .*\n +loses: Budget")
+        self.advance(3 * HOUR)
+        wait_for("the override expires",
+                 lambda: not any(each["metadata"]["name"].startswith("over") for each in bounds()))
+        self.cluster.call("DELETE", f"{COST}/namespaces/default/budgets/monthly")
+        self.until("only the Schedule remains", lambda: self.all_are("Running", "db") and
+                   [each["source"] for each in self.listed()["db"]["bounds"]] == ["Schedule"])
+
 
 if __name__ == "__main__":
     run_tests(__doc__.split("\n", maxsplit=1)[0])

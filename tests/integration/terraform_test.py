@@ -112,7 +112,8 @@ class Providers(ProvidersTest):
                           headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.cluster.call("POST", "/apis/cost.tutti.dev/v1/pricebooks", {
             "apiVersion": "cost.tutti.dev/v1", "kind": "PriceBook", "metadata": {"name": "files"},
-            "spec": {}}, codes=(201,))  # fmt: skip
+            "spec": {"prices": [{"provider": "fixture", "sku": "FixtureFile", "price": 1000}]},
+        }, codes=(201,))  # fmt: skip
         closed = {"start": f"{later:%H}:00", "end": f"{later:%H}:30"}
         schedule("closed", "content", closed)
         wait_for("it is stopped", lambda: state() == [("night", "Stopped")])
@@ -122,8 +123,22 @@ class Providers(ProvidersTest):
         wait_for("the ledger books the saving", lambda: any(
             row["decision"] == "Schedule/closed" and row["baselineSeconds"] > row["runningSeconds"]
             for row in self.cluster.call("GET", "/tutti/v1/cost?view=savings")["groups"]))
+        self.cluster.ctl("wake", "fixturefile/night")
+        wait_for("the override wins", lambda: self.read("night") == "on")
+        self.assertRegex(self.cluster.ctl("why", "fixturefile/night", code=None),
+                         "wins: +Override .*\n +loses: Schedule")
+        self.cluster.ctl("wake", "fixturefile/night", "--clear")
+        wait_for("the override ends", lambda: self.read("night") == "off")
         schedule("open", "content", {"start": "00:00", "end": "24:00"})
         wait_for("the open window wins", lambda: self.read("night") == "on")
+        budgets = schedules.replace("schedules", "budgets")
+        self.cluster.call("POST", budgets, {
+            "apiVersion": "cost.tutti.dev/v1", "kind": "Budget", "metadata": {"name": "spent"},
+            "spec": {"amount": 0.000001, "targets": [
+                {"selector": {"matchLabels": {"night": "off"}}}]}}, codes=(201,))  # fmt: skip
+        wait_for("the Budget wins", lambda: self.read("night") == "off")
+        self.cluster.call("DELETE", f"{budgets}/spent")
+        wait_for("the Budget's stop ends", lambda: self.read("night") == "on")
         self.cluster.call("DELETE", f"{schedules}/open")
         wait_for("it is stopped again", lambda: self.read("night") == "off")
         self.cluster.call("DELETE", f"{schedules}/closed")

@@ -33,6 +33,35 @@ int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling
                    TT_STR_ARG(name), TT_STR_ARG(ns));
 }
 
+int tt_authorize_instance(struct tt_admission *admission, struct tt_str ns,
+                          const struct tt_instance_ref *instance, struct tt_err *err)
+{
+    const struct tt_object_ref secret = {TT_STR(""), TT_STR("secrets"), ns, instance->secret};
+    if (admission->subject == NULL) {
+        return TT_OK;
+    }
+    if (tt_instance_is_aws(instance->kind)) {
+        return admission_allows_verb(admission, "get", &secret)
+                   ? TT_OK
+                   : TT_FAIL(
+                         err, TT_EFORBIDDEN,
+                         "stopping and starting requires permission to get secrets/%.*s in %.*s",
+                         TT_STR_ARG(secret.name), TT_STR_ARG(ns));
+    }
+    /* A kind that does not exist yet may be defined later, so it needs the whole group. */
+    const struct tt_kind *kind =
+        tt_kinds_kind(admission->kinds, TT_STR(TT_INSTANCE_PROVIDER_VERSION), instance->kind);
+    const struct tt_rbac_request request = {.group = TT_STR("terraform.tutti.dev"),
+                                            .resource = kind != NULL ? kind->plural : TT_STR("*"),
+                                            .ns = ns,
+                                            .name = instance->name};
+    return may_write(admission, request)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "stopping and starting requires permission to update %.*s %.*s in %.*s",
+                         TT_STR_ARG(instance->kind), TT_STR_ARG(instance->name), TT_STR_ARG(ns));
+}
+
 /* Authorizes an `aws` or a `providerField` target. A kind that does not exist yet selects nothing;
  * the controller repeats this check in every pass. */
 static int authorize_instances(struct tt_admission *admission, struct tt_str ns, yyjson_val *target,
@@ -100,10 +129,13 @@ static int authorize_bound(struct tt_admission *admission, const struct tt_objec
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "only cluster administrators may use the source Safety; use Override");
     }
-    return kind == NULL /* validation rejects it */
-               ? TT_OK
-               : tt_authorize_scaling(admission, kind, tt_object_namespace(object),
-                                      tt_json_mut_get_str(spec, "targetRef.name"), err);
+    const struct tt_instance_ref target = {.kind = tt_json_mut_get_str(spec, "targetRef.kind"),
+                                           .name = tt_json_mut_get_str(spec, "targetRef.name"),
+                                           .secret =
+                                               tt_json_mut_get_str(spec, "targetRef.secretName")};
+    struct tt_str ns = tt_object_namespace(object);
+    return kind != NULL ? tt_authorize_scaling(admission, kind, ns, target.name, err)
+                        : tt_authorize_instance(admission, ns, &target, err);
 }
 
 static int bound_removal(struct tt_admission *admission, const struct tt_object_ref *ref,

@@ -1,9 +1,44 @@
 /* Validation of Schedules and ScalingBounds. */
+#include "model/cost/instances.h"
 #include "model/cost/scaling.h"
 #include "model/cost/schedule.h"
 #include "model/kinds/cost/hooks.h"
 
 enum { TARGETS_MAX = 32, TAGS_MAX = 16, FIELD_SIZE_MAX = 128, REASON_SIZE_MAX = 512 };
+enum { KIND_SIZE_MAX = 63 };
+
+static bool is_kind_name(struct tt_str kind)
+{
+    return kind.len <= KIND_SIZE_MAX && tt_str_find_str(kind, TT_STR("/")) < 0;
+}
+
+/* Checks the kind of a bound's target, and the fields that only AWS instances have. */
+static void check_target(struct rule_check *ctx, yyjson_mut_val *spec,
+                         const struct tt_field_path *path)
+{
+    static const char *const aws_fields[] = {"targetRef.region", "targetRef.secretName"};
+    struct tt_str kind = tt_json_mut_get_str(spec, "targetRef.kind");
+    bool is_aws = tt_instance_is_aws(kind);
+    bool is_provided =
+        is_kind_name(kind) && tt_str_eq_c(tt_json_mut_get_str(spec, "targetRef.apiVersion"),
+                                          TT_INSTANCE_PROVIDER_VERSION);
+    if (kind.len > 0 && tt_scaling_kind(kind) == NULL && !is_aws && !is_provided) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "targetRef.kind",
+                   "Invalid value: must be CronJob, Deployment, EC2Instance, RDSInstance, Server, "
+                   "ServerPool, Stack, StatefulSet, or a kind of the apiVersion %s",
+                   TT_INSTANCE_PROVIDER_VERSION);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        bool is_set = tt_json_mut_get_str(spec, aws_fields[i]).len > 0;
+        if (is_aws && !is_set) {
+            rule_cause(ctx, TT_ISSUE_REQUIRED, path, aws_fields[i],
+                       "Required value: as in status.instances of the Schedule");
+        } else if (!is_aws && is_set) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, aws_fields[i],
+                       "Forbidden: may be set only for an EC2Instance or RDSInstance");
+        }
+    }
+}
 
 static void validate_bound(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
@@ -12,15 +47,16 @@ static void validate_bound(struct rule_check *ctx, yyjson_mut_val *val,
     const struct tt_scaling_kind *kind =
         tt_scaling_kind(tt_json_mut_get_str(val, "targetRef.kind"));
     struct tt_str version = tt_json_mut_get_str(val, "targetRef.apiVersion"), group;
+    check_target(ctx, val, path);
     if (min < 0 && max < 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "max", "Required value: set min, max or both");
     } else if (max >= 0 && min > max) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "min", "Invalid value: %lld: must not exceed max",
                    (long long)min);
-    } else if (kind != NULL && !kind->has_replicas && min > 1) {
+    } else if ((kind == NULL || !kind->has_replicas) && min > 1) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "min",
                    "Invalid value: %lld: must be 0 or 1, because a %s has no replicas",
-                   (long long)min, kind->kind);
+                   (long long)min, kind != NULL ? kind->kind : "machine or provider resource");
     }
     if (kind != NULL && version.len > 0 && tt_str_cut(&version, '/', &group) &&
         !tt_str_eq_c(group, kind->group)) {

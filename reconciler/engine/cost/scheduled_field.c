@@ -22,7 +22,7 @@ static int visit(void *ctx, const struct tt_view *peeked, struct tt_err *err)
             .path = yyjson_get_str(yyjson_obj_get(entry, "path")),
             .value = yyjson_obj_get(entry, "value"),
             .is_stop = tt_str_eq_c(tt_json_get_str(entry, "desiredState"), TT_SCALING_STOPPED),
-            .schedule = schedule.ref.name};
+            .bounds = yyjson_obj_get(entry, "bounds")};
         if (field.path != NULL && field.value != NULL &&
             tt_str_eq(tt_json_get_str(entry, "name"), search->resource->ref.name) &&
             tt_str_eq(tt_json_get_str(entry, "resource"), search->resource->ref.resource) &&

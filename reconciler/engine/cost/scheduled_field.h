@@ -10,11 +10,11 @@
 #include "reconciler/engine/pass.h"
 
 struct tt_scheduled_field {
-    const char *path;       /* dotted, below spec.arguments */
-    yyjson_val *value;      /* NULL: no Schedule selects the resource */
-    bool is_stop;           /* the value stops the resource */
-    struct tt_str schedule; /* the name of the deciding Schedule */
-    bool is_reached;        /* the provider reports the value */
+    const char *path;   /* dotted, below spec.arguments */
+    yyjson_val *value;  /* NULL: no Schedule selects the resource */
+    bool is_stop;       /* the value stops the resource */
+    yyjson_val *bounds; /* the resolved bounds that chose the value */
+    bool is_reached;    /* the provider reports the value */
 };
 /* Finds the scheduled argument of `resource`. If Schedules disagree, one that runs it wins. */
 int tt_pass_scheduled_field(struct tt_pass *pass, const struct tt_view *resource,
