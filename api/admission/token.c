@@ -4,14 +4,20 @@
 
 #include "base/clock.h"
 #include "base/intmath.h"
+#include "base/mem.h"
 #include "model/object/keys.h"
 
-static bool is_expired(yyjson_val *object, uint64_t wall_ms)
+enum { CACHED_MAX = 1 << 16 };
+
+/* Returns the Unix time after which the object no longer supports a token. */
+static uint64_t valid_until_ms(yyjson_val *object)
 {
     uint64_t end_ms = 0;
     struct tt_str text = tt_json_get_str(object, "metadata.deletionTimestamp");
-    return text.len > 0 &&
-           (!tt_time_parse(text, &end_ms) || wall_ms > end_ms + (uint64_t)TT_TOKEN_SKEW_S * 1000);
+    if (text.len == 0) {
+        return UINT64_MAX;
+    }
+    return tt_time_parse(text, &end_ms) ? end_ms + (uint64_t)TT_TOKEN_SKEW_S * 1000 : 0;
 }
 
 static const struct tt_item *find_item(const struct tt_version *version, const char *resource,
@@ -43,7 +49,7 @@ int tt_token_find(const struct tt_token_source *source, const char *resource, st
         return r;
     }
     yyjson_val *object = yyjson_doc_get_root(doc);
-    *ret_object = is_expired(object, source->wall_ms) ? NULL : object;
+    *ret_object = source->wall_ms > valid_until_ms(object) ? NULL : object;
     return TT_OK;
 }
 
@@ -67,33 +73,83 @@ static void list_bounds(const struct tt_account_token *token, struct bound out[B
         (struct bound){"nodes", "Node", TT_STR(""), token->pod.name.len > 0 ? none : token->node};
 }
 
-static int check_one(const struct tt_token_source *source, const struct bound *bound,
-                     struct tt_err *err)
+/* What tokens need to know about one revision of an object. */
+struct cached {
+    uint64_t revision;
+    uint64_t until_ms; /* see valid_until_ms */
+    size_t uid_size;
+    char uid[];
+};
+
+struct tt_map *tt_token_cache_new(void)
 {
-    yyjson_val *object = NULL;
-    int r = tt_token_find(source, bound->resource, bound->ns, bound->object.name, &object, err);
-    if (r) {
-        return r;
-    }
-    if (!object || !tt_str_eq(tt_json_get_str(object, "metadata.uid"), bound->object.uid)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token is invalid: its %s was deleted",
-                       bound->kind);
-    }
-    return TT_OK;
+    return tt_map_new(CACHED_MAX, tt_free);
 }
 
-int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
-                   struct tt_err *err)
+/* Adds an object to the cache, which is emptied first if it is full. NULL: it has expired. */
+static void remember(struct tt_map *cache, const struct tt_item *item, yyjson_val *object)
+{
+    struct tt_str uid = tt_json_get_str(object, "metadata.uid"), key;
+    struct cached *entry = tt_xcalloc(1, sizeof *entry + uid.len);
+    *entry =
+        (struct cached){item->mod_revision, object != NULL ? valid_until_ms(object) : 0, uid.len};
+    memcpy(entry->uid, uid.len > 0 ? uid.ptr : "", uid.len);
+    (void)tt_map_remove(cache, item->key); /* may be absent */
+    bool is_full = tt_map_count(cache) == CACHED_MAX;
+    void *value;
+    for (size_t i = 0; is_full && tt_map_next(cache, &i, &key, &value);) {
+        (void)tt_map_remove(cache, key); /* removes the current entry */
+    }
+    if (tt_map_set(cache, item->key, entry, NULL) != TT_OK) {
+        tt_free(entry);
+    }
+}
+
+static int check_one(const struct tt_token_source *source, struct tt_map *cache,
+                     const struct bound *bound, struct tt_err *err)
+{
+    const struct tt_item *item =
+        cache != NULL ? find_item(source->version, bound->resource, bound->ns, bound->object.name)
+                      : NULL;
+    const struct cached *entry = item != NULL ? tt_map_get(cache, item->key) : NULL;
+    bool is_valid;
+    if (entry != NULL && entry->revision == item->mod_revision) {
+        is_valid = source->wall_ms <= entry->until_ms &&
+                   tt_str_eq(tt_str(entry->uid, entry->uid_size), bound->object.uid);
+    } else {
+        yyjson_val *object = NULL;
+        int r = tt_token_find(source, bound->resource, bound->ns, bound->object.name, &object, err);
+        if (r) {
+            return r;
+        }
+        if (item != NULL) {
+            remember(cache, item, object);
+        }
+        is_valid = object && tt_str_eq(tt_json_get_str(object, "metadata.uid"), bound->object.uid);
+    }
+    return is_valid ? TT_OK
+                    : TT_FAIL(err, TT_ENOTFOUND, "the bearer token is invalid: its %s was deleted",
+                              bound->kind);
+}
+
+int tt_token_check_cached(const struct tt_token_source *source, struct tt_map *cache,
+                          const struct tt_account_token *token, struct tt_err *err)
 {
     struct bound bounds[BOUND_COUNT];
     list_bounds(token, bounds);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < BOUND_COUNT; i++) {
         if (bounds[i].object.name.len > 0) {
-            r = check_one(source, &bounds[i], err);
+            r = check_one(source, cache, &bounds[i], err);
         }
     }
     return r;
+}
+
+int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
+                   struct tt_err *err)
+{
+    return tt_token_check_cached(source, NULL, token, err);
 }
 
 uint64_t tt_token_stamp(const struct tt_version *version, const struct tt_account_token *token)

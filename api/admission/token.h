@@ -10,6 +10,7 @@
 
 #include "api/admission/seal.h"
 #include "api/auth/account_token.h"
+#include "base/map.h"
 #include "lib/json/json.h"
 
 /* Where objects are read from. */
@@ -29,6 +30,11 @@ int tt_token_find(const struct tt_token_source *source, const char *resource, st
  * counts as missing. The node in a pod's token is informational and is not checked. */
 int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
                    struct tt_err *err) TT_MUST_USE;
+/* Creates a cache of the uids and deletion times of bound objects. Free it with tt_map_free. */
+struct tt_map *tt_token_cache_new(void);
+/* Checks like tt_token_check, but parses each revision of an object once for all its tokens. */
+int tt_token_check_cached(const struct tt_token_source *source, struct tt_map *cache,
+                          const struct tt_account_token *token, struct tt_err *err) TT_MUST_USE;
 /* Returns the highest modification revision among the objects that a ServiceAccount token is bound
  * to, or 0 if one is missing. Ignores the node in a pod's token. The objects are unchanged for as
  * long as this value is. */

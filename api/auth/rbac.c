@@ -3,11 +3,12 @@
  * Happy path: the user and each of their groups have one run of cluster-wide bindings and one for
  * the namespace. Most have none, which a bit filter detects immediately. At the first run found,
  * the request's strings are converted to IDs. Then, for each bound role, the rules that name the
- * resource are checked. Nothing is allocated. A string that occurs in no rule has no ID and can
- * match only "*". */
+ * resource are checked. Only the first query for a namespace allocates. A string that occurs in no
+ * rule has no ID and can match only "*". */
 #include "api/auth/rbac_index.h"
 
 #include "base/siphash.h"
+#include "model/object/keys.h"
 
 #include <stdio.h>
 
@@ -65,20 +66,22 @@ void tt_rbac_unref(struct tt_rbac *rbac)
     if (!rbac || atomic_fetch_sub_explicit(&rbac->refs, 1, memory_order_acq_rel) != 1) {
         return;
     }
-    const struct rbac_role *roles = rbac->roles.items;
-    for (size_t i = 0; i < rbac->roles.count; i++) {
-        tt_item_unref(roles[i].item);
+    struct rbac_namespace *namespaces = rbac->namespaces.items;
+    for (size_t i = 0; i < rbac->namespaces.count; i++) {
+        tt_rbac_unref(atomic_load(&namespaces[i].index));
     }
     const struct tt_item *const *held = rbac->held.items;
     for (size_t i = 0; i < rbac->held.count; i++) {
         tt_item_unref(held[i]);
     }
-    struct rbac_array *const arrays[] = {&rbac->ids,   &rbac->rules,    &rbac->links, &rbac->urls,
-                                         &rbac->roles, &rbac->bindings, &rbac->held};
+    struct rbac_array *const arrays[] = {&rbac->ids,  &rbac->rules,     &rbac->links,
+                                         &rbac->urls, &rbac->roles,     &rbac->bindings,
+                                         &rbac->held, &rbac->namespaces};
     for (size_t i = 0; i < sizeof arrays / sizeof arrays[0]; i++) {
         tt_free(arrays[i]->items);
     }
     tt_free(rbac->strings.slots);
+    tt_free(rbac->role_keys.slots);
     tt_free(rbac->spans.slots);
     tt_free(rbac->marks.words);
     tt_free(rbac->chains.slots);
@@ -185,17 +188,27 @@ static bool part_allows_path(const struct tt_rbac *rbac, uint32_t role, const st
     return false;
 }
 
-static bool binding_allows(const struct tt_rbac *rbac, const struct rbac_binding *binding,
-                           struct query *q, struct tt_rbac_grant *ret_grant)
+/* Returns the index that holds the role of a binding in `rbac`, and sets *ret_role to its position
+ * there. */
+static const struct tt_rbac *owner_of(const struct tt_rbac *rbac,
+                                      const struct rbac_binding *binding, uint32_t *ret_role)
+{
+    uint32_t first = rbac->cluster != NULL ? (uint32_t)rbac->cluster->roles.count : 0;
+    *ret_role = binding->role < first ? binding->role : binding->role - first;
+    return binding->role < first ? rbac->cluster : rbac;
+}
+
+static bool role_allows(const struct tt_rbac *rbac, uint32_t index, struct query *q,
+                        struct tt_rbac_grant *ret_grant)
 {
     const struct rbac_role *roles = rbac->roles.items;
-    const struct rbac_role *role = &roles[binding->role];
+    const struct rbac_role *role = &roles[index];
     const uint32_t *parts = (const uint32_t *)rbac->ids.items + role->parts.at;
     for (uint32_t i = 0; i < role->parts.count; i++) {
         if (q->request->path.len > 0 ? part_allows_path(rbac, parts[i], q)
                                      : part_allows(rbac, parts[i], q)) {
-            *ret_grant = (struct tt_rbac_grant){
-                binding->item, role->item, parts[i] != binding->role ? roles[parts[i]].item : NULL};
+            *ret_grant = (struct tt_rbac_grant){NULL, role->item,
+                                                parts[i] != index ? roles[parts[i]].item : NULL};
             return true;
         }
     }
@@ -245,16 +258,12 @@ static struct query compile_query(const struct tt_rbac *rbac, const struct tt_rb
 
 /* ---- subjects ---- */
 
-/* Returns the bindings of a subject in a namespace (empty for cluster-wide), or NULL. */
+/* Returns the bindings of a subject, or NULL. */
 static const struct rbac_pair *span_of(const struct tt_rbac *rbac, enum rbac_space space,
-                                       struct tt_str name, struct tt_str ns)
+                                       struct tt_str name)
 {
     uint32_t id = rbac_string_find(&rbac->strings, space, name);
-    uint32_t ns_id = ns.len > 0 ? rbac_string_find(&rbac->strings, RBAC_NAMESPACE, ns) : 0;
-    if (id == 0 || (ns.len > 0 && ns_id == 0)) {
-        return NULL;
-    }
-    return rbac_pair_find(&rbac->spans, rbac_key(rbac_subject_id(id, space == RBAC_GROUP), ns_id));
+    return id != 0 ? rbac_pair_find(&rbac->spans, rbac_subject_id(id, space == RBAC_GROUP)) : NULL;
 }
 
 static bool is_marked(const struct tt_rbac *rbac, uint64_t mark)
@@ -262,24 +271,20 @@ static bool is_marked(const struct tt_rbac *rbac, uint64_t mark)
     return (*rbac_mark_word(&rbac->marks, mark) >> (mark & 63) & 1) != 0;
 }
 
-/* Calls `visit` for each run of the subject's bindings, until it returns true. */
-static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
-                     bool (*visit)(void *ctx, const struct rbac_binding *run, uint32_t count),
-                     void *ctx)
+/* Calls `visit` for each of the subject's bindings in one index, until it returns true. */
+static bool each_binding(const struct tt_rbac *rbac, const struct tt_subject *subject,
+                         bool (*visit)(void *ctx, const struct tt_rbac *rbac,
+                                       const struct rbac_binding *binding),
+                         void *ctx)
 {
-    const struct tt_str scopes[] = {TT_STR(""), ns};
-    const uint64_t hashes[] = {0, ns.len > 0 ? rbac_hash(RBAC_NAMESPACE, ns) : 0};
-    for (uint32_t i = 0; i <= subject->group_count; i++) {
+    for (uint32_t i = 0; rbac != NULL && i <= subject->group_count; i++) {
         enum rbac_space space = i > 0 ? RBAC_GROUP : RBAC_USER;
         struct tt_str name = i > 0 ? subject->groups[i - 1] : subject->user;
-        uint64_t hash = rbac_hash(space, name);
-        for (unsigned scope = 0; scope < (ns.len > 0 ? 2U : 1U); scope++) {
-            if (!is_marked(rbac, rbac_mark(hash, hashes[scope]))) {
-                continue;
-            }
-            const struct rbac_pair *span = span_of(rbac, space, name, scopes[scope]);
-            if (span && visit(ctx, (const struct rbac_binding *)rbac->bindings.items + span->value,
-                              span->count)) {
+        const struct rbac_pair *span =
+            is_marked(rbac, rbac_hash(space, name)) ? span_of(rbac, space, name) : NULL;
+        for (uint32_t k = 0; span != NULL && k < span->count; k++) {
+            if (visit(ctx, rbac,
+                      (const struct rbac_binding *)rbac->bindings.items + span->value + k)) {
                 return true;
             }
         }
@@ -288,32 +293,32 @@ static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subjec
 }
 
 struct decision {
-    const struct tt_rbac *rbac;            /* borrowed */
     const struct tt_rbac_request *request; /* borrowed */
-    struct query query;                    /* built lazily; shared by all roles */
+    struct query queries[2];               /* for the cluster and the namespace; built lazily */
     struct tt_rbac_grant grant;            /* set when allowed */
 };
 
-static bool decide_run(void *ctx, const struct rbac_binding *run, uint32_t count)
+static bool decide(void *ctx, const struct tt_rbac *rbac, const struct rbac_binding *binding)
 {
     struct decision *decision = ctx;
-    if (!decision->query.request) {
-        decision->query = compile_query(decision->rbac, decision->request);
+    uint32_t role;
+    const struct tt_rbac *owner = owner_of(rbac, binding, &role);
+    struct query *query = &decision->queries[owner->cluster != NULL];
+    if (!query->request) {
+        *query = compile_query(owner, decision->request);
     }
-    for (uint32_t i = 0; i < count; i++) {
-        if (binding_allows(decision->rbac, &run[i], &decision->query, &decision->grant)) {
-            return true;
-        }
-    }
-    return false;
+    bool is_allowed = role_allows(owner, role, query, &decision->grant);
+    decision->grant.binding = binding->item;
+    return is_allowed;
 }
 
 bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject,
                     const struct tt_rbac_request *request, struct tt_rbac_grant *ret_grant)
 {
-    struct decision decision = {.rbac = rbac, .request = request};
+    struct decision decision = {.request = request};
     struct tt_str ns = request->path.len > 0 ? TT_STR("") : request->ns;
-    if (!each_run(rbac, subject, ns, decide_run, &decision)) {
+    if (!each_binding(rbac, subject, decide, &decision) &&
+        !each_binding(rbac_namespace_get(rbac, ns), subject, decide, &decision)) {
         return false;
     }
     *ret_grant = decision.grant;
@@ -344,33 +349,37 @@ static bool visit_parts(const struct visitor *visitor, const struct tt_item *bin
     return true;
 }
 
-static bool visit_run(void *ctx, const struct rbac_binding *run, uint32_t count)
+static bool visit_binding(void *ctx, const struct tt_rbac *rbac, const struct rbac_binding *binding)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (!visit_parts(ctx, run[i].item, run[i].role)) {
-            return true;
-        }
-    }
-    return false;
+    struct visitor *visitor = ctx;
+    uint32_t role;
+    visitor->rbac = owner_of(rbac, binding, &role);
+    return !visit_parts(visitor, binding->item, role);
 }
 
 void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx)
 {
     struct visitor visitor = {rbac, found, ctx};
-    (void)each_run(rbac, subject, ns, visit_run, &visitor); /* true only means stopped early */
+    if (!each_binding(rbac, subject, visit_binding, &visitor)) {
+        /* True only means stopped early. */
+        (void)each_binding(rbac_namespace_get(rbac, ns), subject, visit_binding, &visitor);
+    }
 }
 
 bool tt_rbac_parts(const struct tt_rbac *rbac, struct tt_str role_key,
                    bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx)
 {
-    const struct rbac_role *roles = rbac->roles.items;
-    const struct visitor visitor = {rbac, found, ctx};
-    for (uint32_t i = 0; i < rbac->roles.count; i++) {
-        if (tt_str_eq(roles[i].item->key, role_key)) {
-            (void)visit_parts(&visitor, NULL, i); /* false only means stopped early */
-            return true;
-        }
+    struct tt_object_ref ref;
+    if (!tt_key_parse(role_key, &ref)) {
+        return false;
     }
-    return false;
+    const struct visitor visitor = {ref.ns.len > 0 ? rbac_namespace_get(rbac, ref.ns) : rbac, found,
+                                    ctx};
+    uint32_t id =
+        visitor.rbac != NULL ? rbac_string_find(&visitor.rbac->role_keys, 0, role_key) : 0;
+    if (id != 0) {
+        (void)visit_parts(&visitor, NULL, id - 1); /* false only means stopped early */
+    }
+    return id != 0;
 }

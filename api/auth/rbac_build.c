@@ -1,7 +1,7 @@
 /* Builds an index from stored rows.
  *
  * Happy path: ClusterRoles and Roles become rules, aggregated ClusterRoles become lists of roles,
- * and bindings become one entry per subject. Entries are sorted by subject and namespace, so that a
+ * and bindings become one entry per subject. Entries are sorted by subject, so that a
  * lookup finds a contiguous run. Failure: an unreadable row, a binding to a missing role and an
  * invalid selector grant nothing. Memory use is linear in the size of the rows, whatever their
  * content. */
@@ -13,18 +13,16 @@
 #include "model/object/keys.h"
 #include "model/object/selector.h"
 
-enum { CHUNK_SIZE = 16 << 10, SLOTS_INITIAL = 256 };
+enum { CHUNK_SIZE = 16 << 10, TEXT_CHUNK_SIZE = 1 << 10, SLOTS_INITIAL = 16 };
 #define ARENA_MAX (SIZE_MAX / 2) /* the store's content fits in memory */
 
 struct builder {
-    struct tt_rbac *rbac;          /* under construction */
-    struct tt_version *version;    /* borrowed */
-    struct tt_arena *scratch;      /* owned; reset for each row */
-    struct tt_arena *kept;         /* owned: labels and selectors of ClusterRoles */
-    struct rbac_strings role_keys; /* maps a key to role index + 1, in space 0 */
-    struct rbac_array labels;      /* yyjson_val * per role; NULL if none */
-    struct rbac_array aggregated;  /* struct aggregated */
-    struct rbac_array marks;       /* uint64_t per entry of bindings */
+    struct tt_rbac *rbac;         /* under construction */
+    struct tt_arena *scratch;     /* owned; reset for each row */
+    struct tt_arena *kept;        /* owned: labels and selectors of ClusterRoles */
+    struct rbac_array labels;     /* yyjson_val * per role; NULL if none */
+    struct rbac_array aggregated; /* struct aggregated */
+    struct rbac_array marks;      /* uint64_t per entry of bindings */
 };
 struct aggregated {
     uint32_t role;         /* index in roles */
@@ -36,7 +34,7 @@ struct aggregated {
 static void *push(struct rbac_array *array)
 {
     if (array->count == array->capacity) {
-        array->capacity = array->capacity > 0 ? array->capacity * 2 : 64;
+        array->capacity = array->capacity > 0 ? array->capacity * 2 : 8;
         array->items = tt_xrealloc(array->items, array->capacity * array->element_size);
     }
     void *element = (char *)array->items + array->count++ * array->element_size;
@@ -235,12 +233,12 @@ static void add_role(struct builder *b, const struct tt_item *item)
     uint32_t index = count_of(&rbac->roles);
     yyjson_val *rule;
     size_t i, n;
-    struct rbac_role role = {.item = tt_item_ref(item), .url_at = count_of(&rbac->urls)};
-    uint32_t id = intern(&b->role_keys, rbac->arena, 0, item->key);
+    struct rbac_role role = {.item = item, .url_at = count_of(&rbac->urls)};
+    uint32_t id = intern(&rbac->role_keys, rbac->arena, 0, item->key);
     TT_ASSERT(id == index + 1);
     yyjson_val **labels = push(&b->labels);
-    if (has_members(tt_json_get(root, "metadata.labels")) ||
-        has_members(yyjson_obj_get(root, "aggregationRule"))) {
+    if (rbac->cluster == NULL && (has_members(tt_json_get(root, "metadata.labels")) ||
+                                  has_members(yyjson_obj_get(root, "aggregationRule")))) {
         root = read_row(b->kept, item);
         *labels = tt_json_get(root, "metadata.labels");
     }
@@ -272,7 +270,7 @@ static const struct aggregated *aggregated_of(const struct builder *b, uint32_t 
     return NULL;
 }
 
-/* Marks the ClusterRoles that match the selectors. ClusterRoles come first in `roles`. */
+/* Marks the ClusterRoles that match the selectors. */
 static void select_roles(struct builder *b, yyjson_val *selectors, uint8_t *marks)
 {
     yyjson_val *const *labels = b->labels.items;
@@ -343,6 +341,12 @@ static bool subject_of(struct builder *b, yyjson_val *subject, struct tt_str bin
     return ns.len > 0;
 }
 
+/* Returns the number by which bindings refer to the first role of an index. */
+static uint32_t first_role(const struct tt_rbac *rbac)
+{
+    return rbac->cluster != NULL ? count_of(&rbac->cluster->roles) : 0;
+}
+
 static bool role_of(struct builder *b, yyjson_val *root, struct tt_str ns, uint32_t *ret_role)
 {
     bool is_role = tt_str_eq_c(tt_json_get_str(root, "roleRef.kind"), "Role");
@@ -354,8 +358,9 @@ static bool role_of(struct builder *b, yyjson_val *root, struct tt_str ns, uint3
     if ((is_role && ns.len == 0) || tt_key_object(&key, &ref, NULL) != TT_OK) {
         return false;
     }
-    uint32_t id = rbac_string_find(&b->role_keys, 0, tt_buf_view(&key));
-    *ret_role = id - 1;
+    const struct tt_rbac *owner = is_role || b->rbac->cluster == NULL ? b->rbac : b->rbac->cluster;
+    uint32_t id = rbac_string_find(&owner->role_keys, 0, tt_buf_view(&key));
+    *ret_role = first_role(owner) + id - 1;
     return id != 0;
 }
 
@@ -368,9 +373,6 @@ static void add_binding(struct builder *b, const struct tt_item *item)
     if (!tt_key_parse(item->key, &ref) || !role_of(b, root, ref.ns, &role)) {
         return;
     }
-    uint32_t ns = ref.ns.len > 0 ? intern(&rbac->strings, rbac->arena, RBAC_NAMESPACE, ref.ns) : 0;
-    uint64_t ns_hash = ref.ns.len > 0 ? rbac_hash(RBAC_NAMESPACE, ref.ns) : 0;
-    *(const struct tt_item **)push(&rbac->held) = tt_item_ref(item);
     size_t i, n;
     yyjson_val *value;
     yyjson_arr_foreach(yyjson_obj_get(root, "subjects"), i, n, value)
@@ -381,8 +383,8 @@ static void add_binding(struct builder *b, const struct tt_item *item)
             uint32_t id = intern(&rbac->strings, rbac->arena, space, name);
             uint32_t subject = rbac_subject_id(id, space == RBAC_GROUP);
             *(struct rbac_binding *)push(&rbac->bindings) =
-                (struct rbac_binding){rbac_key(subject, ns), item, role};
-            *(uint64_t *)push(&b->marks) = rbac_mark(rbac_hash(space, name), ns_hash);
+                (struct rbac_binding){subject, item, role};
+            *(uint64_t *)push(&b->marks) = rbac_hash(space, name);
         }
     }
 }
@@ -396,12 +398,13 @@ static int cmp_binding(const void *a, const void *b)
     return tt_str_cmp(x->item->key, y->item->key);
 }
 
-/* Sorts the entries and keeps the first one for each subject, namespace and role, so that the cost
+/* Sorts the entries and keeps the first one for each subject and role, so that the cost
  * of a lookup does not grow with repeated bindings of a role. */
 static void index_bindings(struct tt_rbac *rbac)
 {
     struct rbac_binding *all = rbac->bindings.items;
-    TT_AUTO_FREE uint64_t *last_keys = tt_xcalloc(rbac->roles.count + 1, sizeof *last_keys);
+    TT_AUTO_FREE uint64_t *last_keys =
+        tt_xcalloc(first_role(rbac) + rbac->roles.count + 1, sizeof *last_keys);
     uint32_t kept = 0;
     if (rbac->bindings.count > 0) {
         qsort(all, rbac->bindings.count, sizeof *all, cmp_binding);
@@ -435,8 +438,9 @@ static void mark_bindings(struct tt_rbac *rbac, const struct rbac_array *from)
 
 /* ---- construction ---- */
 
-static void each_row(struct builder *b, const char *resource,
-                     void (*add)(struct builder *b, const struct tt_item *item))
+/* Retains the rows of a resource and returns their range in rbac->held. */
+static struct rbac_run hold_rows(struct tt_rbac *rbac, struct tt_version *version,
+                                 const char *resource)
 {
     const struct tt_object_ref ref = {TT_STR(TT_RBAC_GROUP), tt_str_c(resource), TT_STR(""),
                                       TT_STR("")};
@@ -448,22 +452,42 @@ static void each_row(struct builder *b, const char *resource,
     TT_ASSERT(r == TT_OK);
     tt_key_prefix_end(tt_buf_view(&from), &to);
     struct tt_scan *scan = NULL;
-    r = tt_scan_new(b->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
+    r = tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
     TT_ASSERT(r == TT_OK); /* a version's own revision is never compacted */
-    const struct tt_item *item;
-    while ((item = tt_scan_next(scan))) {
-        tt_arena_reset(b->scratch);
-        add(b, item);
+    struct rbac_run run = {count_of(&rbac->held), 0};
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL; run.count++) {
+        *(const struct tt_item **)push(&rbac->held) = tt_item_ref(item);
     }
     tt_scan_free(scan);
+    return run;
 }
 
-static struct tt_rbac *rbac_alloc(struct tt_version *version)
+/* Assigns a range of held rows to their namespaces. The rows of a namespace are adjacent. */
+static void divide_rows(struct tt_rbac *rbac, struct rbac_run rows, bool are_roles)
+{
+    const struct tt_item *const *held = rbac->held.items;
+    for (uint32_t i = rows.at; i < rows.at + rows.count; i++) {
+        struct tt_object_ref ref;
+        if (!tt_key_parse(held[i]->key, &ref) || ref.ns.len == 0) {
+            continue;
+        }
+        uint32_t id = intern(&rbac->strings, rbac->arena, RBAC_NAMESPACE, ref.ns);
+        if (id > rbac->namespaces.count) {
+            (void)push(&rbac->namespaces); /* zeroed */
+        }
+        struct rbac_namespace *ns = (struct rbac_namespace *)rbac->namespaces.items + id - 1;
+        struct rbac_run *run = are_roles ? &ns->roles : &ns->bindings;
+        run->at = run->count == 0 ? i : run->at;
+        run->count = i + 1 - run->at;
+    }
+}
+
+static struct tt_rbac *rbac_alloc(void)
 {
     struct tt_rbac *rbac = TT_NEW(struct tt_rbac);
     atomic_init(&rbac->refs, 1);
-    rbac->revision = tt_version_revision(version);
-    rbac->arena = tt_arena_new(CHUNK_SIZE, ARENA_MAX);
+    rbac->arena = tt_arena_new(TEXT_CHUNK_SIZE, ARENA_MAX);
+    rbac->namespaces.element_size = sizeof(struct rbac_namespace);
     rbac->ids.element_size = sizeof(uint32_t);
     rbac->rules.element_size = sizeof(struct rbac_rule);
     rbac->links.element_size = sizeof(struct rbac_link);
@@ -473,35 +497,69 @@ static struct tt_rbac *rbac_alloc(struct tt_version *version)
     rbac->held.element_size = sizeof(const struct tt_item *);
     (void)push(&rbac->links); /* index 0 terminates a chain */
     strings_grow(&rbac->strings);
+    strings_grow(&rbac->role_keys);
     return rbac;
 }
 
-struct tt_rbac *tt_rbac_new(struct tt_version *version)
+/* Compiles two ranges of the cluster's held rows into `rbac`. */
+static void compile(struct tt_rbac *rbac, struct rbac_run roles, struct rbac_run bindings)
 {
-    struct tt_rbac *rbac = rbac_alloc(version);
+    const struct tt_item *const *held = (rbac->cluster != NULL ? rbac->cluster : rbac)->held.items;
     struct builder b = {.rbac = rbac,
-                        .version = version,
                         .scratch = tt_arena_new(CHUNK_SIZE, ARENA_MAX),
                         .kept = tt_arena_new(CHUNK_SIZE, ARENA_MAX),
                         .labels.element_size = sizeof(yyjson_val *),
                         .aggregated.element_size = sizeof(struct aggregated),
                         .marks.element_size = sizeof(uint64_t)};
-    strings_grow(&b.role_keys);
-    each_row(&b, "clusterroles", add_role);
+    for (uint32_t i = 0; i < roles.count; i++) {
+        tt_arena_reset(b.scratch);
+        add_role(&b, held[roles.at + i]);
+    }
     for (size_t i = 0; i < b.aggregated.count; i++) {
         aggregate(&b, (const struct aggregated *)b.aggregated.items + i);
     }
-    each_row(&b, "roles", add_role);
-    each_row(&b, "clusterrolebindings", add_binding);
-    each_row(&b, "rolebindings", add_binding);
+    for (uint32_t i = 0; i < bindings.count; i++) {
+        tt_arena_reset(b.scratch);
+        add_binding(&b, held[bindings.at + i]);
+    }
     index_bindings(rbac);
     mark_bindings(rbac, &b.marks);
     rbac->every_resource = rbac_string_find(&rbac->strings, RBAC_RESOURCE, TT_STR("*"));
-    tt_free(b.role_keys.slots);
     tt_free(b.labels.items);
     tt_free(b.aggregated.items);
     tt_free(b.marks.items);
     tt_arena_free(b.scratch);
     tt_arena_free(b.kept);
+}
+
+struct tt_rbac *tt_rbac_new(struct tt_version *version)
+{
+    struct tt_rbac *rbac = rbac_alloc();
+    rbac->revision = tt_version_revision(version);
+    struct rbac_run roles = hold_rows(rbac, version, "clusterroles");
+    compile(rbac, roles, hold_rows(rbac, version, "clusterrolebindings"));
+    divide_rows(rbac, hold_rows(rbac, version, "roles"), true);
+    divide_rows(rbac, hold_rows(rbac, version, "rolebindings"), false);
     return rbac;
+}
+
+const struct tt_rbac *rbac_namespace_get(const struct tt_rbac *cluster, struct tt_str ns)
+{
+    uint32_t id = ns.len > 0 ? rbac_string_find(&cluster->strings, RBAC_NAMESPACE, ns) : 0;
+    if (id == 0) {
+        return NULL;
+    }
+    struct rbac_namespace *entry = (struct rbac_namespace *)cluster->namespaces.items + id - 1;
+    struct tt_rbac *published = atomic_load_explicit(&entry->index, memory_order_acquire);
+    if (published != NULL) {
+        return published;
+    }
+    struct tt_rbac *built = rbac_alloc(); /* without a lock, so that no thread waits for another */
+    built->cluster = cluster;
+    compile(built, entry->roles, entry->bindings);
+    if (atomic_compare_exchange_strong(&entry->index, &published, built)) {
+        return built;
+    }
+    tt_rbac_unref(built);
+    return published;
 }

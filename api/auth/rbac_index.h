@@ -2,8 +2,11 @@
  * builds it and rbac.c reads it.
  *
  *   strings   text → ID, with one ID space per use
- *   spans     (subject, namespace) → bindings
+ *   spans     subject → bindings
  *   chains    (role, resource) → the role's rules that name the resource
+ *
+ * The cluster's index holds ClusterRoles and ClusterRoleBindings. Each namespace has an index of
+ * the same type, which the first query for that namespace builds (ADR 0393).
  *
  * Its size is linear in the size of the rows, because rules are not expanded.
  *
@@ -80,16 +83,20 @@ struct rbac_url {
     uint32_t rule;      /* rule that supplies the verbs */
 };
 struct rbac_role {
-    const struct tt_item *item; /* retained */
+    const struct tt_item *item; /* retained by the cluster's index */
     struct rbac_run parts;      /* constituent roles; itself if not aggregated */
     uint32_t url_at, url_count; /* range in urls */
 };
 struct rbac_binding {
-    uint64_t key;               /* subject and namespace (0 for cluster-wide) */
-    const struct tt_item *item; /* retained once, in tt_rbac.held */
-    uint32_t role;              /* index in roles */
+    uint64_t key;               /* see rbac_subject_id */
+    const struct tt_item *item; /* retained by the cluster's index */
+    uint32_t role;              /* index in the cluster's roles, followed by the namespace's */
 };
-/* A bit filter over bound (subject, namespace) pairs. A clear bit rules out a binding with one
+struct rbac_namespace {
+    struct rbac_run roles, bindings; /* ranges of the cluster's tt_rbac.held */
+    _Atomic(struct tt_rbac *) index; /* owned; NULL until it is needed */
+};
+/* A bit filter over bound subjects. A clear bit rules out a binding with one
  * access to a small array, which ends almost all lookups. */
 struct rbac_marks {
     uint64_t *words;   /* owned */
@@ -103,16 +110,18 @@ struct rbac_array {
 };
 
 struct tt_rbac {
-    atomic_uint refs;            /* freed at 0 */
-    uint64_t revision;           /* of the source version */
-    struct tt_arena *arena;      /* owned; holds the strings */
-    struct rbac_strings strings; /* every text that a rule or subject names */
-    struct rbac_pairs spans;     /* (subject, namespace) → first binding, count */
-    struct rbac_marks marks;     /* filter over the keys of spans */
-    uint32_t every_resource;     /* ID of "*"; 0 if it occurs in no rule */
-    struct rbac_pairs chains;    /* (role + 1, resource) → first link */
-    /* Held retains the binding rows. */
-    struct rbac_array ids, rules, links, urls, roles, bindings, held;
+    atomic_uint refs;              /* freed at 0 */
+    uint64_t revision;             /* of the source version */
+    struct tt_arena *arena;        /* owned; holds the strings */
+    struct rbac_strings strings;   /* every text that a rule or subject names */
+    struct rbac_pairs spans;       /* subject → first binding, count */
+    struct rbac_marks marks;       /* filter over the keys of spans */
+    uint32_t every_resource;       /* ID of "*"; 0 if it occurs in no rule */
+    struct rbac_pairs chains;      /* (role + 1, resource) → first link */
+    struct rbac_strings role_keys; /* maps a key to its index in roles + 1, in space 0 */
+    const struct tt_rbac *cluster; /* borrowed; NULL in the cluster's index */
+    /* Held retains all rows. Namespaces are ordered by their ID in strings. */
+    struct rbac_array ids, rules, links, urls, roles, bindings, held, namespaces;
 };
 
 /* Returns a subject ID that is odd for groups and even for users, so that they never collide. */
@@ -127,12 +136,9 @@ uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space sp
 const struct rbac_pair *rbac_pair_find(const struct rbac_pairs *pairs, uint64_t key);
 uint64_t rbac_hash(enum rbac_space space, struct tt_str text);
 uint64_t rbac_mix(uint64_t key);
-/* Returns the hash that selects the bit of a (subject, namespace) pair in the filter over role
- * bindings. Both arguments are rbac_hash values; `ns` is 0 for cluster-wide. */
-static inline uint64_t rbac_mark(uint64_t subject, uint64_t ns)
-{
-    return rbac_mix(subject + ns * 3);
-}
+/* Returns the index of a namespace, borrowed from `cluster`, or NULL if it has no rows. */
+const struct tt_rbac *rbac_namespace_get(const struct tt_rbac *cluster, struct tt_str ns);
+/* Returns the filter's word for `mark`, the rbac_hash of a subject. */
 static inline uint64_t *rbac_mark_word(const struct rbac_marks *marks, uint64_t mark)
 {
     return &marks->words[(mark >> 6) & (marks->word_count - 1)];

@@ -3,7 +3,7 @@
  * cache the token.
  *
  * "Unchanged" compares one number, the newest revision among the rows that the token depends on, so
- * nothing is parsed. The objects are still parsed every API_BEARER_RECHECK_MS, because an object
+ * nothing is parsed. The objects are still checked every API_BEARER_RECHECK_MS, because an object
  * that is being deleted is valid only until its grace period ends.
  *
  * Failure: the local version may be stale, so a token whose key or objects are missing is rejected
@@ -46,6 +46,7 @@ static void bearer_unref(struct api_bearer *bearer)
 void api_bearers_init(struct api_bearers *bearers)
 {
     bearers->cache = tt_map_new(API_BEARERS_MAX, NULL);
+    bearers->objects = tt_token_cache_new();
     tt_list_init(&bearers->lru);
     tt_list_init(&bearers->requests);
 }
@@ -63,6 +64,7 @@ void api_bearers_fini(struct api_bearers *bearers)
         evict(bearers, TT_CONTAINER_OF(bearers->lru.next, struct api_bearer, lru));
     }
     tt_map_free(bearers->cache);
+    tt_map_free(bearers->objects);
     tt_token_keys_free(bearers->keys);
 }
 
@@ -132,7 +134,7 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
         r = tt_account_token_read(arena, keys, text, wall_ms, ret_token, err);
     }
     const struct tt_token_source source = {version, config->sealer, objects, wall_ms};
-    return r ? r : tt_token_check(&source, ret_token, err);
+    return r ? r : tt_token_check_cached(&source, worker->bearers.objects, ret_token, err);
 }
 
 /* Revalidates a cached token's expiry, key and objects. */
@@ -161,7 +163,7 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
     }
     TT_AUTO(tt_arena) objects = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
     const struct tt_token_source source = {version, config->sealer, objects, wall_ms};
-    r = tt_token_check(&source, &bearer->token, err);
+    r = tt_token_check_cached(&source, worker->bearers.objects, &bearer->token, err);
     if (r == TT_OK) {
         bearer->stamp = stamp;
         bearer->checked_ms = now_ms;

@@ -5,8 +5,20 @@
  * Happy path for agents: the changes since the last tick are scanned for deleted pods. Watches with
  * the same namespace and node are authorized again and ended if denied, well within a second. (A
  * pod's node and references never change.) Failure: if the history was truncated by a snapshot,
- * every guarded watch is authorized again. */
+ * every guarded watch is authorized again.
+ *
+ * A namespace's admin controls the number of streams and the cost of authorizing each. Streams
+ * that exceed a budget are ended, so that their clients reconnect and are charged for the check. */
 #include "api/serve/worker.h"
+
+#include "base/intmath.h"
+
+enum {
+    BUDGET_MS = 100,     /* CPU time per account and namespace for one check of all streams */
+    PAUSE_FACTOR = 9,    /* the checks take a tenth of the thread */
+    PAUSE_MS_MAX = 2000, /* bounds the delay of a revocation */
+    BUDGETS_MAX = 1 << 16,
+};
 
 static void mark(struct api_guards *guards, const struct tt_object_ref *pod, struct tt_str bytes)
 {
@@ -61,6 +73,50 @@ static void reauthorize(struct tt_list *requests, struct tt_version *version)
     }
 }
 
+/* Authorizes a user's stream again. `spent` holds nanoseconds by account and namespace. The first
+ * check of each is free, because it may compile the namespace's roles. */
+static bool is_still_allowed(struct api_request *rq, struct tt_version *version,
+                             struct tt_map *spent)
+{
+    const uint64_t id[] = {rq->account, tt_cpu_account(rq->path.ns)};
+    const struct tt_str key = tt_str((const char *)id, sizeof id);
+    uint64_t *spent_ns = rq->account != TT_CPU_EXEMPT ? tt_map_get(spent, key) : NULL;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (spent_ns == NULL) {
+        spent_ns = TT_NEW(uint64_t);
+        if (rq->account == TT_CPU_EXEMPT || tt_map_set(spent, key, spent_ns, NULL) != TT_OK) {
+            tt_free(spent_ns);
+        }
+        return api_authorize(rq, version, &err) == TT_OK;
+    }
+    uint64_t began_ns = tt_clock_thread_ns();
+    bool is_allowed =
+        *spent_ns < (uint64_t)BUDGET_MS * 1000000 && api_authorize(rq, version, &err) == TT_OK;
+    *spent_ns += tt_clock_thread_ns() - began_ns;
+    return is_allowed;
+}
+
+static void reauthorize_users(struct tt_api_worker *worker, struct tt_version *version)
+{
+    struct tt_list *requests = &worker->guards.by_rbac, *next;
+    struct tt_map *spent = tt_map_new(BUDGETS_MAX, tt_free);
+    uint64_t began_ns = tt_clock_thread_ns();
+    for (struct tt_list *node = requests->next; node != requests; node = next) {
+        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
+        next = node->next;
+        bool is_due = rq->guard_due;
+        rq->guard_due = false;
+        if (is_due && !is_still_allowed(rq, version, spent)) {
+            api_stream_revoke(rq);
+        }
+    }
+    tt_map_free(spent);
+    uint64_t used_ms = (tt_clock_thread_ns() - began_ns) / 1000000;
+    worker->guards.rbac_due_ms =
+        api_now_ms(worker) + tt_u64_min(used_ms * PAUSE_FACTOR, PAUSE_MS_MAX);
+}
+
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
 {
     struct api_guards *guards = &worker->guards;
@@ -69,7 +125,9 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
         mark_all(&guards->by_rbac);
         guards->rbac_revision = known;
     }
-    reauthorize(&guards->by_rbac, version);
+    if (!tt_list_empty(&guards->by_rbac) && api_now_ms(worker) >= guards->rbac_due_ms) {
+        reauthorize_users(worker, version);
+    }
     uint64_t revision = tt_version_revision(version);
     if (revision < guards->revision) {
         return; /* a snapshot is being installed; decide afterwards */

@@ -61,6 +61,7 @@ struct api_guards {
     uint64_t revision;       /* changes are processed up to here */
     struct tt_list by_rbac;  /* users' streams, which depend on RBAC */
     uint64_t rbac_revision;  /* RBAC index revision of the last check */
+    uint64_t rbac_due_ms;    /* monotonic; earliest time of the next check */
 };
 /* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
  * one of the server's file descriptors (tunnels.c). */

@@ -16,6 +16,8 @@ struct accounts {
     struct tt_controller base; /* first member */
     struct tt_cell *ca_bundle; /* kept; holds a struct tt_ca_bundle */
     struct tt_ca_bundle ca;    /* snapshot for the current pass */
+    uint64_t ca_hash;          /* of the newest bundle that a pass has read */
+    uint64_t ca_revision;      /* the store revision of the first such pass */
 };
 
 static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
@@ -105,16 +107,34 @@ struct sweep {
     struct tt_pass *pass;  /* borrowed */
 };
 
+/* Reports whether the namespace's own key is reconciled with the current CA anyway. The sweep omits
+ * such a namespace, because a tenant that keeps changing the ConfigMap would fail every commit. */
+static bool has_changed_since_ca(const struct sweep *sweep, struct tt_str ns)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("configmaps"), .ns = ns, .name = TT_STR(TT_ROOT_CA_CONFIG)};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(sweep->pass->version, tt_buf_view(&key))
+                                     : NULL;
+    return item != NULL && item->mod_revision > sweep->self->ca_revision;
+}
+
 static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
 {
     struct sweep *sweep = ctx;
-    if (tt_str_eq_c(ns->ref.name, MARKER)) {
+    if (tt_str_eq_c(ns->ref.name, MARKER) || has_changed_since_ca(sweep, ns->ref.name)) {
         return TT_OK;
     }
     if (sweep->pass->write_count >= WRITES_MAX || tt_pass_is_full(sweep->pass)) {
         return TT_FAIL(err, TT_EBUSY, "more namespaces will be updated in the next pass");
     }
-    return ensure(sweep->self, sweep->pass, ns, err);
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = ensure(sweep->self, sweep->pass, ns, &why);
+    /* A quota or a full share must not block other namespaces. The namespace's own key retries. */
+    return r == TT_OK || r == TT_EFORBIDDEN ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
 static bool is_done(struct accounts *self, struct tt_pass *pass)
@@ -134,6 +154,11 @@ static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *
     struct tt_view ns;
     int r = TT_OK;
     tt_cell_read(self->ca_bundle, &self->ca);
+    uint64_t ca_hash = tt_str_hash(tt_str(self->ca.text, self->ca.size));
+    if (ca_hash != self->ca_hash) {
+        self->ca_hash = ca_hash;
+        self->ca_revision = tt_version_revision(pass->version);
+    }
     if (tt_str_eq_c(key, MARKER)) {
         const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
         struct sweep sweep = {self, pass};

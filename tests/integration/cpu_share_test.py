@@ -3,6 +3,12 @@
 
 Usage: cpu_share_test.py [--seed N] [unittest arguments]
 """
+import contextlib
+import http.client
+import itertools
+import os
+import resource
+import select
 import unittest
 
 from cluster import Client, Cluster, free_ports, run_tests, wait_for
@@ -61,6 +67,67 @@ class CpuShare(unittest.TestCase):
         self.assertIn("tutti_api_throttled_total 1\n", admin.call("GET", "/metrics").text)
         wait_for("a ThrottlingException", is_signer_throttled, step_s=0)
         wait_for("the refill", lambda: self.signer.call("ListStateMachines")[0] == 200)
+
+    def watch(self, context, account, **spec):
+        """Opens a watch with a new token and returns its response."""
+        path = f"{NS}/serviceaccounts/{account}/token"
+        token = self.admin.call("POST", path, {"spec": spec}).json["status"]["token"]
+        connection = Client(self.admin.port, context).open()
+        self.addCleanup(connection.close)
+        headers = {"Authorization": f"Bearer {token}"}
+        connection.request("GET", f"{NS}/limitranges?watch=1", headers=headers)
+        response = connection.getresponse()
+        self.assertEqual(response.status, 200)
+        return response
+
+    def cpu_s(self):
+        with open(f"/proc/{self.cluster.leader().process.pid}/stat") as file:
+            fields = file.read().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def test_tokens_of_a_large_account_are_rechecked_without_parsing_it(self):
+        self.admin, context = self.enterContext(self.cluster.client()), self.cluster.context("")
+        for _ in range(100):
+            self.watch(context, "planner")
+        large = {"metadata": {"name": "planner"}, "secrets": [{"name": "a"}] * 50000}
+        self.cluster.call("PUT", f"{NS}/serviceaccounts/planner", large)
+        began_s = self.cpu_s()
+        for _ in range(5):  # each revocation waits for one recheck of all tokens
+            self.cluster.call("POST", f"{NS}/secrets", {"metadata": {"name": "s"}}, codes=(201,))
+            watch = self.watch(context, "signer", boundObjectRef={"kind": "Secret", "name": "s"})
+            self.cluster.call("DELETE", f"{NS}/secrets/s")
+            with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+                watch.read()
+        self.assertLess(self.cpu_s() - began_s, 1)
+
+    def test_watches_that_are_expensive_to_authorize_are_closed(self):
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+        self.admin, context = self.enterContext(self.cluster.client()), self.cluster.context("")
+        groups = ("serviceaccounts", "serviceaccounts:default", "authenticated")
+        subjects = [{"kind": "Group", "name": f"system:{name}"} for name in groups]
+        rule = {"verbs": ["watch"], "apiGroups": [""], "resources": ["limitranges", "*"]}
+        role = {"metadata": {"name": "slow"}, "rules": [{**rule, "resourceNames": ["a"]}] * 8000}
+        self.cluster.call("POST", BINDINGS.replace("rolebindings", "roles"), role, codes=(201,))
+
+        def bind(name, kind, role_name, to):
+            binding = {"metadata": {"name": name}, "roleRef": {"kind": kind, "name": role_name}}
+            self.cluster.call("POST", BINDINGS, {**binding, "subjects": to}, codes=(201,))
+
+        bind("slow", "Role", "slow", subjects)
+        bind("view", "ClusterRole", "view", subjects[2:])
+        poll, numbers = select.poll(), itertools.count()
+
+        def is_any_closed():
+            name = f"a{next(numbers)}"
+            account = {"metadata": {"name": name}}
+            self.cluster.call("POST", f"{NS}/serviceaccounts", account, codes=(201,))
+            for _ in range(50):
+                poll.register(self.watch(context, name).fileno(), select.POLLIN)
+            bind(name, "ClusterRole", "view", [])
+            return poll.poll(300)  # these watches receive nothing but their end
+
+        wait_for("a closed watch", is_any_closed, step_s=0)
 
 
 if __name__ == "__main__":

@@ -600,12 +600,40 @@ class Deputies(unittest.TestCase):
         self.forbidden("2000 rules", "POST", roles, named("more", rules=[one] * 2), user="ann")
         self.call("PUT", f"{roles}/many", named("many", rules=[one] * 2000), user="ann")
         self.call("DELETE", f"{roles}/many", user="ann")
+        wide = [{**one, "resourceNames": ["x"] * 16000}]
+        self.call("POST", roles, named("wide", rules=wide), user="ann")
+        self.forbidden("30000 entries", "POST", roles, named("wider", rules=wide), user="ann")
         large = [{**one, "resourceNames": ["x" * 800000]}]
         for name in "ab":
             self.call("POST", roles, named(name, rules=large), user="ann")
         self.forbidden("2 MiB", "POST", roles, named("c", rules=large), user="ann")
         self.call("POST", roles, named("c", rules=large))
         self.call("PUT", f"{roles}/c", named("c", rules=[one]), user="ann")
+
+    def test_rbac_limit_holds_for_concurrent_writes_and_stacks(self):
+        roles = f"{RBAC}/namespaces/{self.ns}/roles"
+        self.grant_admin()
+        rules = [rule("", "pods", "get")] * 1100
+        clients = [self.enterContext(self.cluster.client(user="ann")) for _ in range(8)]
+        for client in clients:
+            client.call("GET", "/version")
+        leader = self.cluster.leader()
+        leader.pause()
+        try:
+            for i, client in enumerate(clients):
+                body = json.dumps(named(f"r{i}", rules=rules), separators=(",", ":"))
+                client.connection.request("POST", roles, body, {"Content-Type": "application/json"})
+        finally:
+            leader.resume()
+        codes = sorted(client.connection.getresponse().status for client in clients)
+        self.assertEqual(codes, [201] + [403] * 7)
+        item = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": rules[:500]}
+        both = stack("both", *({"name": f"s{i}", "object": item} for i in range(2)))
+        self.call("POST", self.stacks, both, user="ann")
+        wait_for(
+            "the rejection",
+            lambda: "2000 rules" in json.dumps(self.call("GET", f"{self.stacks}/both")),
+        )
 
     def test_rbac_work_is_bounded(self):
         """Repeated subjects and resources cost nothing, and a Stack's roles share one budget."""

@@ -10,16 +10,17 @@
  * Failure: 403 naming the first missing permission, as in Kubernetes. Without escalate or bind, a
  * role that expands to more than CHECKS_MAX permissions is rejected.
  *
- * The plugin also limits a namespace's Roles and RoleBindings, because every change rebuilds the
- * index that all namespaces share, and every permission check may visit all of their rules. */
+ * The plugin also limits a namespace's Roles and RoleBindings, because one request compiles them in
+ * a single step, and every permission check may visit all of their rules. */
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
 
 enum { CHECKS_MAX = 20000, RULE_SHOWN_MAX = 512 };
 enum {
-    NAMESPACE_MIB_MAX = 2,      /* of Roles and RoleBindings */
-    NAMESPACE_RULES_MAX = 2000, /* in Roles; a Role without rules counts as one */
+    NAMESPACE_MIB_MAX = 2,         /* of Roles and RoleBindings */
+    NAMESPACE_RULES_MAX = 2000,    /* in Roles; a Role without rules counts as one */
+    NAMESPACE_ENTRIES_MAX = 30000, /* in the lists of all rules; bounds the time to compile them */
     /* The work of one request, which may be a Stack or a plan with many roles, in rules visited. */
     WORK_MAX = 20000000,
     CHECK_WORK_MIN = 100, /* of one check in a namespace with few rules */
@@ -228,7 +229,7 @@ static int admit_binding(struct checker *checker, const struct tt_object *object
 /* ---- limits of a namespace ---- */
 
 struct usage {
-    size_t bytes, rules;
+    size_t bytes, rules, entries;
 };
 struct totals {
     struct tt_arena *scratch; /* borrowed */
@@ -237,43 +238,108 @@ struct totals {
     struct usage all, own;    /* of the namespace, and of the stored object at `key` */
 };
 
-static size_t rule_count(size_t listed)
+/* Returns the usage of a stored or encoded object. An unreadable Role has no rules. */
+static struct usage usage_in(struct tt_arena *scratch, struct tt_str text, bool is_role)
 {
-    return listed > 0 ? listed : 1;
+    struct usage usage = {.bytes = text.len};
+    yyjson_doc *doc = NULL;
+    tt_arena_reset(scratch);
+    if (!is_role || tt_json_read(scratch, text, &doc, NULL) != TT_OK) {
+        return usage;
+    }
+    size_t i, n;
+    yyjson_val *rule;
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "rules"), i, n, rule)
+    {
+        usage.rules++;
+        usage.entries += count_of(rule, "verbs") + count_of(rule, "apiGroups") +
+                         count_of(rule, "resources") + count_of(rule, "resourceNames");
+    }
+    usage.rules += usage.rules == 0;
+    return usage;
+}
+
+static struct usage sum_of(struct usage a, struct usage b)
+{
+    return (struct usage){a.bytes + b.bytes, a.rules + b.rules, a.entries + b.entries};
 }
 
 static int count_item(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct totals *totals = ctx;
-    struct usage usage = {.bytes = item->value.bytes.len};
-    yyjson_doc *doc = NULL;
-    (void)err; /* an unreadable Role has no rules */
-    tt_arena_reset(totals->scratch);
-    if (totals->has_rules &&
-        tt_json_read(totals->scratch, item->value.bytes, &doc, NULL) == TT_OK) {
-        usage.rules = rule_count(count_of(yyjson_doc_get_root(doc), "rules"));
-    }
-    totals->all.bytes += usage.bytes;
-    totals->all.rules += usage.rules;
+    const struct usage usage = usage_in(totals->scratch, item->value.bytes, totals->has_rules);
+    (void)err; /* it cannot fail */
+    totals->all = sum_of(totals->all, usage);
     if (tt_str_eq(item->key, totals->key)) {
         totals->own = usage;
     }
     return TT_OK;
 }
 
-static struct usage usage_of(const struct tt_object *object)
+static struct usage usage_of(struct tt_arena *scratch, const struct tt_object *object)
 {
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_buf_init(&text, 2 * TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, object->root);
-    size_t listed = yyjson_mut_arr_size(yyjson_mut_obj_get(object->root, "rules"));
-    return (struct usage){tt_buf_ok(&text) ? text.len : TT_OBJECT_SIZE_MAX,
-                          tt_str_eq_c(object->kind->plural, "roles") ? rule_count(listed) : 0};
+    return tt_buf_ok(&text)
+               ? usage_in(scratch, tt_buf_view(&text), tt_str_eq_c(object->kind->plural, "roles"))
+               : (struct usage){.bytes = 2 * TT_OBJECT_SIZE_MAX + 1};
 }
 
-static bool grows_beyond(size_t all, size_t before, size_t after, size_t limit)
+static size_t growth_of(size_t before, size_t after)
 {
-    return after > before && all + (after - before) > limit;
+    return after > before ? after - before : 0;
+}
+
+static bool is_beyond_limits(struct usage all, struct usage growth)
+{
+    return (growth.bytes > 0 && all.bytes + growth.bytes > (size_t)NAMESPACE_MIB_MAX << 20) ||
+           (growth.rules > 0 && all.rules + growth.rules > NAMESPACE_RULES_MAX) ||
+           (growth.entries > 0 && all.entries + growth.entries > NAMESPACE_ENTRIES_MAX);
+}
+
+#define GROWTH_ROWS "t/rbac-growth/"
+
+/* Returns the transaction's write of a growth row, or NULL. */
+static const struct tt_txn_op *growth_op(const struct tt_admission *admission)
+{
+    for (size_t i = 0; i < admission->extra_op_count; i++) {
+        if (tt_str_starts(admission->extra_ops[i].key, TT_STR(GROWTH_ROWS))) {
+            return &admission->extra_ops[i];
+        }
+    }
+    return NULL;
+}
+
+/* Writes the namespace's growth row, so that concurrent writes conflict and are checked again. A
+ * reconcile pass admits several objects for one transaction, so the row holds their growth so far,
+ * which is added to *all. A transaction has one such row, for the first namespace that it grows. */
+static int reserve(struct checker *checker, struct usage growth, struct usage *all)
+{
+    struct tt_admission *admission = checker->admission;
+    const struct tt_txn_op *earlier = growth_op(admission);
+    const char *key = tt_arena_printf(admission->arena, GROWTH_ROWS "%.*s",
+                                      TT_STR_ARG(tt_object_namespace(checker->object)));
+    if (key != NULL && earlier != NULL &&
+        (admission->subject != NULL || !tt_str_eq_c(earlier->key, key))) {
+        return TT_OK;
+    }
+    uint64_t counts[3] = {0};
+    struct tt_str rest = earlier != NULL ? earlier->value.bytes : TT_STR(""), word;
+    for (size_t i = 0; i < 3 && tt_str_cut(&rest, ' ', &word); i++) {
+        (void)tt_str_to_u64(word, &counts[i]); /* written below */
+    }
+    const struct usage pending = {counts[0], counts[1], counts[2]}, total = sum_of(pending, growth);
+    *all = sum_of(*all, pending);
+    const char *text =
+        tt_arena_printf(admission->arena, "%zu %zu %zu ", total.bytes, total.rules, total.entries);
+    if (key == NULL || text == NULL) {
+        return TT_TOO_LARGE(checker->err, "the request");
+    }
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = tt_str_c(key),
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
+    return tt_admission_add_op(admission, &put, checker->err);
 }
 
 /* Rejects growth beyond the namespace's limits, and derives check_work from its rules. Stacks and
@@ -299,18 +365,22 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
         return r;
     }
     checker->check_work = totals.all.rules > CHECK_WORK_MIN ? totals.all.rules : CHECK_WORK_MIN;
-    const struct usage before = old != NULL ? usage_of(old) : totals.own;
-    const struct usage after = usage_of(checker->object);
-    if (grows_beyond(totals.all.bytes, before.bytes, after.bytes,
-                     (size_t)NAMESPACE_MIB_MAX << 20) ||
-        grows_beyond(totals.all.rules, before.rules, after.rules, NAMESPACE_RULES_MAX)) {
+    const struct usage before = old != NULL ? usage_of(scratch, old) : totals.own;
+    const struct usage after = usage_of(scratch, checker->object);
+    const struct usage growth = {growth_of(before.bytes, after.bytes),
+                                 growth_of(before.rules, after.rules),
+                                 growth_of(before.entries, after.entries)};
+    r = growth.bytes + growth.rules + growth.entries > 0 ? reserve(checker, growth, &totals.all)
+                                                         : TT_OK;
+    if (r == TT_OK && is_beyond_limits(totals.all, growth)) {
         return TT_FAIL(checker->err, TT_EFORBIDDEN,
                        "%s is forbidden: the Roles and RoleBindings of a namespace are limited to "
-                       "%d MiB and %d rules: delete unused ones, or bind groups and ClusterRoles",
+                       "%d MiB and %d rules with %d entries: delete unused ones, or bind groups "
+                       "and ClusterRoles",
                        admission_title(checker->object, admission->arena), NAMESPACE_MIB_MAX,
-                       NAMESPACE_RULES_MAX);
+                       NAMESPACE_RULES_MAX, NAMESPACE_ENTRIES_MAX);
     }
-    return TT_OK;
+    return r;
 }
 
 /* Admits a write. The writer grants all rules, including those that `old` already has. */

@@ -13,7 +13,10 @@
  *
  * Uncertainty never deletes a pod: durations count only time that this leader observed (nodes.h),
  * and a server that was suspended starts over like a new leader. */
+#include <stdlib.h>
+
 #include "base/map.h"
+#include "base/siphash.h"
 #include "lib/json/build.h"
 #include "model/object/deletion.h"
 #include "reconciler/containers/containers.h"
@@ -32,6 +35,8 @@ enum {
     RECHECK_MS = 5000,    /* for an unhealthy node */
     SUSPENDED_MS = 30000, /* a longer gap between passes: this server was suspended */
     MISSING_MS = 40000,
+    BATCH_PODS_MIN = 16, /* from this many pods on a node, new ones share a pass */
+    BATCH_MS = 2000,
 };
 
 struct node_controller {
@@ -61,8 +66,6 @@ struct node_pass {
     size_t taint_count;
     bool is_partitioned; /* lifecycle taints do not evict */
     size_t evicted;      /* in this pass; at most EVICT_MAX */
-    int result;          /* the first error */
-    struct tt_err *err;  /* borrowed; describes `result` */
 };
 
 static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
@@ -238,8 +241,14 @@ static int evict(struct node_pass *rec, const struct tt_view *pod, struct tt_err
         return TT_FAIL(err, TT_EBUSY, "more pods will be evicted in the next pass");
     }
     if (rec->node.item == NULL) {
-        rec->evicted++;
-        return tt_pass_delete(rec->pass, pod, 0, err); /* no agent is left to stop it */
+        if (tt_view_is_deleting(pod) &&
+            tt_view_i64(pod, "metadata.deletionGracePeriodSeconds", 0) == 0 &&
+            yyjson_arr_size(tt_json_get(pod->root, "metadata.finalizers")) > 0) {
+            return TT_OK; /* only its finalizers remain */
+        }
+        int r = tt_pass_delete(rec->pass, pod, 0, err); /* no agent is left to stop it */
+        rec->evicted = rec->pass->write_count;
+        return r;
     }
     if (tt_view_is_deleting(pod) || tolerates_taints(rec, pod)) {
         return TT_OK;
@@ -254,25 +263,60 @@ static int evict(struct node_pass *rec, const struct tt_view *pod, struct tt_err
     return r;
 }
 
-static void visit_pod(void *ctx, struct tt_str key)
+struct ranked_pod {
+    uint64_t rank;     /* equal within a namespace */
+    struct tt_str key; /* borrowed from the index */
+};
+struct ranking {
+    struct ranked_pod *pods; /* borrowed */
+    size_t count;
+    uint64_t seed;
+};
+
+static void rank_pod(void *ctx, struct tt_str key)
 {
-    struct node_pass *rec = ctx;
-    const struct tt_item *item = tt_version_get(rec->pass->version, key);
-    struct tt_view pod;
-    if (rec->result != TT_OK || item == NULL) {
-        return;
-    }
-    rec->result = tt_pass_peek(rec->pass, item, &pod, rec->err);
-    if (rec->result == TT_OK) {
-        rec->result = evict(rec, &pod, rec->err);
+    struct ranking *ranking = ctx;
+    struct tt_object_ref ref;
+    if (tt_key_parse(key, &ref)) {
+        ranking->pods[ranking->count++] =
+            (struct ranked_pod){(tt_keyed_hash(ref.ns) | 1) * ranking->seed, key};
     }
 }
 
+static int compare_pods(const void *a, const void *b)
+{
+    const struct ranked_pod *x = a, *y = b;
+    return x->rank != y->rank ? (x->rank < y->rank ? -1 : 1) : tt_str_cmp(x->key, y->key);
+}
+
+static int visit_pod(struct node_pass *rec, struct tt_str key, struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(rec->pass->version, key);
+    struct tt_view pod;
+    if (item == NULL) {
+        return TT_OK;
+    }
+    int r = tt_pass_peek(rec->pass, item, &pod, err);
+    return r == TT_OK ? evict(rec, &pod, err) : r;
+}
+
+/* Evicts the pods of one random namespace that has any to evict, so that a tenant whose pods keep
+ * changing or exhaust the pass cannot block the others. */
 static int evict_all(struct node_pass *rec, struct tt_err *err)
 {
-    rec->err = err;
-    tt_index_each(rec->self->pods, rec->name, visit_pod, rec);
-    return rec->result;
+    TT_AUTO_FREE struct ranked_pod *pods =
+        tt_xcalloc(tt_index_count(rec->self->pods, rec->name) + 1, sizeof *pods);
+    struct ranking ranking = {.pods = pods, .seed = tt_rng_below(&rec->pass->rng, UINT64_MAX) | 1};
+    tt_index_each(rec->self->pods, rec->name, rank_pod, &ranking);
+    qsort(pods, ranking.count, sizeof *pods, compare_pods);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < ranking.count; i++) {
+        bool is_next_namespace = rec->evicted > 0 && pods[i].rank != pods[i - 1].rank;
+        r = is_next_namespace ? TT_EBUSY : visit_pod(rec, pods[i].key, err);
+    }
+    return r != TT_OK && rec->evicted > 0
+               ? TT_FAIL(err, TT_EBUSY, "more pods will be evicted in the next pass")
+               : r;
 }
 
 /* Records an Event that eviction is suspended, once per failure of the node. */
@@ -430,11 +474,15 @@ static void observe_pod(struct node_controller *self, const struct tt_change *ch
     if (change->prev != NULL) {
         tt_index_remove(self->pods, before, change->prev->key);
     }
+    if (tt_index_count(self->pods, before) == 0 && tt_map_get(self->untainted, before) == NULL) {
+        tt_observe_add(observer, before, 0); /* forgets a missing node */
+    }
     if (now.len > 0) {
         tt_index_add(self->pods, now, change->item->key);
     }
     if (now.len > 0 && tt_map_get(self->untainted, now) == NULL) {
-        tt_observe_add(observer, now, 0);
+        tt_observe_add(observer, now,
+                       tt_index_count(self->pods, now) >= BATCH_PODS_MIN ? BATCH_MS : 0);
     }
 }
 

@@ -9,7 +9,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { TAINTS_MAX = 16, FAILURE_WINDOW_MS = 10 * 60 * 1000 };
+enum { TAINTS_MAX = 16, MISSING_MAX = 1 << 20, FAILURE_WINDOW_MS = 10 * 60 * 1000 };
 
 struct taint_record {
     uint64_t id;
@@ -24,20 +24,23 @@ struct node_record {
     enum health health;                     /* as last set by the controller */
     uint64_t failed_ms;                     /* wall time of the failure */
     bool is_reported;                       /* the partition was reported for this failure */
-    uint64_t missing_ms;                    /* monotonic; first found missing; 0: it exists */
     struct taint_record taints[TAINTS_MAX]; /* further taints always have age 0 */
     size_t taint_count;
 };
 struct nodes {
     struct tt_map *by_name; /* owned; name to struct node_record */
-    size_t healthy;         /* nodes with HEALTH_OK */
-    uint64_t partition_ms;  /* monotonic; last detected partition; 0: never */
+    /* Owned; name to the monotonic time when it was first found missing. It is separate because a
+     * pod can name any node. */
+    struct tt_map *missing;
+    size_t healthy;        /* nodes with HEALTH_OK */
+    uint64_t partition_ms; /* monotonic; last detected partition; 0: never */
 };
 
 struct nodes *nodes_new(size_t count_max)
 {
     struct nodes *nodes = TT_NEW(struct nodes);
     nodes->by_name = tt_map_new(count_max, tt_free);
+    nodes->missing = tt_map_new(MISSING_MAX, tt_free);
     return nodes;
 }
 
@@ -45,6 +48,7 @@ void nodes_free(struct nodes *nodes)
 {
     if (nodes != NULL) {
         tt_map_free(nodes->by_name);
+        tt_map_free(nodes->missing);
         tt_free(nodes);
     }
 }
@@ -78,6 +82,7 @@ void nodes_forget(struct nodes *nodes, struct tt_str name)
         set_health(nodes, record, HEALTH_UNKNOWN);
         (void)tt_map_remove(nodes->by_name, name); /* found above */
     }
+    (void)tt_map_remove(nodes->missing, name); /* may be absent */
 }
 
 enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
@@ -89,7 +94,7 @@ enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
     if (record == NULL) {
         return NODE_UNCONFIRMED;
     }
-    record->missing_ms = 0;
+    (void)tt_map_remove(nodes->missing, name); /* may be absent */
     if (!record->is_watched || lease->revision > record->revision) {
         record->is_renewed = record->is_watched;
         record->is_watched = true;
@@ -197,14 +202,15 @@ uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id
 
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
 {
-    struct node_record *record = record_of(nodes, name);
-    if (record == NULL) {
-        return 0;
+    uint64_t *since_ms = tt_map_get(nodes->missing, name);
+    if (since_ms != NULL) {
+        return now_ms - *since_ms;
     }
-    set_health(nodes, record, HEALTH_UNKNOWN);
-    if (record->missing_ms == 0) {
-        /* A recreated node starts without history. */
-        *record = (struct node_record){.missing_ms = now_ms};
+    nodes_forget(nodes, name); /* a recreated node starts without history */
+    since_ms = TT_NEW(uint64_t);
+    *since_ms = now_ms;
+    if (tt_map_set(nodes->missing, name, since_ms, NULL) != TT_OK) {
+        tt_free(since_ms);
     }
-    return now_ms - record->missing_ms;
+    return 0;
 }

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/auth/rbac.h"
+#include "api/auth/rbac_index.h"
 #include "base/rng.h"
 #include "tests/support/default_rbac.h"
 
@@ -384,6 +384,22 @@ static void a_binding_without_its_role_gives_nothing(void **state)
     store_fixture_fini(&f);
 }
 
+static void namespace_is_compiled_only_for_its_own_queries(void **state)
+{
+    (void)state;
+    struct store_fixture f;
+    store_fixture_init(&f);
+    (void)store_fixture_put(&f, KEY("rolebindings/x/b"), BINDS("gone"));
+    (void)store_fixture_put(&f, KEY("rolebindings/y/b"), BINDS("gone"));
+    struct tt_rbac *rbac = rbac_of(&f);
+    assert_false(allows(rbac, "joe", "get", "pods", "y", "a"));
+    struct rbac_namespace *entries = rbac->namespaces.items;
+    assert_null(atomic_load(&entries[0].index));
+    assert_non_null(atomic_load(&entries[1].index));
+    tt_rbac_unref(rbac);
+    store_fixture_fini(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -391,6 +407,7 @@ int main(void)
         cmocka_unit_test(aggregated_role_has_only_selected_rules),
         cmocka_unit_test(verbs_beyond_bitmask_are_distinguished),
         cmocka_unit_test(a_binding_without_its_role_gives_nothing),
+        cmocka_unit_test(namespace_is_compiled_only_for_its_own_queries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

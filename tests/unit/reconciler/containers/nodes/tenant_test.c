@@ -1,0 +1,85 @@
+/* Tests that the pods of one namespace cannot keep the node controller from serving the others. */
+#include "tests/unit/reconciler/containers/nodes.h"
+
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/nodes/nodes.h"
+
+static void add_bound_pod(struct world *world, const char *ns, int number, const char *finalizers)
+{
+    char json[256];
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"p%d\",\"finalizers\":[%s]},\"spec\":{\"nodeName\":"
+                   "\"gone\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                   number, finalizers);
+    world_create(world, "v1", "Pod", ns, json);
+}
+
+/* Runs passes for the node until it has been missing long enough, and commits those that do not
+ * write a pod of `contested`, as if a tenant changed these pods all the time. */
+static void reconcile_missing(struct world *world, const char *contested)
+{
+    const struct tt_str key = TT_STR("gone");
+    for (int i = 0; i < 60; i++) {
+        world->now_ms += 2000;
+        world_observe(world);
+        struct tt_pass *pass = world_pass_for(world, 0, key);
+        int r = tt_controller_reconcile(world->controllers[0], pass, key, NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        for (size_t k = 0; k < pass->write_count; k++) {
+            if (tt_str_find_str(pass->writes[k].key, tt_str_c(contested)) >= 0) {
+                tt_pass_truncate(pass, 0);
+            }
+        }
+        world_commit(world, pass);
+    }
+}
+
+static void assert_evicted_despite(int pod_count, const char *contested)
+{
+    struct world *world = world_new();
+    world_add(world, tt_node_controller_new());
+    for (int i = 0; i < pod_count; i++) {
+        add_bound_pod(world, "attacker", i, "\"example.com/stay\"");
+    }
+    add_bound_pod(world, "default", 0, "");
+    reconcile_missing(world, contested);
+    assert_string_equal(node_of(world, "p0"), "-");
+    world_free(world);
+}
+
+static void pods_with_finalizers_do_not_block_eviction(void **state)
+{
+    (void)state;
+    assert_evicted_despite(101, "/none/");
+}
+
+static void changing_pods_do_not_block_eviction(void **state)
+{
+    (void)state;
+    assert_evicted_despite(1, "/attacker/");
+}
+
+static void missing_nodes_leave_room_for_real_ones(void **state)
+{
+    (void)state;
+    struct nodes *nodes = nodes_new(1);
+    const struct node_lease lease = {.revision = 1, .duration_ms = 1000};
+    uint64_t left_ms;
+    assert_int_equal(nodes_missing_ms(nodes, TT_STR("invented"), 1), 0);
+    assert_int_equal(nodes_check_lease(nodes, TT_STR("real"), &lease, 1, &left_ms),
+                     NODE_UNCONFIRMED);
+    assert_int_equal(nodes_check_lease(nodes, TT_STR("real"), &lease, 2000, &left_ms),
+                     NODE_UNREACHABLE);
+    assert_int_equal(nodes_missing_ms(nodes, TT_STR("invented"), 2001), 2000);
+    nodes_free(nodes);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pods_with_finalizers_do_not_block_eviction),
+        cmocka_unit_test(changing_pods_do_not_block_eviction),
+        cmocka_unit_test(missing_nodes_leave_room_for_real_ones),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

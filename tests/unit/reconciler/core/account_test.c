@@ -1,0 +1,58 @@
+/* Tests that one namespace cannot keep a new CA from reaching the others. */
+#include "tests/unit/reconciler/settle.h"
+
+#include "reconciler/core/core.h"
+
+static void set_ca(struct tt_cell *cell, const char *text)
+{
+    TT_AUTO_FREE struct tt_ca_bundle *bundle = TT_NEW(struct tt_ca_bundle);
+    bundle->size = strlen(text);
+    memcpy(bundle->text, text, bundle->size);
+    tt_cell_write(cell, bundle);
+}
+
+static void change_data(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "data.other", TT_STR("x")));
+}
+
+/* Runs the pass that updates all namespaces, and discards it. It must update only the victim and
+ * kube-system, and also the namespace "busy" if `is_busy_included`. */
+static void assert_sweep(struct world *world, bool is_busy_included)
+{
+    const struct tt_str key = TT_STR("kube-system");
+    struct tt_pass *pass = world_pass_for(world, 0, key);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, NULL), 0);
+    assert_true(tt_pass_has_written(pass, TT_STR("o/core/configmaps/victim/kube-root-ca.crt")));
+    assert_int_equal(pass->write_count, 2 + is_busy_included);
+    tt_pass_free(pass);
+}
+
+static void new_ca_passes_full_and_busy_namespaces(void **state)
+{
+    (void)state;
+    struct tt_cell *ca = tt_cell_new(sizeof(struct tt_ca_bundle));
+    struct world *world = world_new();
+    set_ca(ca, "first");
+    world_add(world, tt_account_controller_new(ca));
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"kube-system\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"busy\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"full\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"victim\"}}");
+    world_settle(world);
+    world_delete(world, world_ref("", "configmaps", "full", "kube-root-ca.crt"));
+    world_create(world, "v1", "ResourceQuota", "full",
+                 "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"configmaps\":\"0\"}}}");
+    set_ca(ca, "second");
+    assert_sweep(world, true);
+    world_edit(world, world_ref("", "configmaps", "busy", "kube-root-ca.crt"), change_data);
+    assert_sweep(world, false);
+    world_free(world);
+    tt_cell_free(ca);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(new_ca_passes_full_and_busy_namespaces)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
