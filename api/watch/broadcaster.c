@@ -10,17 +10,19 @@
 #include "api/watch/broadcaster.h"
 
 #include "api/watch/event.h"
+#include "api/watch/shares.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/keys.h"
 
 enum {
     BUCKETS_MAX = 1 << 20,
-    CLIENTS_MAX = 1 << 20,
     WATCHES_PER_CLIENT = 1000,
     STEP_CHANGES = 4096, /* changes or objects per step of one watch */
     STEP_SIZE = 1 << 20, /* bytes of objects per step, which a selector may parse */
     STEPS_PER_WORK = 16,
+    LIVE_SLICE_MS = 50, /* per account and version; generous, as catching up shares no lines */
+    WORK_SLICE_MS = 2,  /* per account and tt_broadcaster_work */
     STALL_MS = 4500, /* plus one tick: closed within 5 s */
     BOOKMARK_MS = 1000,
     BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
@@ -35,13 +37,10 @@ struct bucket {
     struct tt_str scope;    /* map key; stored after the struct */
     struct tt_str keys;     /* key prefix: scope without the node name */
 };
-struct client {
-    uint32_t count; /* open watches */
-};
 struct tt_watch {
     struct tt_list in_bucket;           /* in bucket->watches */
     struct tt_list in_all;              /* in the `all` or `dead` list */
-    struct tt_list in_work;             /* in the `work` list; unlinked if not runnable */
+    struct watch_member member; /* runnable while listing or catching, unless blocked */
     struct tt_broadcaster *broadcaster; /* owner */
     struct bucket *bucket;              /* set by join */
     enum watch_state state;             /* NEW until run; DEAD until freed */
@@ -50,11 +49,11 @@ struct tt_watch {
     struct watch_filter filter;         /* the caller's selectors; unused when DEAD */
     struct watch_form form;             /* columns is set until the first line */
     struct tt_watch_sink sink;          /* the caller's; unused when DEAD */
-    char *client;                       /* key in the `clients` map */
     struct tt_scan *scan;               /* while listing */
     const struct tt_item *pending;      /* listed item that the sink rejected; borrowed */
     uint64_t list_revision;             /* revision of the listed version */
     uint64_t sent;                      /* changes up to here were sent or filtered out */
+    size_t uncharged_size; /* bytes sent since the last charge */
     uint64_t blocked_ms;                /* when the sink became full; valid if blocked */
     uint64_t deadline_ms;               /* 0: none */
     uint64_t bookmark_ms;               /* when the next bookmark is due */
@@ -67,9 +66,8 @@ struct tt_broadcaster {
     struct tt_store *store;       /* borrowed; read when catching up */
     const struct tt_clock *clock; /* borrowed; times stalls and bookmarks */
     struct tt_map *buckets;       /* scope -> struct bucket */
-    struct tt_map *clients;       /* identity -> struct client */
+    struct watch_shares *shares; /* owned; clients, accounts and runnable watches */
     struct tt_list all;           /* by in_all; watches that are not dead */
-    struct tt_list work;          /* by in_work; listing or catching, not blocked */
     struct tt_list dead;          /* by in_all; freed by sweep */
     struct watch_context shared;  /* for the change being published */
     struct watch_context private; /* for listing and catching watches */
@@ -78,32 +76,23 @@ struct tt_broadcaster {
     size_t count;                 /* length of `all` */
     size_t node_buckets;          /* number of per-node buckets */
     struct tt_buf scope;          /* scratch key for per-node lookups */
-    uint32_t per_client_max;      /* watch limit; never 0 */
     unsigned walking;             /* > 0: a traversal defers freeing */
 };
 
-static void free_client(void *value)
-{
-    tt_free(value);
-}
-
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
-                                          const struct tt_clock *clock,
+                                          const struct tt_clock *clock, struct tt_cpu_share *cpu,
                                           uint32_t watches_per_client_max)
 {
     struct tt_broadcaster *broadcaster = TT_NEW(struct tt_broadcaster);
     broadcaster->store = store;
     broadcaster->clock = clock;
     broadcaster->buckets = tt_map_new(BUCKETS_MAX, NULL);
-    broadcaster->clients = tt_map_new(CLIENTS_MAX, free_client);
+    broadcaster->shares = watch_shares_new(clock, cpu, watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT);
     tt_list_init(&broadcaster->all);
-    tt_list_init(&broadcaster->work);
     tt_list_init(&broadcaster->dead);
     tt_buf_init(&broadcaster->scope, 2 * TT_OBJECT_KEY_SIZE_MAX);
     watch_context_init(&broadcaster->shared, sealer, clock);
     watch_context_init(&broadcaster->private, sealer, clock);
-    broadcaster->per_client_max =
-        watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT;
     struct tt_version *version = tt_store_version(store);
     broadcaster->revision = tt_version_revision(version);
     tt_version_unref(version);
@@ -122,25 +111,15 @@ static void bucket_leave(struct tt_watch *watch)
     watch->bucket = NULL;
 }
 
-static void client_leave(struct tt_watch *watch)
-{
-    struct tt_str name = tt_str_c(watch->client);
-    struct client *client = tt_map_get(watch->broadcaster->clients, name);
-    TT_ASSERT(client != NULL && client->count > 0);
-    if (--client->count == 0) {
-        (void)tt_map_remove(watch->broadcaster->clients, name); /* known to exist */
-    }
-}
-
 static void watch_free(struct tt_watch *watch)
 {
     tt_list_remove(&watch->in_all);
-    tt_list_remove(&watch->in_work);
-    client_leave(watch);
-    bucket_leave(watch);
+    watch_shares_leave(watch->broadcaster->shares, &watch->member);
+    if (watch->bucket) {
+        bucket_leave(watch);
+    }
     tt_scan_free(watch->scan);
     tt_kinds_unref(watch->kinds);
-    tt_free(watch->client);
     tt_free(watch);
 }
 
@@ -150,7 +129,7 @@ static void watch_kill(struct tt_watch *watch)
     TT_ASSERT(watch->state != STATE_DEAD);
     watch->state = STATE_DEAD;
     tt_list_remove(&watch->in_all);
-    tt_list_remove(&watch->in_work);
+    tt_list_remove(&watch->member.in_work);
     tt_list_push_back(&broadcaster->dead, &watch->in_all);
     broadcaster->count--;
 }
@@ -192,7 +171,7 @@ void tt_broadcaster_free(struct tt_broadcaster *broadcaster)
     watch_context_fini(&broadcaster->private);
     tt_buf_fini(&broadcaster->scope);
     tt_map_free(broadcaster->buckets);
-    tt_map_free(broadcaster->clients);
+    watch_shares_free(broadcaster->shares);
     tt_free(broadcaster);
 }
 
@@ -227,7 +206,7 @@ static void block(struct tt_watch *watch)
         watch->blocked = true;
         watch->blocked_ms = tt_clock_ms(watch->broadcaster->clock);
     }
-    tt_list_remove(&watch->in_work);
+    tt_list_remove(&watch->member.in_work);
 }
 
 /* Sends an ERROR event and ends the watch at the next tick, outside any traversal. */
@@ -276,19 +255,33 @@ static int send_change(struct tt_watch *watch, struct watch_context *context)
     if (!line) {
         return TT_OK;
     }
+    size_t size = line->size;
     r = send_line(watch, line, false);
     if (r == TT_OK) {
+        watch->uncharged_size += size;
         watch->form.columns = false;
         watch->resume_revision = context->revision;
     }
     return r;
 }
 
+/* Calls send_change for a watch that watch_shares_admit has admitted, and charges its account. */
+static int send_charged(struct tt_watch *watch, struct watch_context *context)
+{
+    int r = send_change(watch, context);
+    watch_shares_charge(watch->broadcaster->shares, &watch->member, watch->uncharged_size);
+    watch->uncharged_size = 0;
+    return r;
+}
+
+static bool admit(const struct tt_watch *watch)
+{
+    return watch_shares_admit(watch->broadcaster->shares, &watch->member);
+}
+
 static void make_runnable(struct tt_watch *watch)
 {
-    if (watch->in_work.next == &watch->in_work) {
-        tt_list_push_back(&watch->broadcaster->work, &watch->in_work);
-    }
+    watch_shares_enqueue(watch->broadcaster->shares, &watch->member);
 }
 
 /* Seeks to the changes after revision. History treats 0 as "the oldest retained", but for a watch
@@ -319,12 +312,17 @@ static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
         if (watch->state != STATE_LIVE || revision <= watch->sent) {
             continue;
         }
-        if (send_change(watch, &broadcaster->shared)) {
-            watch->state = STATE_CATCHING;
-            watch->sent = revision - 1;
+        bool is_admitted = admit(watch);
+        if (is_admitted && send_charged(watch, &broadcaster->shared) == TT_OK) {
+            watch->sent = revision;
+            continue;
+        }
+        watch->state = STATE_CATCHING;
+        watch->sent = revision - 1;
+        if (is_admitted) {
             block(watch);
         } else {
-            watch->sent = revision;
+            make_runnable(watch);
         }
     }
 }
@@ -361,6 +359,7 @@ static void feed(struct tt_broadcaster *broadcaster, const struct tt_change *cha
         return;
     }
     watch_context_set(&broadcaster->shared, change);
+    watch_shares_skip(broadcaster->shares);
     size_t name_at = key.len - ref.name.len;
     size_t resource_end = name_at - ref.ns.len - 1;
     feed_bucket(broadcaster, tt_str_head(key, resource_end));
@@ -402,6 +401,7 @@ void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_versio
         all_catch_up(broadcaster);
     } else {
         struct tt_change change;
+        watch_shares_turn(broadcaster->shares, LIVE_SLICE_MS);
         while (tt_history_next(version, &cursor, &change)) {
             feed(broadcaster, &change);
         }
@@ -426,7 +426,7 @@ static void expire(struct tt_watch *watch, uint64_t compacted)
 static void go_live(struct tt_watch *watch)
 {
     watch->state = STATE_LIVE;
-    tt_list_remove(&watch->in_work);
+    tt_list_remove(&watch->member.in_work);
 }
 
 /* Catches up by one bounded step. The watch stays on the work list while changes remain. */
@@ -454,10 +454,14 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         if (!tt_str_starts(key, scope) || (exact && key.len != scope.len)) {
             continue;
         }
+        if (!admit(watch)) {
+            watch->sent = change.revision - 1;
+            return;
+        }
         size += change.item ? change.item->value.bytes.len : 0;
         size += change.prev ? change.prev->value.bytes.len : 0;
         watch_context_set(&broadcaster->private, &change);
-        if (send_change(watch, &broadcaster->private)) {
+        if (send_charged(watch, &broadcaster->private)) {
             watch->sent = change.revision - 1;
             block(watch);
             return;
@@ -488,7 +492,7 @@ static void finish_listing(struct tt_watch *watch)
 static void step_listing(struct tt_watch *watch)
 {
     struct tt_broadcaster *broadcaster = watch->broadcaster;
-    for (size_t i = 0, size = 0; i < STEP_CHANGES / 16 && size < STEP_SIZE; i++) {
+    for (size_t i = 0, size = 0; i < STEP_CHANGES / 16 && size < STEP_SIZE && admit(watch); i++) {
         const struct tt_item *item = watch->pending ? watch->pending : tt_scan_next(watch->scan);
         watch->pending = NULL;
         if (!item) {
@@ -498,7 +502,7 @@ static void step_listing(struct tt_watch *watch)
         size += item->value.bytes.len;
         struct tt_change change = {.revision = item->mod_revision, .item = item};
         watch_context_set(&broadcaster->private, &change);
-        if (send_change(watch, &broadcaster->private)) {
+        if (send_charged(watch, &broadcaster->private)) {
             watch->pending = item;
             block(watch);
             return;
@@ -508,30 +512,32 @@ static void step_listing(struct tt_watch *watch)
 
 static void step(struct tt_watch *watch, struct tt_version *version)
 {
+    (void)admit(watch); /* its account has time left; the charge includes scanning history */
     if (watch->state == STATE_LISTING) {
         step_listing(watch);
     }
     if (watch->state == STATE_CATCHING && !watch->blocked) {
         step_catching(watch, version);
     }
+    watch_shares_charge(watch->broadcaster->shares, &watch->member, 0);
 }
 
 bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster)
 {
-    return !tt_list_empty(&broadcaster->work);
+    return watch_shares_has_work(broadcaster->shares);
 }
 
 bool tt_broadcaster_work(struct tt_broadcaster *broadcaster)
 {
-    if (tt_list_empty(&broadcaster->work)) {
+    if (!tt_broadcaster_has_work(broadcaster)) {
         return false;
     }
     struct tt_version *version = tt_store_version(broadcaster->store);
     broadcaster->walking++;
-    for (unsigned i = 0; i < STEPS_PER_WORK && !tt_list_empty(&broadcaster->work); i++) {
-        struct tt_list *node = tt_list_pop_front(&broadcaster->work);
-        tt_list_push_back(&broadcaster->work, node); /* round robin */
-        step(TT_CONTAINER_OF(node, struct tt_watch, in_work), version);
+    watch_shares_turn(broadcaster->shares, WORK_SLICE_MS);
+    struct watch_member *next;
+    for (unsigned i = 0; i < STEPS_PER_WORK && (next = watch_shares_next(broadcaster->shares)); i++) {
+        step(TT_CONTAINER_OF(next, struct tt_watch, member), version);
     }
     watch_context_clear(&broadcaster->private);
     broadcaster->walking--;
@@ -596,27 +602,6 @@ static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_er
     return TT_OK;
 }
 
-static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err *err)
-{
-    struct tt_broadcaster *broadcaster = watch->broadcaster;
-    struct client *client = tt_map_get(broadcaster->clients, name);
-    if (client && client->count >= broadcaster->per_client_max) {
-        return TT_FAIL(err, TT_EBUSY, "too many watches: this client already has %u open",
-                       client->count);
-    }
-    if (!client) {
-        client = TT_NEW(struct client);
-        int r = tt_map_set(broadcaster->clients, name, client, err);
-        if (r) {
-            tt_free(client);
-            return r;
-        }
-    }
-    client->count++;
-    watch->client = tt_xstrndup(name.ptr ? name.ptr : "", name.len);
-    return TT_OK;
-}
-
 static int seek_start(struct tt_watch *watch, const struct tt_watch_config *config,
                       struct tt_err *err)
 {
@@ -641,27 +626,13 @@ static int seek_start(struct tt_watch *watch, const struct tt_watch_config *conf
     return tt_scan_new(config->version, from, tt_buf_view(&to), 0, &watch->scan, err);
 }
 
-static void watch_discard(struct tt_watch *watch)
-{
-    tt_scan_free(watch->scan);
-    if (watch->bucket) {
-        bucket_leave(watch);
-    }
-    if (watch->client) {
-        client_leave(watch);
-    }
-    tt_kinds_unref(watch->kinds);
-    tt_free(watch->client);
-    tt_free(watch);
-}
-
 static int join(struct tt_watch *watch, const struct tt_watch_config *config, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf scope;
     tt_buf_init(&scope, TT_OBJECT_KEY_SIZE_MAX);
     int r = build_scope(watch, config->ns, &scope, err);
     if (r == TT_OK) {
-        r = client_join(watch, config->client, err);
+        r = watch_shares_join(watch->broadcaster->shares, &watch->member, config, err);
     }
     if (r == TT_OK) {
         r = bucket_join(watch, tt_buf_view(&scope), err);
@@ -692,11 +663,10 @@ int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_con
     watch->last_bookmark_ms = tt_clock_ms(broadcaster->clock);
     watch->bookmark_ms = watch->last_bookmark_ms + BOOKMARK_MS;
     tt_list_init(&watch->in_all);
-    tt_list_init(&watch->in_work);
     tt_list_init(&watch->in_bucket);
     int r = join(watch, config, err);
     if (r) {
-        watch_discard(watch);
+        watch_free(watch);
         return r;
     }
     tt_list_push_back(&broadcaster->all, &watch->in_all);
@@ -786,6 +756,7 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 
 void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms)
 {
+    watch_shares_tick(broadcaster->shares);
     broadcaster->walking++;
     struct tt_list *next;
     for (struct tt_list *node = broadcaster->all.next; node != &broadcaster->all; node = next) {

@@ -7,7 +7,8 @@
  *   live       fed by the broadcaster
  * A live watch returns to catching when its client's backlog is full: events are never queued here,
  * but reread from history. A client that accepts nothing for 5 s is disconnected with a BOOKMARK of
- * the last revision that it fully received.
+ * the last revision that it fully received. A live watch also returns to catching when its account
+ * has used up its CPU time (shares.h).
  *
  * Ownership: the broadcaster owns a watch from its start until `ended` is called; the caller owns
  * the sink's context.
@@ -24,6 +25,7 @@
 #include "model/schema/registry.h"
 
 struct tt_broadcaster;
+struct tt_cpu_share;
 struct tt_watch;
 
 /* The destination of a watch's events. */
@@ -64,6 +66,7 @@ struct tt_watch_config {
     bool initial_end_bookmark; /* end the list with a k8s.io/initial-events-end bookmark */
     uint64_t deadline_ms;      /* monotonic; the watch then ends cleanly */
     struct tt_str client;      /* identity, for the per-client limit */
+    uint64_t account;          /* charged for its CPU time (base/cpu_share.h) */
     struct tt_watch_sink sink; /* copied; its ctx must outlive the watch */
 };
 
@@ -71,7 +74,7 @@ struct tt_watch_config {
  * arguments must outlive it, and `sealer` (decrypts stored objects) may be NULL. A
  * watches_per_client_max of 0 means 1,000. */
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
-                                          const struct tt_clock *clock,
+                                          const struct tt_clock *clock, struct tt_cpu_share *cpu,
                                           uint32_t watches_per_client_max);
 /* Frees the broadcaster. Remaining watches are freed without calling `ended`, so call
  * tt_broadcaster_close first. Accepts NULL. */
@@ -96,8 +99,8 @@ bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
 /* Sends the changes since the last published revision to the live watches. Does nothing if
  * `version` is not newer. A watch whose sink is full gets them later, from history. */
 void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);
-/* Sends the bookmarks that are due, and ends the watches that are stalled or past their deadline.
- * Call it periodically with the monotonic time. */
+/* Sends the bookmarks that are due, ends the watches that are stalled or past their deadline, and
+ * resumes paused ones. Call it periodically with the monotonic time. */
 void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms);
 /* Ends every watch and calls its sink's `ended` callback, at server shutdown. Does not free the
  * broadcaster. */

@@ -1,6 +1,8 @@
 /* Registers the controllers of this folder. */
 #include "reconciler/containers/containers.h"
 
+#include "reconciler/containers/scheduler/scheduler.h"
+
 static struct tt_controller *create_pod_cidr(const struct tt_domain_env *env)
 {
     return tt_pod_cidr_controller_new(env->pod_cidr);
@@ -9,6 +11,11 @@ static struct tt_controller *create_pod_cidr(const struct tt_domain_env *env)
 static struct tt_controller *create_api_service(const struct tt_domain_env *env)
 {
     return tt_api_service_controller_new(env->cluster);
+}
+
+static struct tt_controller *create_scheduler(void)
+{
+    return scheduler_new_metered(tt_clock_real());
 }
 
 static const struct tt_controller_entry controllers[] = {
@@ -20,7 +27,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_disruption_controller_new},
     {TT_ENGINE_MAIN, .create = tt_job_controller_new},
     {TT_ENGINE_MAIN, .create = tt_cronjob_controller_new},
-    {TT_ENGINE_MAIN, .create = tt_scheduler_controller_new},
+    {TT_ENGINE_MAIN, .create = create_scheduler},
     {TT_ENGINE_MAIN, .create = tt_volume_controller_new},
     {TT_ENGINE_MAIN, .create = tt_node_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_pod_cidr},

@@ -174,6 +174,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .initial_end_bookmark = query->send_initial_events && query->bookmarks,
         .deadline_ms = watch_deadline(rq),
         .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
+        .account = rq->account,
         .sink = {.write = sink_write, .ended = sink_ended, .convert = sink_convert, .ctx = rq},
     };
     if (!tt_table_include_parse(query->include_object, &config.include)) {
@@ -259,7 +260,7 @@ static int open_watches(struct tt_api_worker *worker, void **ret_state, struct t
     uv_loop_t *uv = tt_loop_uv(worker->loop);
     struct watches *watches = TT_NEW(struct watches);
     watches->worker = worker;
-    watches->broadcaster = tt_broadcaster_new(config->store, config->sealer, config->clock, 0);
+    watches->broadcaster = tt_broadcaster_new(config->store, config->sealer, config->clock, worker->cpu, 0);
     (void)uv_prepare_init(uv, &watches->turn); /* cannot fail */
     (void)uv_idle_init(uv, &watches->work);    /* cannot fail */
     watches->turn.data = watches;

@@ -72,6 +72,38 @@ struct affinity affinity_of(const struct tt_view *pod)
         .preferred = yyjson_obj_get(nodes, "preferredDuringSchedulingIgnoredDuringExecution")};
 }
 
+static size_t term_cost(yyjson_val *term)
+{
+    enum { VALUES_PER_COST = 32 };
+    yyjson_val *lists[] = {yyjson_obj_get(term, "matchExpressions"),
+                           yyjson_obj_get(term, "matchFields")};
+    yyjson_val *requirement;
+    size_t cost = 1, i, n;
+    for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
+        yyjson_arr_foreach(lists[k], i, n, requirement)
+        {
+            cost += 1 + yyjson_arr_size(yyjson_obj_get(requirement, "values")) / VALUES_PER_COST;
+        }
+    }
+    return cost;
+}
+
+size_t affinity_cost(const struct tt_view *pod)
+{
+    const struct affinity affinity = affinity_of(pod);
+    yyjson_val *term;
+    size_t cost = yyjson_arr_size(tt_json_get(pod->root, "spec.tolerations")), i, n;
+    yyjson_arr_foreach(yyjson_obj_get(affinity.required, "nodeSelectorTerms"), i, n, term)
+    {
+        cost += term_cost(term);
+    }
+    yyjson_arr_foreach(affinity.preferred, i, n, term)
+    {
+        cost += term_cost(yyjson_obj_get(term, "preference"));
+    }
+    return cost;
+}
+
 bool affinity_allows(const struct affinity *affinity, yyjson_val *node)
 {
     yyjson_val *term;

@@ -26,4 +26,9 @@ double affinity_score(const struct affinity *affinity, yyjson_val *node);
 /* Reports whether the pod tolerates all of a node's taints, ignoring PreferNoSchedule. */
 bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints);
 
+enum { AFFINITY_COST_MAX = 512 };
+/* Returns the cost of evaluating one node for the pod: 1 for each toleration, node affinity term
+ * and requirement, and for every 32 values of a requirement. */
+size_t affinity_cost(const struct tt_view *pod);
+
 #endif

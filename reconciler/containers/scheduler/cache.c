@@ -27,6 +27,7 @@ static void free_pod(void *value)
     tt_list_remove(&pod->link);
     tt_list_remove(&pod->on_node);
     tt_list_remove(&pod->nomination);
+    tt_list_remove(&pod->in_uncounted);
     counted_pod_remove(&pod->counted);
     resources_fini(&pod->requests);
     tt_free(pod);
@@ -50,10 +51,12 @@ struct sched_cache *sched_cache_new(void)
     tt_list_init(&cache->active);
     tt_list_init(&cache->retry);
     tt_list_init(&cache->promoted);
+    tt_list_init(&cache->uncounted);
     tt_list_init(&cache->waiting);
     tt_list_init(&cache->waiting_for_others);
     tt_list_init(&cache->waiting_for_counts);
     cache->counts = selector_counts_new();
+    sched_shares_init(&cache->shares);
     for (size_t i = 0; i < SCHED_RUNS; i++) {
         tt_list_init(&cache->assumed[i]);
     }
@@ -66,6 +69,7 @@ void sched_cache_free(struct sched_cache *cache)
         tt_map_free(cache->pods_by_key);
         tt_map_free(cache->nodes_by_name);
         selector_counts_free(cache->counts);
+        sched_shares_fini(&cache->shares);
         tt_free(cache->free_slots);
         tt_free(cache->nodes);
         tt_free(cache);
@@ -138,7 +142,7 @@ static bool has_queued(const struct sched_cache *cache)
 
 static bool has_work(const struct sched_cache *cache)
 {
-    return has_queued(cache) || cache->has_deferred_retry;
+    return has_queued(cache) || cache->has_deferred_retry || cache->has_new_backlog;
 }
 
 static size_t length_of(const struct tt_list *list)
@@ -355,18 +359,33 @@ static bool needs_scheduling(const struct tt_view *view)
            (scheduler.len == 0 || tt_str_eq(scheduler, TT_STR("default-scheduler")));
 }
 
-/* Charges a bound pod. Bound pods acquire selector counts immediately and pending pods only when
- * scheduled, so after a relist the pending pods cannot use up the counts that bound pods need. */
-static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struct node_info *node,
-                          const struct tt_view *view)
+void sched_cache_count_bound(struct sched_cache *cache, struct pod_info *pod,
+                             const struct tt_view *view)
 {
+    counted_pod_move(&pod->counted, NO_SLOT);
     if (!sched_cache_count_terms(cache, pod, view)) {
         TT_LOG(TT_LOG_WARN, "scheduler",
                "a bound pod's anti-affinity may not be enforced: too many distinct affinity terms "
                "are in use",
                TT_F_STR("name", pod->key));
     }
+    counted_pod_move(&pod->counted, pod->node->slot);
+}
+
+/* Charges a bound pod. Bound pods acquire selector counts immediately and pending pods only when
+ * scheduled, so after a relist the pending pods cannot use up the counts that bound pods need. In a
+ * namespace beyond its share, they acquire them later, but still before its pending pods. */
+static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struct node_info *node,
+                          const struct tt_view *view)
+{
+    struct sched_backlog *backlog = sched_shares_divert(&cache->shares, pod->ns);
     charge(node, pod);
+    if (backlog != NULL && pod_terms_are_local(view)) {
+        tt_list_push_back(&backlog->uncounted, &pod->in_uncounted);
+        cache->has_new_backlog = true;
+    } else {
+        sched_cache_count_bound(cache, pod, view);
+    }
     retry_dependents(cache, pod);
 }
 
@@ -387,6 +406,7 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
     tt_list_init(&pod->link);
     tt_list_init(&pod->on_node);
     tt_list_init(&pod->nomination);
+    tt_list_init(&pod->in_uncounted);
     pod->priority = tt_view_i64(view, "spec.priority", 0);
     pod->is_deleting = tt_view_is_deleting(view);
     pod->is_daemon = tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
@@ -553,7 +573,9 @@ static void promote_if_due(struct sched_cache *cache)
     }
 }
 
-struct pod_info *sched_cache_pop(struct sched_cache *cache)
+/* Dequeues the next pod of the common queues, or returns NULL. Moves the pod to a backlog instead
+ * if its namespace is beyond its share, and then also returns NULL. */
+static struct pod_info *pop_common(struct sched_cache *cache)
 {
     struct tt_list *active = &cache->active, *retry = &cache->retry;
     if (!has_queued(cache) || (cache->deferral > 0 && --cache->deferral == 0)) {
@@ -568,7 +590,58 @@ struct pod_info *sched_cache_pop(struct sched_cache *cache)
         list = &cache->promoted;
     }
     struct tt_list *link = tt_list_pop_front(list);
-    return link != NULL ? TT_CONTAINER_OF(link, struct pod_info, link) : NULL;
+    if (link == NULL) {
+        return NULL;
+    }
+    struct sched_backlog *backlog = sched_shares_divert(&cache->shares, pod_at(link)->ns);
+    if (backlog == NULL) {
+        return pod_at(link);
+    }
+    if (list == retry) {
+        tt_list_push_back(&backlog->retry, link);
+    } else {
+        push(&backlog->active, pod_at(link));
+    }
+    return NULL;
+}
+
+static struct pod_info *pop_uncounted(struct tt_list *list)
+{
+    struct tt_list *link = tt_list_pop_front(list);
+    return TT_CONTAINER_OF(link, struct pod_info, in_uncounted);
+}
+
+/* Dequeues the next pod of the backlogs, or returns NULL. */
+static struct pod_info *pop_backlog(struct sched_cache *cache, bool is_idle)
+{
+    struct sched_backlog *backlog = sched_shares_next(&cache->shares, is_idle);
+    if (backlog == NULL) {
+        return NULL;
+    }
+    if (!tt_list_empty(&backlog->uncounted)) {
+        return pop_uncounted(&backlog->uncounted);
+    }
+    bool is_retry = tt_list_empty(&backlog->active) ||
+                    (backlog->is_retry_next && !tt_list_empty(&backlog->retry));
+    backlog->is_retry_next = !is_retry;
+    return pod_at(tt_list_pop_front(is_retry ? &backlog->retry : &backlog->active));
+}
+
+struct pod_info *sched_cache_pop(struct sched_cache *cache)
+{
+    if (!tt_list_empty(&cache->uncounted)) {
+        return pop_uncounted(&cache->uncounted);
+    }
+    struct pod_info *pod = cache->is_backlog_next ? pop_backlog(cache, false) : NULL;
+    cache->has_new_backlog = false;
+    cache->is_backlog_next = pod == NULL;
+    if (pod != NULL) {
+        return pod;
+    }
+    do {
+        pod = pop_common(cache);
+    } while (pod == NULL && has_work(cache));
+    return pod != NULL ? pod : pop_backlog(cache, true);
 }
 
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
@@ -605,7 +678,11 @@ void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
 
 void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod)
 {
-    tt_list_push_back(cache->active.next, &pod->link); /* at the front */
+    if (pod->node == NULL) {
+        tt_list_push_back(cache->active.next, &pod->link); /* at the front */
+    } else {
+        tt_list_push_back(&cache->uncounted, &pod->in_uncounted);
+    }
 }
 
 /* ---- simulation ---- */

@@ -12,7 +12,8 @@
  * counts for the others. After many failed attempts, retries are deferred until the queued pods
  * have been attempted, so that unschedulable pods cannot starve those of lower priority. While
  * a backlog lasts, the first pods of every namespace are promoted at intervals and get every other
- * attempt, so that a namespace cannot starve the others with new pods either.
+ * attempt, so that a namespace cannot starve the others with new pods either. A namespace that
+ * has used up its share of CPU time has its own queues (shares.h).
  *
  * Ownership: copies what it keeps.
  * Thread: one.
@@ -24,6 +25,7 @@
 #include "model/kinds/core/dedicated_node.h"
 #include "reconciler/containers/scheduler/resources.h"
 #include "reconciler/containers/scheduler/selector_counts.h"
+#include "reconciler/containers/scheduler/shares.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 
@@ -49,6 +51,7 @@ struct pod_info {
     struct tt_list link;       /* in a queue or assumed list; otherwise unlinked */
     struct tt_list on_node;    /* in node->pods; otherwise unlinked */
     struct tt_list nomination; /* in nominee->nominees; otherwise unlinked */
+    struct tt_list in_uncounted; /* in a backlog's `uncounted`; otherwise unlinked */
     struct node_info *node;    /* charged for its requests; NULL: none */
     struct node_info *nominee; /* its nominated node; NULL: none */
     struct resources requests;
@@ -70,6 +73,7 @@ struct sched_cache {
     struct tt_list active;             /* pods not attempted since they changed */
     struct tt_list retry;              /* unschedulable pods to attempt again */
     struct tt_list promoted;           /* queued pods that need not wait for higher priorities */
+    struct tt_list uncounted; /* by in_uncounted; a bound pod that sched_cache_retry put back */
     struct tt_list waiting;            /* currently unschedulable pods */
     struct tt_list waiting_for_others; /* unschedulable pods that other pods may unblock */
     struct tt_list waiting_for_counts; /* pods for which no selector count is left */
@@ -78,6 +82,9 @@ struct sched_cache {
     uint32_t *free_slots;              /* owned; unused node slots */
     size_t free_slot_count;
     struct tt_list assumed[SCHED_RUNS]; /* pods that a run wrote, not observed yet */
+    struct sched_shares shares;
+    bool has_new_backlog; /* a pod joined a backlog outside a pass */
+    bool is_backlog_next; /* backlogs and the common queues take turns */
     size_t attempts;                    /* since the queues were empty or pods were promoted */
     size_t backlog;          /* queued pods at the last promotion; 0 once the queues are empty */
     size_t failures;         /* pods parked since the queues were empty or a deferral ended */
@@ -117,8 +124,12 @@ size_t sched_cache_idle_run(const struct sched_cache *cache);
  * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
 /* Dequeues and returns the next pod to schedule, or NULL. The cache still owns it; the
- * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry. */
+ * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry, or, if it is bound,
+ * to sched_cache_count_bound. After NULL, backlogs may remain: see sched_shares_wait_ms. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
+/* Starts counting the terms of a bound pod; `view` is the pod's object. */
+void sched_cache_count_bound(struct sched_cache *cache, struct pod_info *pod,
+                             const struct tt_view *view);
 /* Starts counting, per node, the pods that match this pod's inter-pod affinity and spread
  * selectors; `view` is the pod's object. Call it before the pod is charged to a node. Returns false
  * if the limit on counted selectors is reached or a required term is too large, which makes the pod

@@ -204,6 +204,28 @@ void pod_terms_fini(struct pod_terms *terms)
     *terms = (struct pod_terms){.count = 0};
 }
 
+bool pod_terms_are_local(const struct tt_view *pod)
+{
+    yyjson_val *anti_affinity = tt_json_get(pod->root, "spec.affinity.podAntiAffinity"), *term;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(anti_affinity, REQUIRED), i, n, term)
+    {
+        yyjson_val *name;
+        size_t k, count;
+        yyjson_arr_foreach(yyjson_obj_get(term, "namespaces"), k, count, name)
+        {
+            if (!tt_str_eq(tt_json_str_of(name), pod->ref.ns)) {
+                return false;
+            }
+        }
+        if (yyjson_is_obj(yyjson_obj_get(term, "namespaceSelector"))) {
+            return false;
+        }
+    }
+    return anti_affinity != NULL || tt_json_get(pod->root, "spec.affinity.podAffinity") != NULL ||
+           tt_json_get(pod->root, "spec.topologySpreadConstraints") != NULL;
+}
+
 /* Returns how much quota the required terms need, or SIZE_MAX if one has no text.
  * Preferred terms beyond POD_TERMS_MAX are included, because each term costs a scan of all
  * nodes. */

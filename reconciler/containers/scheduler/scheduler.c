@@ -13,13 +13,16 @@
  * An unschedulable pod gets PodScheduled=False with the node count per reason. If lower-priority
  * pods are in its way, they are preempted (preempt.h), the freed resources are reserved for it, and
  * status.nominatedNodeName names the node. */
-#include "reconciler/containers/containers.h"
+#include "reconciler/containers/scheduler/scheduler.h"
 
+#include "base/cpu_meter.h"
 #include "base/crash.h"
 #include "base/log.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/autoscaler/autoscaler.h"
+#include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/containers/scheduler/preempt.h"
@@ -32,6 +35,8 @@ enum {
     WORK_MAX = 100000, /* node evaluations per pass: a few milliseconds */
     POD_WORK = 100,    /* cost of reading a pod, in node evaluations */
     CONTINUE_MS = 1,
+    SLICE_NS = SCHED_SLICE_MS * 1000000,
+    OBSERVED_NS_MIN = 100000, /* cheaper changes, such as status updates, are not charged */
     DAY_MS = 86400000,
 };
 
@@ -64,6 +69,7 @@ struct scheduler {
     struct sched_cache *cache; /* owned */
     struct rankings *rankings; /* owned; valid for one pass */
     struct tt_price_cache prices;
+    struct tt_cpu_meter meter;
     uint64_t scored_day; /* on which the nodes were priced; prices start at midnight UTC */
     bool has_prices;     /* a PriceBook was seen */
     bool has_pools;      /* an autoscaled ServerPool was seen */
@@ -418,6 +424,16 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
     if (r != TT_OK) {
         return r;
     }
+    if (waiting->node != NULL) {
+        sched_cache_count_bound(rec->cache, waiting, &rec->pod);
+        return TT_OK;
+    }
+    if (affinity_cost(&rec->pod) > AFFINITY_COST_MAX) { /* an attempt cannot be interrupted */
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the pod has more than %d tolerations, node affinity terms and requirements; "
+                       "give the nodes a common label and select that",
+                       (int)AFFINITY_COST_MAX);
+    }
     bool is_counted = sched_cache_count_terms(rec->cache, waiting, &rec->pod);
     if (waiting->counted.holds.count > POD_TERMS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod has more than %d affinity and spread terms",
@@ -496,12 +512,18 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     struct pod_info *pod;
     struct tt_err cause;
     size_t attempted = 0;
+    uint64_t used_ns = 0;
+    self->cache->shares.now_ms = pass->monotonic_ms;
     sched_cache_begin(self->cache, rec.run);
     rankings_begin(self->rankings);
     update_price_scores(self, pass);
     while ((pod = sched_cache_pop(self->cache)) != NULL) {
         tt_err_init(&cause);
+        tt_cpu_meter_start(&self->meter);
         int r = schedule_one(&rec, pod, &cause);
+        uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
+        sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns);
+        used_ns += cpu_ns;
         if (r != TT_OK && attempted > 0) { /* earlier pods may have filled the pass */
             sched_cache_retry(self->cache, pod);
             pass->requeue_after_ms = CONTINUE_MS;
@@ -514,12 +536,30 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         if (pass->write_count >= BIND_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be scheduled in the next pass");
         }
-        if (attempted * POD_WORK + rec.work >= WORK_MAX) {
+        if (attempted * POD_WORK + rec.work >= WORK_MAX || used_ns >= SLICE_NS) {
             pass->requeue_after_ms = CONTINUE_MS;
             return TT_OK;
         }
     }
+    uint64_t wait_ms = sched_shares_wait_ms(&self->cache->shares);
+    if (wait_ms > 0) {
+        tt_pass_requeue_after(pass, wait_ms);
+    }
     return TT_OK;
+}
+
+/* Applies a change of a pod in `ns`, and charges the namespace. Returns whether a pod is queued. */
+static bool observe_pod(struct scheduler *self, const struct tt_change *change, struct tt_str ns,
+                        struct tt_observer *observer)
+{
+    self->cache->shares.now_ms = observer->now_ms;
+    tt_cpu_meter_start(&self->meter);
+    bool has_work = sched_cache_update_pod(self->cache, observer, change);
+    uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
+    if (cpu_ns >= OBSERVED_NS_MIN) {
+        sched_shares_charge(&self->cache->shares, ns, cpu_ns);
+    }
+    return has_work;
 }
 
 static void observe_schedule(struct tt_controller *base, const struct tt_change *change,
@@ -538,7 +578,7 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
         }
         return;
     } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
-        has_work = sched_cache_update_pod(self->cache, observer, change);
+        has_work = observe_pod(self, change, ref->ns, observer);
     } else if (tt_str_eq(ref->resource, TT_STR("nodes"))) {
         has_work = sched_cache_update_node(self->cache, observer, change, ref->name);
     } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
@@ -575,11 +615,17 @@ static const struct tt_controller declaration = {
     .free = free_schedule,
 };
 
-struct tt_controller *tt_scheduler_controller_new(void)
+struct tt_controller *scheduler_new_metered(const struct tt_clock *clock)
 {
     struct scheduler *self = TT_NEW(struct scheduler);
     tt_controller_init(&self->base, &declaration);
     self->cache = sched_cache_new();
     self->rankings = rankings_new();
+    self->meter.clock = clock;
     return &self->base;
+}
+
+struct tt_controller *tt_scheduler_controller_new(void)
+{
+    return scheduler_new_metered(NULL);
 }

@@ -7,9 +7,10 @@
 #include <stdio.h>
 
 #include "api/watch/broadcaster.h"
+#include "base/cpu_share.h"
 #include "tests/support/store_fixture.h"
 
-enum { LINES_MAX = 256, LINE_SIZE = 4096 };
+enum { LINES_MAX = 256, LINE_SIZE = 4096, LINE_NS = 900000 };
 
 /* A fake client that records the lines it receives and can apply backpressure. */
 struct client {
@@ -17,6 +18,7 @@ struct client {
     size_t count;
     bool full; /* return TT_EBUSY, except for the final line */
     bool ended;
+    uint64_t *clock_ns; /* not NULL: each line advances it by LINE_NS and is only counted */
     struct tt_watch *watch;
 };
 struct bench {
@@ -27,13 +29,15 @@ struct bench {
     struct tt_broadcaster *broadcaster;
     struct tt_clock clock;
     uint64_t now_ms;
+    uint64_t spent_ns; /* added to now_ms */
+    struct tt_cpu_share *cpu;
     struct client client[3];
     struct tt_arena *arena; /* holds the selectors */
 };
 
 static uint64_t bench_ns(void *ctx)
 {
-    return ((struct bench *)ctx)->now_ms * 1000000;
+    return ((struct bench *)ctx)->now_ms * 1000000 + ((struct bench *)ctx)->spent_ns;
 }
 
 static uint64_t bench_wall(void *ctx)
@@ -46,6 +50,12 @@ static int client_write(void *ctx, const struct tt_http_part *part, bool last)
     struct client *client = ctx;
     if (client->full && !last) {
         return TT_EBUSY;
+    }
+    if (client->clock_ns != NULL) {
+        *client->clock_ns += LINE_NS;
+        client->count++;
+        part->release(part->owner);
+        return 0;
     }
     assert_true(client->count < LINES_MAX && part->bytes.len < LINE_SIZE);
     memcpy(client->line[client->count], part->bytes.ptr, part->bytes.len);
@@ -72,7 +82,8 @@ static int setup(void **state)
         tt_kinds_resource(bench->kinds, TT_STR(""), TT_STR("v1"), TT_STR("configmaps"));
     bench->now_ms = 1000000;
     bench->clock = (struct tt_clock){bench_ns, bench_wall, bench};
-    bench->broadcaster = tt_broadcaster_new(bench->fixture.store, NULL, &bench->clock, 3);
+    bench->cpu = tt_cpu_share_new(&bench->clock, 10);
+    bench->broadcaster = tt_broadcaster_new(bench->fixture.store, NULL, &bench->clock, bench->cpu, 3);
     *state = bench;
     return 0;
 }
@@ -83,6 +94,7 @@ static int teardown(void **state)
     tt_broadcaster_close(bench->broadcaster);
     tt_broadcaster_free(bench->broadcaster);
     tt_kinds_unref(bench->kinds);
+    tt_cpu_share_free(bench->cpu);
     tt_registry_free(bench->registry);
     store_fixture_fini(&bench->fixture);
     tt_arena_free(bench->arena);
@@ -635,6 +647,65 @@ static void tables_define_their_columns_once(void **state)
     assert_true(strstr(client->line[1], "\"columnDefinitions\":[{") == NULL);
 }
 
+/* Starts an expensive watch as client 0 and another account's cheap one as client 1. */
+static void start_two_accounts(struct bench *bench)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        struct tt_watch_config config = config_for(bench, i);
+        config.ns = i == 0 ? TT_STR("a") : TT_STR("b");
+        config.account = tt_cpu_account(config.ns);
+        assert_int_equal(start(bench, i, &config), TT_OK);
+    }
+    bench->client[0].clock_ns = &bench->spent_ns;
+    work(bench);
+}
+
+static void expensive_watches_yield_and_miss_nothing(void **state)
+{
+    struct bench *bench = *state;
+    start_two_accounts(bench);
+    for (int i = 0; i < 200; i++) {
+        (void)put(bench, "a", "x", i % 2 ? "1" : "2");
+    }
+    (void)put(bench, "b", "y", "1");
+    struct tt_version *version = tt_store_version(bench->fixture.store);
+    tt_broadcaster_publish(bench->broadcaster, version);
+    tt_version_unref(version);
+    size_t live = bench->client[0].count;
+    assert_in_range(live, 50, 60);
+    assert_int_equal(bench->client[1].count, 1);
+    assert_true(tt_broadcaster_work(bench->broadcaster));
+    assert_in_range(bench->client[0].count - live, 1, 3);
+    work(bench);
+    assert_int_equal(bench->client[0].count, 200);
+}
+
+static void watches_pause_beyond_their_share(void **state)
+{
+    struct bench *bench = *state;
+    struct client *expensive = &bench->client[0];
+    size_t written = 0;
+    start_two_accounts(bench);
+    while (expensive->count == written) {
+        assert_true(written++ < 10000);
+        tt_cpu_share_end(bench->cpu, tt_cpu_share_begin(bench->cpu, TT_CPU_EXEMPT)); /* contends */
+        (void)put(bench, "a", "x", written % 2 ? "1" : "2");
+        publish(bench);
+    }
+    assert_true(written > TT_CPU_BURST_MS);
+    assert_false(tt_broadcaster_has_work(bench->broadcaster));
+    uint64_t now_ms = tt_clock_ms(&bench->clock);
+    assert_int_equal(tt_cpu_share_wait_ms(bench->cpu, tt_cpu_account(TT_STR("a")), 0, now_ms), 0);
+    (void)put(bench, "b", "y", "1");
+    publish(bench);
+    assert_int_equal(bench->client[1].count, 1);
+    assert_int_equal(expensive->count, written - 1);
+    bench->now_ms += 250;
+    tt_broadcaster_tick(bench->broadcaster, now_ms + 250);
+    work(bench);
+    assert_int_equal(expensive->count, written);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
@@ -657,6 +728,8 @@ int main(void)
         TEST(compacted_revision_is_rejected),
         TEST(compaction_under_a_blocked_watch_is_an_error_event),
         TEST(the_number_of_watches_is_bounded_per_client),
+        TEST(expensive_watches_yield_and_miss_nothing),
+        TEST(watches_pause_beyond_their_share),
         TEST(a_watch_ends_at_its_deadline),
         TEST(tables_define_their_columns_once),
     };

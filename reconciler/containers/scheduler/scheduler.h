@@ -1,0 +1,15 @@
+/* Creates the scheduler with a clock that measures its work.
+ *
+ * Ownership: the caller owns the controller; the clock is borrowed.
+ * Thread: the engine's.
+ * Errors: none. */
+#ifndef RECONCILER_CONTAINERS_SCHEDULER_SCHEDULER_H
+#define RECONCILER_CONTAINERS_SCHEDULER_SCHEDULER_H
+
+#include "reconciler/engine/engine.h"
+
+/* Returns a scheduler that divides its CPU time among namespaces (shares.h). With a NULL clock, as
+ * in tt_scheduler_controller_new, work costs nothing, so the order of pods is deterministic. */
+struct tt_controller *scheduler_new_metered(const struct tt_clock *clock);
+
+#endif

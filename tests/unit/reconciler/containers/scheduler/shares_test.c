@@ -1,0 +1,138 @@
+/* Tests that a namespace whose pods are expensive to schedule delays only itself. */
+#include "tests/unit/reconciler/containers/nodes.h"
+
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/scheduler/cache.h"
+#include "reconciler/containers/scheduler/scheduler.h"
+
+enum { NS_PER_MS = 1000000, LAP_NS = 900000 };
+
+static void enqueue(struct sched_cache *cache, struct pod_info *pod, const char *ns)
+{
+    *pod = (struct pod_info){.ns = tt_str_c(ns), .is_counted = true};
+    tt_list_push_back(&cache->active, &pod->link);
+}
+
+static void slow_attempts_wait_for_the_refill(void **state)
+{
+    struct sched_cache *cache = sched_cache_new();
+    struct pod_info slow[2], other[3];
+    (void)state;
+    enqueue(cache, &slow[0], "slow");
+    enqueue(cache, &slow[1], "slow");
+    enqueue(cache, &other[0], "other");
+    sched_shares_charge(&cache->shares, TT_STR("slow"), (SCHED_BURST_MS + 100) * NS_PER_MS);
+    sched_shares_charge(&cache->shares, TT_STR("slow"), 1); /* does not cancel the debt */
+    assert_ptr_equal(sched_cache_pop(cache), &other[0]);
+    assert_null(sched_cache_pop(cache));
+    assert_int_equal(sched_shares_wait_ms(&cache->shares), 401);
+    cache->shares.now_ms += 401;
+    enqueue(cache, &other[1], "other");
+    enqueue(cache, &other[2], "other");
+    assert_ptr_equal(sched_cache_pop(cache), &slow[0]); /* the two namespaces take turns */
+    assert_ptr_equal(sched_cache_pop(cache), &other[1]);
+    assert_ptr_equal(sched_cache_pop(cache), &slow[1]);
+    assert_ptr_equal(sched_cache_pop(cache), &other[2]);
+    assert_int_equal(sched_shares_wait_ms(&cache->shares), 0);
+    sched_cache_free(cache);
+}
+
+static void short_attempts_use_idle_time_in_priority_order(void **state)
+{
+    struct sched_cache *cache = sched_cache_new();
+    struct pod_info busy[3], other;
+    (void)state;
+    enqueue(cache, &busy[0], "busy");
+    enqueue(cache, &busy[1], "busy");
+    enqueue(cache, &other, "other");
+    for (int i = 0; i < 10 * SCHED_BURST_MS; i++) {
+        sched_shares_charge(&cache->shares, TT_STR("busy"), NS_PER_MS);
+    }
+    assert_ptr_equal(sched_cache_pop(cache), &other);
+    assert_ptr_equal(sched_cache_pop(cache), &busy[0]);
+    assert_in_range(sched_shares_wait_ms(&cache->shares), 1, 5);
+    enqueue(cache, &busy[2], "busy");
+    busy[2].priority = 1;
+    assert_ptr_equal(sched_cache_pop(cache), &busy[2]);
+    assert_ptr_equal(sched_cache_pop(cache), &busy[1]);
+    sched_cache_free(cache);
+}
+
+/* Returns a time that advances with each reading, so that all work costs LAP_NS. */
+static uint64_t advancing_ns(void *ctx)
+{
+    return *(uint64_t *)ctx += LAP_NS;
+}
+
+/* A bound pod's terms are counted late in a namespace beyond its share, but still apply. */
+static void observed_pods_are_charged_and_anti_affinity_holds(void **state)
+{
+    uint64_t now_ns = 0;
+    const struct tt_clock clock = {.monotonic_ns = advancing_ns, .ctx = &now_ns};
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, scheduler_new_metered(&clock));
+    add_labelled_node(world, "n0", "\"zone\":\"a\"", "");
+    for (int i = 0; i < SCHED_BURST_MS * NS_PER_MS / LAP_NS / 2 + 10; i++) {
+        add_pod(world, "churn", "", "");
+        force_delete_pod(world, "churn");
+        world_observe(world);
+    }
+    add_pod(world, "pending", "", "\"nodeSelector\":{\"zone\":\"a\"},");
+    add_pod(world, "bound", "",
+            "\"nodeName\":\"n0\",\"affinity\":{\"podAntiAffinity\":{"
+            "\"requiredDuringSchedulingIgnoredDuringExecution\":[{\"topologyKey\":\"zone\","
+            "\"labelSelector\":{}}]}},");
+    add_pod(world, "large", "\"cpu\":\"600m\"", "\"nodeSelector\":{\"zone\":\"b\"},");
+    add_labelled_node(world, "n1", "\"zone\":\"b\"", "");
+    world_create(world, "v1", "Pod", "kube-system",
+                 "{\"metadata\":{\"name\":\"other\"},\"spec\":{\"nodeSelector\":{\"zone\":\"b\"},"
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":"
+                 "{\"cpu\":\"600m\"}}}]}}");
+    world_observe(world);
+    world_run(world);
+    assert_true(world_has_event(world, "kube-system/other to n1")); /* it overtook "large" */
+    assert_true(world_has_event(world, "existing pods anti-affinity"));
+    world_free(world);
+}
+
+static void oversized_node_affinity_is_not_evaluated(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_node(world, "n0", "");
+    for (int terms = 255; terms <= 256; terms++) { /* and two default tolerations */
+        TT_AUTO_BUF struct tt_buf json;
+        tt_buf_init(&json, 1 << 20);
+        tt_buf_printf(&json, "{\"metadata\":{\"name\":\"p%d\"},", terms);
+        tt_buf_c(&json, "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],"
+                        "\"affinity\":{\"nodeAffinity\":{"
+                        "\"requiredDuringSchedulingIgnoredDuringExecution\":{"
+                        "\"nodeSelectorTerms\":[");
+        for (int i = 0; i < terms; i++) {
+            tt_buf_c(&json, i > 0 ? "," : "");
+            tt_buf_c(&json, "{\"matchExpressions\":[{\"key\":\"k\",\"operator\":\"DoesNotExist\"}]}");
+        }
+        tt_buf_c(&json, "]}}}}}");
+        TT_AUTO_FREE char *text = tt_str_xdup(tt_buf_view(&json));
+        world_create(world, "v1", "Pod", "default", text);
+        world_observe(world);
+        world_run(world);
+    }
+    assert_string_equal(node_of(world, "p255"), "n0");
+    assert_string_equal(node_of(world, "p256"), "");
+    assert_true(world_has_event(world, "more than 512 tolerations"));
+    world_free(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(slow_attempts_wait_for_the_refill),
+        cmocka_unit_test(short_attempts_use_idle_time_in_priority_order),
+        cmocka_unit_test(observed_pods_are_charged_and_anti_affinity_holds),
+        cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
