@@ -13,7 +13,7 @@ void tt_cpu_meter_start(struct tt_cpu_meter *meter)
 uint64_t tt_cpu_meter_lap(struct tt_cpu_meter *meter)
 {
     uint64_t now_ns = meter->clock != NULL ? tt_clock_ns(meter->clock) : 0;
-    uint64_t used_ns = now_ns - meter->lap_ns;
+    uint64_t elapsed_ns = now_ns - meter->lap_ns, used_ns = elapsed_ns;
     meter->lap_ns = now_ns;
     if (now_ns - meter->sampled_ns >= SAMPLE_NS) {
         uint64_t cpu_ns = tt_clock_thread_ns();
@@ -23,5 +23,6 @@ uint64_t tt_cpu_meter_lap(struct tt_cpu_meter *meter)
         meter->sampled_ns = now_ns;
         meter->sampled_cpu_ns = cpu_ns;
     }
+    meter->stalled_ns = elapsed_ns - used_ns;
     return used_ns;
 }

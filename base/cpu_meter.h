@@ -15,6 +15,7 @@
 struct tt_cpu_meter {
     const struct tt_clock *clock; /* NULL: every lap is 0 */
     uint64_t lap_ns;              /* when the current lap began */
+    uint64_t stalled_ns;          /* part of the last lap in which the thread did not run */
     uint64_t sampled_ns;          /* when sampled_cpu_ns was read */
     uint64_t sampled_cpu_ns;      /* the thread's CPU clock */
 };

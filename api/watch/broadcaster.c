@@ -23,7 +23,7 @@ enum {
     STEPS_PER_WORK = 16,
     LIVE_SLICE_MS = 50, /* per account and version; generous, as catching up shares no lines */
     WORK_SLICE_MS = 2,  /* per account and tt_broadcaster_work */
-    STALL_MS = 4500, /* plus one tick: closed within 5 s */
+    STALL_MS = 4500,    /* plus one tick: closed within 5 s */
     BOOKMARK_MS = 1000,
     BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
     BOOKMARK_RARE_MS = 60000,   /* sparse interval otherwise */
@@ -40,7 +40,7 @@ struct bucket {
 struct tt_watch {
     struct tt_list in_bucket;           /* in bucket->watches */
     struct tt_list in_all;              /* in the `all` or `dead` list */
-    struct watch_member member; /* runnable while listing or catching, unless blocked */
+    struct watch_member member;         /* runnable while listing or catching, unless blocked */
     struct tt_broadcaster *broadcaster; /* owner */
     struct bucket *bucket;              /* set by join */
     enum watch_state state;             /* NEW until run; DEAD until freed */
@@ -53,7 +53,7 @@ struct tt_watch {
     const struct tt_item *pending;      /* listed item that the sink rejected; borrowed */
     uint64_t list_revision;             /* revision of the listed version */
     uint64_t sent;                      /* changes up to here were sent or filtered out */
-    size_t uncharged_size; /* bytes sent since the last charge */
+    size_t uncharged_size;              /* bytes sent since the last charge */
     uint64_t blocked_ms;                /* when the sink became full; valid if blocked */
     uint64_t deadline_ms;               /* 0: none */
     uint64_t bookmark_ms;               /* when the next bookmark is due */
@@ -66,7 +66,7 @@ struct tt_broadcaster {
     struct tt_store *store;       /* borrowed; read when catching up */
     const struct tt_clock *clock; /* borrowed; times stalls and bookmarks */
     struct tt_map *buckets;       /* scope -> struct bucket */
-    struct watch_shares *shares; /* owned; clients, accounts and runnable watches */
+    struct watch_shares *shares;  /* owned; clients, accounts and runnable watches */
     struct tt_list all;           /* by in_all; watches that are not dead */
     struct tt_list dead;          /* by in_all; freed by sweep */
     struct watch_context shared;  /* for the change being published */
@@ -87,7 +87,8 @@ struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct t
     broadcaster->store = store;
     broadcaster->clock = clock;
     broadcaster->buckets = tt_map_new(BUCKETS_MAX, NULL);
-    broadcaster->shares = watch_shares_new(clock, cpu, watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT);
+    broadcaster->shares = watch_shares_new(
+        clock, cpu, watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT);
     tt_list_init(&broadcaster->all);
     tt_list_init(&broadcaster->dead);
     tt_buf_init(&broadcaster->scope, 2 * TT_OBJECT_KEY_SIZE_MAX);
@@ -536,7 +537,8 @@ bool tt_broadcaster_work(struct tt_broadcaster *broadcaster)
     broadcaster->walking++;
     watch_shares_turn(broadcaster->shares, WORK_SLICE_MS);
     struct watch_member *next;
-    for (unsigned i = 0; i < STEPS_PER_WORK && (next = watch_shares_next(broadcaster->shares)); i++) {
+    for (unsigned i = 0; i < STEPS_PER_WORK && (next = watch_shares_next(broadcaster->shares));
+         i++) {
         step(TT_CONTAINER_OF(next, struct tt_watch, member), version);
     }
     watch_context_clear(&broadcaster->private);

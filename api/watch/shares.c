@@ -21,6 +21,7 @@ struct watch_account {
     uint64_t id;            /* in the CPU share; key in `accounts` */
     size_t count;           /* members; freed at 0 */
     uint64_t unrecorded_ns; /* not yet in the CPU share */
+    uint64_t stalled_ns;    /* during that work; does not refill the bucket */
     uint64_t turn;          /* in which it last worked */
     uint64_t turn_ns;       /* used in that turn */
     bool is_paused;
@@ -120,7 +121,9 @@ int watch_shares_join(struct watch_shares *shares, struct watch_member *member,
 static void record(struct watch_shares *shares, struct watch_account *account, uint64_t now_ms)
 {
     uint64_t cpu_ms = account->unrecorded_ns / NS_PER_MS;
-    const struct tt_cpu_step step = {account->id, now_ms - tt_u64_min(cpu_ms, now_ms)};
+    uint64_t elapsed_ms = cpu_ms + account->stalled_ns / NS_PER_MS;
+    const struct tt_cpu_step step = {account->id, now_ms - tt_u64_min(elapsed_ms, now_ms)};
+    account->stalled_ns = 0;
     account->unrecorded_ns %= NS_PER_MS;
     tt_cpu_share_record(shares->cpu, step, cpu_ms, now_ms);
 }
@@ -263,6 +266,7 @@ void watch_shares_charge(struct watch_shares *shares, const struct watch_member 
     account->turn_ns = (account->turn == shares->turn ? account->turn_ns : 0) + used_ns;
     account->turn = shares->turn;
     account->unrecorded_ns += used_ns;
+    account->stalled_ns += shares->meter.stalled_ns;
     if (account->unrecorded_ns >= (uint64_t)TT_CPU_SLOW_MS * NS_PER_MS) {
         uint64_t now_ms = tt_clock_ms(shares->meter.clock);
         record(shares, account, now_ms);

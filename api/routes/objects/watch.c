@@ -260,7 +260,8 @@ static int open_watches(struct tt_api_worker *worker, void **ret_state, struct t
     uv_loop_t *uv = tt_loop_uv(worker->loop);
     struct watches *watches = TT_NEW(struct watches);
     watches->worker = worker;
-    watches->broadcaster = tt_broadcaster_new(config->store, config->sealer, config->clock, worker->cpu, 0);
+    watches->broadcaster =
+        tt_broadcaster_new(config->store, config->sealer, config->clock, worker->cpu, 0);
     (void)uv_prepare_init(uv, &watches->turn); /* cannot fail */
     (void)uv_idle_init(uv, &watches->work);    /* cannot fail */
     watches->turn.data = watches;

@@ -582,7 +582,8 @@ static int grow_best(struct growth *growth, struct tt_err *err)
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
 {
     const struct sched_cache *cache = scaler->cache;
-    if (!tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry) || sched_shares_wait_ms(&cache->shares) > 0) {
+    if (!tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry) ||
+        sched_shares_wait_ms(&cache->shares) > 0) {
         tt_pass_requeue_after(scaler->pass, NODE_POOL_PERIOD_MS);
     }
     if (tt_list_empty(&cache->waiting) && tt_list_empty(&cache->waiting_for_others)) {

@@ -48,12 +48,12 @@ struct node_info {
     struct tt_list nominees;    /* by nomination; pods that preempted others here */
 };
 struct pod_info {
-    struct tt_list link;       /* in a queue or assumed list; otherwise unlinked */
-    struct tt_list on_node;    /* in node->pods; otherwise unlinked */
-    struct tt_list nomination; /* in nominee->nominees; otherwise unlinked */
+    struct tt_list link;         /* in a queue or assumed list; otherwise unlinked */
+    struct tt_list on_node;      /* in node->pods; otherwise unlinked */
+    struct tt_list nomination;   /* in nominee->nominees; otherwise unlinked */
     struct tt_list in_uncounted; /* in a backlog's `uncounted`; otherwise unlinked */
-    struct node_info *node;    /* charged for its requests; NULL: none */
-    struct node_info *nominee; /* its nominated node; NULL: none */
+    struct node_info *node;      /* charged for its requests; NULL: none */
+    struct node_info *nominee;   /* its nominated node; NULL: none */
     struct resources requests;
     struct counted_pod counted; /* its entry in the selector counts */
     int64_t priority;           /* higher is scheduled first */
@@ -70,11 +70,11 @@ struct sched_cache {
     struct tt_map *nodes_by_name; /* owned; name to struct node_info */
     struct node_info **nodes;     /* owned; those whose Node exists, in no order */
     size_t node_count;
-    struct tt_list active;             /* pods not attempted since they changed */
-    struct tt_list retry;              /* unschedulable pods to attempt again */
-    struct tt_list promoted;           /* queued pods that need not wait for higher priorities */
+    struct tt_list active;    /* pods not attempted since they changed */
+    struct tt_list retry;     /* unschedulable pods to attempt again */
+    struct tt_list promoted;  /* queued pods that need not wait for higher priorities */
     struct tt_list uncounted; /* by in_uncounted; a bound pod that sched_cache_retry put back */
-    struct tt_list waiting;            /* currently unschedulable pods */
+    struct tt_list waiting;   /* currently unschedulable pods */
     struct tt_list waiting_for_others; /* unschedulable pods that other pods may unblock */
     struct tt_list waiting_for_counts; /* pods for which no selector count is left */
     struct selector_counts *counts;    /* owned */
@@ -83,9 +83,9 @@ struct sched_cache {
     size_t free_slot_count;
     struct tt_list assumed[SCHED_RUNS]; /* pods that a run wrote, not observed yet */
     struct sched_shares shares;
-    bool has_new_backlog; /* a pod joined a backlog outside a pass */
-    bool is_backlog_next; /* backlogs and the common queues take turns */
-    size_t attempts;                    /* since the queues were empty or pods were promoted */
+    bool has_new_backlog;    /* a pod joined a backlog outside a pass */
+    bool is_backlog_next;    /* backlogs and the common queues take turns */
+    size_t attempts;         /* since the queues were empty or pods were promoted */
     size_t backlog;          /* queued pods at the last promotion; 0 once the queues are empty */
     size_t failures;         /* pods parked since the queues were empty or a deferral ended */
     size_t deferral;         /* attempts left before waiting pods may be queued again */
@@ -124,7 +124,7 @@ size_t sched_cache_idle_run(const struct sched_cache *cache);
  * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
 /* Dequeues and returns the next pod to schedule, or NULL. The cache still owns it; the
- * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry, or, if it is bound,
+ * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry, or, if bound,
  * to sched_cache_count_bound. After NULL, backlogs may remain: see sched_shares_wait_ms. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Starts counting the terms of a bound pod; `view` is the pod's object. */

@@ -429,10 +429,11 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
         return TT_OK;
     }
     if (affinity_cost(&rec->pod) > AFFINITY_COST_MAX) { /* an attempt cannot be interrupted */
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "the pod has more than %d tolerations, node affinity terms and requirements; "
-                       "give the nodes a common label and select that",
-                       (int)AFFINITY_COST_MAX);
+        return TT_FAIL(
+            err, TT_ETOOLARGE,
+            "the pod has more than %d tolerations, node affinity terms and requirements; "
+            "give the nodes a common label and select that",
+            (int)AFFINITY_COST_MAX);
     }
     bool is_counted = sched_cache_count_terms(rec->cache, waiting, &rec->pod);
     if (waiting->counted.holds.count > POD_TERMS_MAX) {
@@ -522,7 +523,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         tt_cpu_meter_start(&self->meter);
         int r = schedule_one(&rec, pod, &cause);
         uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
-        sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns);
+        sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns, self->meter.stalled_ns);
         used_ns += cpu_ns;
         if (r != TT_OK && attempted > 0) { /* earlier pods may have filled the pass */
             sched_cache_retry(self->cache, pod);
@@ -557,7 +558,7 @@ static bool observe_pod(struct scheduler *self, const struct tt_change *change, 
     bool has_work = sched_cache_update_pod(self->cache, observer, change);
     uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
     if (cpu_ns >= OBSERVED_NS_MIN) {
-        sched_shares_charge(&self->cache->shares, ns, cpu_ns);
+        sched_shares_charge(&self->cache->shares, ns, cpu_ns, self->meter.stalled_ns);
     }
     return has_work;
 }

@@ -79,7 +79,8 @@ static struct share *share_of(struct sched_shares *shares, struct tt_str ns)
     return share;
 }
 
-void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t cpu_ns)
+void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t cpu_ns,
+                         uint64_t stalled_ns)
 {
     struct share *share = cpu_ns > 0 ? share_of(shares, ns) : NULL;
     if (share == NULL) {
@@ -91,8 +92,8 @@ void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t
         share->full_ns -= debt;
     }
     share->is_slow = share->is_slow || cpu_ns > SCHED_SLICE_MS * NS_PER_MS;
-    share->full_ns =
-        tt_u64_max(share->full_ns, shares->now_ms * NS_PER_MS) + cpu_ns * TT_CPU_DIVISOR;
+    share->full_ns = tt_u64_max(share->full_ns, shares->now_ms * NS_PER_MS) +
+                     cpu_ns * TT_CPU_DIVISOR + stalled_ns;
 }
 
 struct sched_backlog *sched_shares_divert(struct sched_shares *shares, struct tt_str ns)

@@ -34,8 +34,10 @@ struct sched_shares {
 void sched_shares_init(struct sched_shares *shares);
 /* Frees the shares. All backlogs must be empty. */
 void sched_shares_fini(struct sched_shares *shares);
-/* Charges uninterrupted work to the namespace `ns`. */
-void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t cpu_ns);
+/* Charges uninterrupted work to the namespace `ns`. The time `stalled_ns`, for which the kernel
+ * ran other threads meanwhile, neither drains nor refills the bucket. */
+void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t cpu_ns,
+                         uint64_t stalled_ns);
 /* Returns the backlog to which the caller must add a pod of `ns`, or NULL if the namespace is
  * within its share and has no backlog. */
 struct sched_backlog *sched_shares_divert(struct sched_shares *shares, struct tt_str ns);

@@ -83,7 +83,8 @@ static int setup(void **state)
     bench->now_ms = 1000000;
     bench->clock = (struct tt_clock){bench_ns, bench_wall, bench};
     bench->cpu = tt_cpu_share_new(&bench->clock, 10);
-    bench->broadcaster = tt_broadcaster_new(bench->fixture.store, NULL, &bench->clock, bench->cpu, 3);
+    bench->broadcaster =
+        tt_broadcaster_new(bench->fixture.store, NULL, &bench->clock, bench->cpu, 3);
     *state = bench;
     return 0;
 }

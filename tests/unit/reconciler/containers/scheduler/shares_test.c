@@ -21,8 +21,8 @@ static void slow_attempts_wait_for_the_refill(void **state)
     enqueue(cache, &slow[0], "slow");
     enqueue(cache, &slow[1], "slow");
     enqueue(cache, &other[0], "other");
-    sched_shares_charge(&cache->shares, TT_STR("slow"), (SCHED_BURST_MS + 100) * NS_PER_MS);
-    sched_shares_charge(&cache->shares, TT_STR("slow"), 1); /* does not cancel the debt */
+    sched_shares_charge(&cache->shares, TT_STR("slow"), (SCHED_BURST_MS + 100) * NS_PER_MS, 0);
+    sched_shares_charge(&cache->shares, TT_STR("slow"), 1, 0); /* does not cancel the debt */
     assert_ptr_equal(sched_cache_pop(cache), &other[0]);
     assert_null(sched_cache_pop(cache));
     assert_int_equal(sched_shares_wait_ms(&cache->shares), 401);
@@ -46,7 +46,7 @@ static void short_attempts_use_idle_time_in_priority_order(void **state)
     enqueue(cache, &busy[1], "busy");
     enqueue(cache, &other, "other");
     for (int i = 0; i < 10 * SCHED_BURST_MS; i++) {
-        sched_shares_charge(&cache->shares, TT_STR("busy"), NS_PER_MS);
+        sched_shares_charge(&cache->shares, TT_STR("busy"), NS_PER_MS, 0);
     }
     assert_ptr_equal(sched_cache_pop(cache), &other);
     assert_ptr_equal(sched_cache_pop(cache), &busy[0]);
@@ -112,7 +112,8 @@ static void oversized_node_affinity_is_not_evaluated(void **state)
                         "\"nodeSelectorTerms\":[");
         for (int i = 0; i < terms; i++) {
             tt_buf_c(&json, i > 0 ? "," : "");
-            tt_buf_c(&json, "{\"matchExpressions\":[{\"key\":\"k\",\"operator\":\"DoesNotExist\"}]}");
+            tt_buf_c(&json,
+                     "{\"matchExpressions\":[{\"key\":\"k\",\"operator\":\"DoesNotExist\"}]}");
         }
         tt_buf_c(&json, "]}}}}}");
         TT_AUTO_FREE char *text = tt_str_xdup(tt_buf_view(&json));
