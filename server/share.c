@@ -19,7 +19,7 @@ enum {
     UNAUTHENTICATED_DIVISOR = 4, /* at most 1/N of the remaining descriptors */
     BODY_BYTES_MAX = 256,        /* MiB */
     RESPONSE_BYTES_MAX = 512,    /* MiB */
-    BYTES_MIN = 16,              /* MiB per thread */
+    BYTES_MIN = 24,              /* MiB per thread; a Terraform state must fit in three quarters */
 };
 
 uint64_t server_descriptors(void)

@@ -9,6 +9,9 @@ enum {
     UNAUTHENTICATED_MAX = 256,
     BODY_SIZE_MAX = 1024, /* no request has a body */
     DRAIN_MS = 500,
+    BACKLOG_MAX = 256 << 10, /* unsent bytes per stream */
+    /* A server relays for all tenants, so their unread streams must not reach its limit. */
+    RESPONSE_BYTES_MAX = 512 << 20,
 };
 
 struct port {
@@ -83,7 +86,9 @@ int port_new(const struct port_config *config, struct port **ret_port, struct tt
         .limits = {.connections_max = CONNECTIONS_MAX,
                    .connections_per_client_max = CONNECTIONS_MAX,
                    .unauth_max = UNAUTHENTICATED_MAX,
-                   .body_size_max = BODY_SIZE_MAX},
+                   .body_size_max = BODY_SIZE_MAX,
+                   .response_backlog_max = BACKLOG_MAX,
+                   .response_bytes_per_client_max = RESPONSE_BYTES_MAX},
         .handler = {.request = on_request, .cancelled = on_cancelled, .ctx = port}};
     int r = tt_http_server_new(&http, &port->http, err);
     if (r != TT_OK) {

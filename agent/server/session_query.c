@@ -12,7 +12,7 @@ static size_t count_parameters(struct tt_str query)
     return count;
 }
 
-/* Decodes a parameter value into a NUL-terminated string. */
+/* Decodes a parameter's name or value into a NUL-terminated string. */
 static int decode(struct tt_arena *arena, struct tt_str text, char **ret_text, struct tt_err *err)
 {
     char *out = tt_arena_alloc(arena, text.len + 1);
@@ -38,7 +38,17 @@ static int apply_parameter(struct session_query *query, const char **words, stru
                            struct tt_str value, struct tt_arena *arena, struct tt_err *err)
 {
     struct rt_session *session = &query->session;
-    char *word = NULL;
+    char *key = NULL, *word = NULL;
+    /* Decode both, as the server does for the admission webhooks that approved this query. */
+    int r = decode(arena, name, &key, err);
+    if (r == TT_OK) {
+        r = decode(arena, value, &word, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    name = tt_str_c(key);
+    value = tt_str_c(word);
     if (tt_str_eq_c(name, "stdin")) {
         session->has_stdin = is_true(value);
     } else if (tt_str_eq_c(name, "stdout")) {
@@ -48,9 +58,7 @@ static int apply_parameter(struct session_query *query, const char **words, stru
     } else if (tt_str_eq_c(name, "tty")) {
         session->has_tty = is_true(value);
     } else if (tt_str_eq_c(name, "command") && session->kind == RT_SESSION_EXEC) {
-        int r = decode(arena, value, &word, err);
         words[query->command_count++] = word;
-        return r;
     }
     return TT_OK;
 }

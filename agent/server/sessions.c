@@ -10,6 +10,7 @@
 #include "agent/server/session_query.h"
 #include "base/host_port.h"
 #include "base/share.h"
+#include "lib/http/retained.h"
 #include "lib/http/splice.h"
 
 enum {
@@ -37,7 +38,7 @@ struct session {
     struct tt_http_splice *splice; /* NULL until connected */
     struct channels channels;      /* WebSocket translation; zeroed if unused */
     bool is_opening;               /* the runtime call is in flight */
-    bool is_accepted;              /* 101 has been sent to the client */
+    bool is_accepted;              /* 101 has been sent, and the response has not ended */
 };
 
 static void free_when_done(struct sessions *sessions)
@@ -105,6 +106,11 @@ static void runtime_accepted(void *ctx, const struct tt_http_header *headers, si
     tt_http_upgrade(session->ex, &upgrade);
 }
 
+static void exchange_closed(void *ctx)
+{
+    detach(ctx);
+}
+
 static void runtime_ended(void *ctx, const struct tt_err *err)
 {
     struct session *session = ctx;
@@ -114,7 +120,9 @@ static void runtime_ended(void *ctx, const struct tt_err *err)
         reject(session, err);
         return;
     }
-    detach(session);
+    /* The connection counts toward the namespace's share until its last byte is read. */
+    session->is_accepted = false;
+    tt_http_on_closed(ex, exchange_closed, session);
     tt_http_set_user(ex, NULL);
     if (err != NULL) {
         tt_http_stream_abort(ex);

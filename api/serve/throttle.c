@@ -5,6 +5,7 @@
 
 #include "api/serve/worker.h"
 #include "lib/http/backlog.h"
+#include "lib/http/retained.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
@@ -57,6 +58,9 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err)
     }
     if (rq->ex != NULL && tt_http_is_backlogged(rq->ex)) {
         return TT_FAIL(err, TT_EBUSY, TT_HTTP_BACKLOGGED);
+    }
+    if (rq->ex && !tt_http_may_allocate(rq->ex)) {
+        return TT_FAIL(err, TT_EBUSY, "Too many requests: " TT_HTTP_RETAINED_MESSAGE);
     }
     return check(rq, OVERDRAFT_MS, err);
 }

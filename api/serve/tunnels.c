@@ -3,8 +3,6 @@
  * that the server's log and peers need. */
 #include "api/serve/worker.h"
 
-enum { CLIENT_SHARE = 2 }; /* one client gets at most half */
-
 /* Returns the client that a request counts for. The ServiceAccounts of a namespace count as one,
  * because a tenant can create any number of them. */
 static struct tt_str client_of(const struct api_request *rq)
@@ -25,7 +23,9 @@ int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
         const struct api_request *other = TT_CONTAINER_OF(node, struct api_request, tunnel);
         own += tt_str_eq(client_of(other), client_of(rq));
     }
-    if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_SHARE) {
+    /* One client gets half, a second one half of the rest, and so on. A tenant has two clients: its
+     * user and its ServiceAccounts. */
+    if (own >= tunnels->max - tunnels->count) {
         return TT_FAIL(err, TT_EBUSY,
                        "too many sessions and pod proxy requests on this server, %u of them yours: "
                        "close some, or use another server",

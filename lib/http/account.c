@@ -69,7 +69,7 @@ static void release(struct tt_http_server *server, struct http_account *account)
     }
     TT_ASSERT(account->requests == 0);
     TT_ASSERT(account->body_bytes == 0);
-    TT_ASSERT(account->out_bytes == 0);
+    TT_ASSERT(account->out_bytes == 0 && account->retained_bytes == 0);
     bool removed = tt_map_remove(server->accounts, tt_str_c(account->key));
     TT_ASSERT(removed);
     tt_free(account);
@@ -95,6 +95,8 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
         http_account_body(new, ex->body_len, 0);
         http_account_out(old, 0, ex->out_bytes + ex->held_bytes);
         http_account_out(new, ex->out_bytes + ex->held_bytes, 0);
+        http_account_owner(old)->retained_bytes -= ex->retained_bytes;
+        http_account_owner(new)->retained_bytes += ex->retained_bytes;
         if (ex->account) {
             http_account_requests(ex->account, 0, 1);
             ex->account = new;

@@ -29,11 +29,12 @@ struct http_account {
     struct http_share *share; /* also charged for this usage */
     /* Also charged: the namespace of a ServiceAccount. NULL: none. */
     struct http_account *tenant;
-    uint32_t refs;     /* referencing connections; freed at 0 */
-    uint32_t requests; /* being handled or responded to */
-    size_t body_bytes; /* request bytes awaiting a response */
-    size_t out_bytes;  /* queued response bytes */
-    char key[272];     /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
+    uint32_t refs;         /* referencing connections; freed at 0 */
+    uint32_t requests;     /* being handled or responded to */
+    size_t body_bytes;     /* request bytes awaiting a response */
+    size_t out_bytes;      /* queued response bytes */
+    size_t retained_bytes; /* see retained.h; only in the account of http_account_owner */
+    char key[272];         /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
 };
 
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
@@ -42,6 +43,17 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
 /* Moves the connection, with its requests and buffered bytes, from its current account to that of
  * the authenticated identity `uri`, creating that account if needed. Checks no limits. */
 void http_account_move(struct http_conn *conn, struct tt_str uri);
+
+/* Updates the memory for which the exchange's tenant is charged (retained.c). */
+void http_exchange_charge(struct tt_http_exchange *ex);
+/* Reports whether the connection's tenant is below its limit plus `extra_bytes`. */
+bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
+
+/* Returns the account that stands for the client's tenant. */
+static inline struct http_account *http_account_owner(struct http_account *account)
+{
+    return account->tenant ? account->tenant : account;
+}
 
 static inline void http_account_body(struct http_account *account, size_t added, size_t removed)
 {

@@ -65,7 +65,7 @@ static void authenticate(struct http_conn *conn, struct tt_str identity)
 bool http_conn_may_begin(const struct http_conn *conn)
 {
     const struct http_share *share = conn->account->share;
-    return share->exchanges < share->exchanges_max;
+    return share->exchanges < share->exchanges_max && http_conn_may_retain(conn, 0);
 }
 
 /* Applies only to authenticated connections; unauthenticated ones are limited by eviction. */
@@ -74,10 +74,11 @@ static bool is_over_limit(const struct http_conn *conn)
     const struct tt_http_limits *limits = &conn->server->limits;
     const struct http_account *account = conn->account;
     uint32_t total = conn->server->auth_share.connections;
+    uint32_t own = http_account_owner(conn->account)->refs;
     return account->share == &conn->server->auth_share &&
            (account->refs > limits->connections_per_client_max || total > limits->connections_max ||
-            (account->tenant &&
-             !tt_share_fits(account->tenant->refs, total, limits->connections_max)));
+            (!conn->is_component && own > 1 &&
+             !tt_share_fits(own, total, limits->connections_max)));
 }
 
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
@@ -85,8 +86,14 @@ void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
     if (ex->conn->account->share != &ex->server->unauth_share) {
         return;
     }
+    const struct http_share *share = &ex->server->auth_share;
+    size_t body_bytes = share->body_bytes;
     authenticate(ex->conn, identity);
-    if (is_over_limit(ex->conn)) {
+    /* Other requests of the connection may bring bodies that no limit of the client has seen. */
+    bool has_excess = share->body_bytes - body_bytes > ex->body_len &&
+                      !tt_share_fits(http_account_owner(ex->conn->account)->body_bytes,
+                                     share->body_bytes, share->body_bytes_max);
+    if (has_excess || is_over_limit(ex->conn)) {
         http_conn_abort(ex->conn); /* draining would wait for a watch that never ends */
     }
 }
@@ -97,6 +104,8 @@ static void conn_opened(void *ctx, struct tt_tls_stream *stream)
     struct tt_http_server *server = conn->server;
     const struct tt_peer_identity *peer = tt_tls_stream_peer(stream);
     if (peer) {
+        conn->is_component = peer->role == TT_IDENTITY_SERVER || peer->role == TT_IDENTITY_AGENT ||
+                             peer->role == TT_IDENTITY_SITE;
         authenticate(conn, tt_str_c(peer->uri));
     } else {
         tt_unauth_conn_progress(&conn->unauth);

@@ -90,6 +90,8 @@ static void exchange_reset(struct tt_http_exchange *ex)
     ex->on_data = NULL;
     ex->is_paused = false;
     ex->wants_drain = false;
+    ex->retained_bytes = ex->buffer_size = ex->part_size = 0;
+    ex->on_closed = NULL;
     ex->user = NULL;
 }
 
@@ -102,8 +104,13 @@ void http_exchange_close(struct tt_http_exchange *ex)
         server->stats.cancelled++;
         server->handler.cancelled(server->handler.ctx, ex);
     }
+    if (ex->on_closed) {
+        ex->on_closed(ex->closed_ctx);
+    }
     http_exchange_drop_output(ex);
     http_account_body(conn->account, 0, ex->body_len);
+    http_account_owner(conn->account)->retained_bytes -= ex->retained_bytes;
+    server->allocating = server->allocating == ex ? NULL : server->allocating;
     if (ex->account) {
         TT_ASSERT(ex->account->requests > 0);
         http_account_requests(ex->account, 0, 1);
@@ -169,6 +176,8 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size)
             pop_part(ex);
         }
     }
+    ex->part_size = ex->out_bytes > 0 ? ex->part_size : 0;
+    http_exchange_charge(ex);
 }
 
 void http_exchange_drop_output(struct tt_http_exchange *ex)
@@ -297,6 +306,8 @@ void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_ht
     ex->state = HTTP_EX_ENDED;
     drop_body_accounting(ex);
     hold_buffers(ex);
+    ex->part_size = ex->out_bytes;
+    http_exchange_charge(ex);
     ex->progress_ms = http_now(ex->server);
     ex->conn->protocol->respond(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);
@@ -365,6 +376,7 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
     TT_ASSERT(header_count <= HTTP_RESPONSE_HEADERS_MAX);
     ex->state = HTTP_EX_STREAMING;
     ex->on_drain = on_drain; /* the request body stays charged until the end */
+    http_exchange_charge(ex);
     ex->progress_ms = http_now(ex->server);
     ex->conn->protocol->respond(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);
@@ -401,6 +413,25 @@ static void release_copy(const void *owner)
     tt_bytes_unref(bytes);
 }
 
+/* Reports whether `size` bytes may be queued. A write may exceed the limits if nothing is
+ * queued, so that callers never have to split a part. With many streams, that alone is unbounded,
+ * so a large write far beyond the tenant's memory limit aborts the connection. */
+static bool may_queue(struct tt_http_exchange *ex, size_t size)
+{
+    enum { SMALL_WRITE = 4096, MARGIN = HTTP_RETAINED_MAX / 2 };
+    const struct tt_http_limits *limits = &ex->server->limits;
+    const struct http_account *account = ex->conn->account;
+    bool may_retain = http_conn_may_retain(ex->conn, ex->retained_bytes);
+    if (size > SMALL_WRITE && !http_conn_may_retain(ex->conn, ex->retained_bytes + MARGIN)) {
+        http_conn_abort(ex->conn);
+        return false;
+    }
+    return ex->out_bytes == 0 ||
+           (may_retain && ex->out_bytes + size <= limits->response_backlog_max &&
+            account->out_bytes + size <= limits->response_bytes_per_client_max &&
+            account->share->out_bytes + size <= account->share->out_bytes_max);
+}
+
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count)
 {
@@ -414,16 +445,10 @@ int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part 
     size_t size = 0;
     for (size_t i = 0; i < part_count; i++) {
         size += parts[i].bytes.len;
+        ex->buffer_size = tt_size_max(ex->buffer_size, parts[i].owner ? 0 : parts[i].bytes.len);
     }
-    /* A write may exceed the limits if nothing is queued, so that callers never have to split a
-     * part. */
-    const struct tt_http_limits *limits = &ex->server->limits;
-    const struct http_account *account = ex->conn->account;
-    bool is_over = ex->out_bytes + size > limits->response_backlog_max ||
-                   account->out_bytes + size > limits->response_bytes_per_client_max ||
-                   account->share->out_bytes + size > account->share->out_bytes_max;
-    bool is_full = ex->out_bytes > 0 && is_over;
-    if (is_full || ex->parts_count + part_count > HTTP_PARTS_MAX) {
+    if (!may_queue(ex, size) || ex->parts_count + part_count > HTTP_PARTS_MAX) {
+        http_exchange_charge(ex);
         ex->wants_drain = true;
         ex->conn->wants_drain = true;
         return TT_EBUSY;
@@ -440,6 +465,8 @@ int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part 
         }
         push_owned(ex, &part);
     }
+    ex->part_size = tt_size_max(ex->part_size, size);
+    http_exchange_charge(ex);
     ex->conn->protocol->resume(ex);
     http_conn_dirty(ex->conn);
     return 0;

@@ -20,7 +20,8 @@
 enum {
     STREAM_WINDOW = 256 * 1024,
     CONNECTION_WINDOW = 4 * 1024 * 1024,
-    CONTINUATION_FRAMES_MAX = 16 /* per header block */
+    CONTINUATION_FRAMES_MAX = 16, /* per header block */
+    QUEUED_FRAMES_MAX = 8192      /* unsent frames other than DATA */
 };
 
 struct http2 {
@@ -198,6 +199,9 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     struct tt_http_exchange *ex = source->ptr;
     enum { FRAME_HEADER = 9 };
     TT_ASSERT(frame->data.padlen == 0);
+    if (length > ex->out_bytes) { /* the response was aborted while this frame waited */
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
     if (!http_conn_may_fill(conn)) {
         return NGHTTP2_ERR_WOULDBLOCK; /* nghttp2 retries at the next fill */
     }
@@ -240,7 +244,8 @@ static int h2_receive(struct http_conn *conn, struct tt_str bytes)
         h2->has_read_failed = true;
         terminate_session(conn);
     }
-    return 0;
+    /* nghttp2 queues a reset for each refused stream, even if the client reads none of them. */
+    return nghttp2_session_get_outbound_queue_size(h2->session) > QUEUED_FRAMES_MAX ? TT_EBUSY : 0;
 }
 
 static size_t put_header(nghttp2_nv *nv, struct tt_str name, struct tt_str value, uint8_t flags)

@@ -8,6 +8,7 @@
 #include "base/intmath.h"
 #include "base/share.h"
 #include "lib/http/backlog.h"
+#include "lib/http/retained.h"
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
 
@@ -210,6 +211,7 @@ void http_request_headers_done(struct tt_http_exchange *ex)
     if (ex->state != HTTP_EX_RECEIVING) {
         return;
     }
+    http_exchange_charge(ex);
     if (ex->reject_status == 0 && ex->request.path.len > 0) {
         preauthenticate(ex);
     }
@@ -263,9 +265,10 @@ void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
         http_request_reject(ex, 429, "too many request bytes in flight across all clients");
         return;
     }
-    if (account->tenant && !tt_share_fits(account->tenant->body_bytes + bytes.len,
-                                          share->body_bytes + bytes.len, share->body_bytes_max)) {
-        http_request_reject(ex, 429, "too many request bytes in flight for this namespace");
+    if (share == &ex->server->auth_share && !ex->conn->is_component &&
+        !tt_share_fits(http_account_owner(account)->body_bytes + bytes.len,
+                       share->body_bytes + bytes.len, share->body_bytes_max)) {
+        http_request_reject(ex, 429, "too many request bytes in flight for this user or namespace");
         return;
     }
     grow_body(ex, bytes.len);
@@ -287,6 +290,10 @@ void http_request_complete(struct tt_http_exchange *ex)
     struct http_account *account = ex->conn->account;
     if (tt_http_is_backlogged(ex)) {
         http_request_reject(ex, 429, TT_HTTP_BACKLOGGED);
+        return;
+    }
+    if (!tt_http_may_allocate(ex)) {
+        http_request_reject(ex, 429, TT_HTTP_RETAINED_MESSAGE);
         return;
     }
     if (account->requests >= server->limits.requests_per_client_max) {

@@ -24,7 +24,8 @@ enum {
     /* Fill limit of a TLS queue. It leaves space for one frame or response head and ensures that
      * `writable` is called. */
     HTTP_FILL_MAX = HTTP_QUEUE_MAX / 2 + 1,
-    HTTP_KEEP_MAX = 16 * 1024, /* a pooled exchange keeps buffers up to this size */
+    HTTP_KEEP_MAX = 16 * 1024,     /* a pooled exchange keeps buffers up to this size */
+    HTTP_RETAINED_MAX = 128 << 20, /* per tenant; see retained.h */
     HTTP_INLINE_PARTS = 6,
     HTTP_PARTS_MAX = 16 * 1024, /* parts queued on one stream */
     HTTP_RESPONSE_HEADERS_MAX = 24,
@@ -93,8 +94,13 @@ struct tt_http_exchange {
     void (*on_drain)(void *ctx, struct tt_http_exchange *ex);
     /* Receives input after an upgrade; NULL if the connection was not upgraded. */
     void (*on_data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes);
-    bool is_paused;       /* the handler has paused input */
-    bool wants_drain;     /* a write was rejected */
+    bool is_paused;        /* the handler has paused input */
+    bool wants_drain;      /* a write was rejected */
+    size_t retained_bytes; /* last charged */
+    size_t buffer_size;    /* largest copied write; the handler may keep a buffer of this size */
+    size_t part_size;      /* largest write in the queue, which is freed only once it is sent */
+    void (*on_closed)(void *ctx); /* may be NULL */
+    void *closed_ctx;
     void *user;           /* the handler's; NULL until set */
     uint64_t progress_ms; /* last time bytes moved in either direction */
 };
@@ -137,6 +143,7 @@ struct http_conn {
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
     bool wants_drain;         /* an exchange may be waiting for on_drain */
+    bool is_component;        /* the peer is a server, an agent or a site, and thus no tenant */
     bool is_aborting;         /* abort at the next flush */
     bool is_draining;         /* no new requests */
     bool is_closing;          /* close or abort was called on the stream */
@@ -161,8 +168,9 @@ struct tt_http_server {
     struct tt_list dirty; /* by dirty_link; flushed at the end of the turn */
     struct tt_list pool;  /* free exchanges */
     uint32_t pool_count;
-    uint32_t pool_low;       /* minimum pool size since the last sweep: the surplus */
-    struct tt_map *accounts; /* by account.key; the last unref frees an account */
+    struct tt_http_exchange *allocating; /* its arena may have grown since its last charge */
+    uint32_t pool_low;                   /* minimum pool size since the last sweep: the surplus */
+    struct tt_map *accounts;             /* by account.key; the last unref frees an account */
     struct http_share auth_share, unauth_share; /* authenticated and unauthenticated clients */
     struct tt_unauth_set *unauth_conns;         /* owned; the unauthenticated connections */
     struct tt_buf scratch;                      /* HTTP/1.1 response heads */
@@ -189,9 +197,8 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
  * connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-/* Reports whether the connection may start another request under the concurrency limit that all
- * unauthenticated clients share. Always returns true for an authenticated connection; per-client
- * limits are checked separately. */
+/* Reports whether the connection may start another request, given its tenant's memory and the
+ * concurrency limit that all unauthenticated clients share. */
 bool http_conn_may_begin(const struct http_conn *conn);
 /* Rate-limits a connection: increments `counter`, one of its counters that reset every second.
  * Returns false if the count exceeds `max`. */

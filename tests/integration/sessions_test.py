@@ -336,6 +336,34 @@ class SessionsTest(unittest.TestCase):
         self.assertIn(b"s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", head)
         self.assertEqual(frames, b"\x82\x06ready\n\x88\x02\x03\xe8")
 
+    def start_unread(self, path, headers=""):
+        """Sends a request as the administrator, and reads only the status code."""
+        plain = socket.socket()
+        plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        plain.settimeout(HANG_S)
+        plain.connect(("127.0.0.1", self.cluster.servers["s1"].api_port))
+        sock = self.cluster.context("admin").wrap_socket(plain, server_hostname="127.0.0.1")
+        self.enterContext(sock)
+        sock.sendall(f"GET {path} HTTP/1.1\r\nHost: a\r\n{headers}\r\n".encode())
+        return int(sock.recv(12)[9:])
+
+    def test_unread_sessions_do_not_block_the_node(self):
+        upgrade = ("Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a\r\n"
+                   "Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n")  # fmt: skip
+        path = f"{PODS}/shell/exec?container=main&stdout=1&command=cat&command=/dev/zero"
+        self.addCleanup(self.kubectl, "exec", "shell", "-c", "main", "--", "killall", "cat")
+        for _ in range(48):  # with 1 MiB each, more than the default limit of one client
+            self.assertEqual(self.start_unread(path, upgrade), 101)
+        written = []
+
+        def is_stalled():
+            script = "for pid in $(pidof cat); do grep wchar /proc/$pid/io; done"
+            written.append(self.ctl.ok("exec", "shell", "-c", "main", "--", "sh", "-c", script))
+            return len(written) > 1 and written[-1] == written[-2]
+
+        wait_for("all buffers are full", is_stalled)
+        self.assertEqual(self.start_unread(f"{PODS}/shell/log?container=reader"), 200)
+
     def test_read_permission_does_not_allow_exec(self):
         words = ("exec", "shell", "-c", "main", "--", "id")
         self.assertEqual(self.kubectl("get", "pod", "shell", ctl=self.eve).returncode, 0)

@@ -6,12 +6,14 @@
  * client receives the same bytes as messages (binary.k8s.io).
  *
  * Backpressure: bytes that the client has not accepted are buffered, and the agent is paused. Once
- * a worker buffers more than WORKER_BUFFER_MAX, slow clients are disconnected. Failure: an
+ * a worker buffers more than WORKER_BUFFER_MAX, the slow clients of a namespace that holds much of
+ * it are disconnected. Namespaces also divide the streams of each node's client. Failure: an
  * unreachable agent is a 503, and the agent's 400 and 404 are passed on. */
 #include "api/routes/features.h"
 #include "api/routes/pods/log_path.h"
 #include "api/routes/pods/pod_agent.h"
 #include "api/serve/worker.h"
+#include "base/share.h"
 #include "lib/http/client.h"
 #include "lib/http/websocket.h"
 
@@ -19,6 +21,7 @@
 enum {
     AGENTS_MAX = 256,
     AGENT_IDLE_MS = 60000,
+    STREAMS_MAX = 128,            /* per node, as many as its agent serves */
     BUFFER_MAX = 4 << 20,         /* bytes per slow client; a paused agent sends less */
     WORKER_BUFFER_MAX = 64 << 20, /* bytes per worker */
     PAUSE_SIZE = 1 << 20,         /* buffered bytes at which the agent is paused */
@@ -29,9 +32,10 @@ enum {
 /* Per-worker cache of HTTP clients, one per node. */
 struct agents {
     struct tt_api_worker *worker;
-    struct tt_list all; /* struct agent, by link */
-    uint32_t count;     /* at most AGENTS_MAX */
-    size_t buffered;    /* total bytes in all log_call.buffered */
+    struct tt_list all;  /* struct agent, by link */
+    uint32_t count;      /* at most AGENTS_MAX */
+    struct tt_list logs; /* struct log_call, by link */
+    size_t buffered;     /* total bytes in all log_call.buffered */
 };
 /* The HTTP client for one node. */
 struct agent {
@@ -39,12 +43,15 @@ struct agent {
     struct agents *agents;
     struct tt_http_client *client;     /* owned; closing it frees this struct */
     struct tt_agent_endpoint endpoint; /* address and expected identity */
+    struct tt_share_pool *shares;      /* owned; divides STREAMS_MAX among namespaces */
     uint64_t used_ms;                  /* monotonic */
     uint32_t calls;                    /* in progress */
 };
 /* One log stream. If the client disconnects, it lives until its call completes. */
 struct log_call {
     struct tt_http_call call; /* ctx is this struct */
+    struct tt_list link;      /* in agents->logs */
+    struct tt_share *share;   /* of agent->shares; NULL once the call is done */
     struct agent *agent;      /* borrowed; its call count keeps it alive */
     struct agents *agents;    /* borrowed from the worker */
     struct api_request *rq;   /* NULL after the client disconnects */
@@ -61,6 +68,7 @@ static void agent_closed(void *ctx)
 {
     struct agent *agent = ctx;
     struct tt_api_worker *worker = agent->agents->worker;
+    tt_share_pool_free(agent->shares);
     tt_free(agent);
     api_worker_release(worker);
 }
@@ -111,12 +119,14 @@ static int agent_get(struct api_request *rq, const struct tt_agent_endpoint *end
                                            .host = agent->endpoint.host,
                                            .port = agent->endpoint.port,
                                            .server_name = uri,
+                                           .streams_max = STREAMS_MAX,
                                            .idle_timeout_ms = AGENT_IDLE_MS};
     r = tt_http_client_new(&config, &agent->client, err);
     if (r) {
         tt_free(agent);
         return r;
     }
+    agent->shares = tt_share_pool_new(STREAMS_MAX);
     tt_list_push_back(&agents->all, &agent->link);
     agents->count++;
     api_worker_hold(worker);
@@ -136,6 +146,8 @@ static void clear_buffer(struct log_call *log)
 static void log_free(struct log_call *log)
 {
     clear_buffer(log);
+    tt_list_remove(&log->link);
+    tt_share_release(log->share);
     tt_http_call_fini(&log->call);
     tt_buf_fini(&log->path);
     tt_buf_fini(&log->buffered);
@@ -255,6 +267,24 @@ static void log_started(struct tt_http_call *call)
     }
 }
 
+/* Reports whether the worker buffers too much, and the log's namespace is a main cause. */
+static bool is_over_share(const struct log_call *log)
+{
+    enum { SHARE_DIVISOR = 8 };
+    const struct agents *agents = log->agents;
+    size_t own = 0;
+    if (log->buffered.len == 0 || agents->buffered <= WORKER_BUFFER_MAX) {
+        return false;
+    }
+    for (struct tt_list *node = agents->logs.next; node != &agents->logs; node = node->next) {
+        const struct log_call *other = TT_CONTAINER_OF(node, struct log_call, link);
+        if (other->rq && tt_str_eq(other->rq->path.ns, log->rq->path.ns)) {
+            own += other->buffered.len;
+        }
+    }
+    return own > WORKER_BUFFER_MAX / SHARE_DIVISOR;
+}
+
 static void log_data(struct tt_http_call *call, struct tt_str bytes)
 {
     struct log_call *log = call->ctx;
@@ -268,8 +298,7 @@ static void log_data(struct tt_http_call *call, struct tt_str bytes)
     if (tt_buf_ok(&log->buffered)) {
         log_flush(log);
     }
-    bool is_over_limit = log->buffered.len > 0 && agents->buffered > WORKER_BUFFER_MAX;
-    if (!log->rq || (tt_buf_ok(&log->buffered) && !is_over_limit)) {
+    if (!log->rq || (tt_buf_ok(&log->buffered) && !is_over_share(log))) {
         return;
     }
     struct api_request *rq = log->rq;
@@ -306,6 +335,7 @@ static void log_failed(struct log_call *log, const struct tt_err *cause)
 static void log_done(struct tt_http_call *call, const struct tt_err *err)
 {
     struct log_call *log = call->ctx;
+    tt_share_release(TT_TAKE(log->share));
     log->agent->calls--;
     log->agent->used_ms = api_now_ms(log->agent->agents->worker);
     if (log->rq && !log->streaming) {
@@ -329,7 +359,15 @@ static void log_done(struct tt_http_call *call, const struct tt_err *err)
 static int start_call(struct api_request *rq, struct agent *agent, struct tt_str container,
                       struct tt_err *err)
 {
+    struct tt_share *share = tt_share_take(agent->shares, rq->path.ns);
+    if (!share) {
+        return TT_FAIL(err, TT_EBUSY,
+                       "namespace %.*s has used its share of this node's concurrent log streams",
+                       TT_STR_ARG(rq->path.ns));
+    }
     struct log_call *log = TT_NEW(struct log_call);
+    tt_list_push_back(&agent->agents->logs, &log->link);
+    log->share = share;
     log->agent = agent;
     log->agents = agent->agents;
     log->rq = rq;
@@ -406,6 +444,7 @@ static int open_agents(struct tt_api_worker *worker, void **ret_state, struct tt
     struct agents *agents = TT_NEW(struct agents);
     agents->worker = worker;
     tt_list_init(&agents->all);
+    tt_list_init(&agents->logs);
     *ret_state = agents;
     return TT_OK;
 }

@@ -4,6 +4,8 @@
 #include "model/kinds/storage/volume.h"
 #include "model/schema/validation.h"
 
+enum { MODES_MAX = 16 }; /* Kubernetes accepts duplicates */
+
 static void require_modes(struct rule_check *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
@@ -18,6 +20,12 @@ static void validate_claim_spec(struct rule_check *ctx, yyjson_mut_val *val,
 {
     struct tt_str size = tt_json_mut_get_str(val, "resources.requests.storage");
     require_modes(ctx, val, path);
+    /* The list is copied into a PersistentVolume, outside the namespace's share of the store. */
+    size_t modes = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "accessModes"));
+    if (modes > MODES_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "accessModes",
+                   "Invalid value: %zu items: must have at most %d items", modes, MODES_MAX);
+    }
     if (size.len == 0 || size.ptr[0] == '-' || tt_str_eq_c(size, "0")) {
         rule_cause(ctx, size.len == 0 ? TT_ISSUE_REQUIRED : TT_ISSUE_INVALID, path,
                    "resources[storage]", "%s",

@@ -19,7 +19,7 @@ static void shares_of_all_threads_stay_within_the_total(void **state)
             uint64_t connections = share.connections_max + share.unauth_max + all.tunnels_max;
             assert_true(connections * threads[i] < descriptors[j]);
             assert_in_range(share.unauth_max * threads[i], 800, 2048);
-            assert_true(share.body_bytes_max * threads[i] <= (size_t)1 << 30);
+            assert_true(share.body_bytes_max * threads[i] <= (size_t)3 << 29);
         }
     }
 }

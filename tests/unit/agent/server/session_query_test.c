@@ -19,7 +19,7 @@ static void arguments_keep_order_and_are_decoded(void **state)
 {
     struct session_query query;
     assert_int_equal(parse(state, RT_SESSION_EXEC,
-                           "command=sh&command=-c&container=x&command=a%26b+c%3D1&stdout=true",
+                           "%63ommand=sh&command=-c&container=x&command=a%26b+c%3D1&stdout=%31",
                            &query),
                      TT_OK);
     assert_int_equal(query.command_count, 3);

@@ -1,0 +1,23 @@
+/* Limits the memory that the exchanges of one tenant retain: their headers, arenas and unread
+ * output (ADR 0392). A tenant is a user, or all ServiceAccounts of a namespace.
+ *
+ * Ownership: the server owns the counters; an exchange is charged until it is closed.
+ * Thread: the loop's.
+ * Errors: none. */
+#ifndef LIB_HTTP_RETAINED_H
+#define LIB_HTTP_RETAINED_H
+
+#include "lib/http/server.h"
+
+#define TT_HTTP_RETAINED_MESSAGE                                                                   \
+    "the open requests and unread responses of this user, or of the ServiceAccounts of this "      \
+    "namespace, use too much memory"
+
+/* Reports whether the tenant's other exchanges retain less than the limit. Call it before each step
+ * that allocates in the exchange's arena; the next call, for any exchange, charges that step. */
+bool tt_http_may_allocate(struct tt_http_exchange *ex);
+/* Calls `closed` when the exchange has sent its last byte or is lost, so that a handler can count
+ * it against a limit of its own after ending the response. */
+void tt_http_on_closed(struct tt_http_exchange *ex, void (*closed)(void *ctx), void *ctx);
+
+#endif
