@@ -39,6 +39,7 @@ ACCESSORS = {
     "->spec": "containers",
     "->taints": "taints",
     "container->policy": "containerPolicies",
+    "tt_instance_ref_read(": "targetRef",
     "tt_size_needs_restart(": "containers",
     "pool->settings": "nodeAutoscaling",
     "].spec": "containers",
