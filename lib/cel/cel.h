@@ -41,7 +41,8 @@ struct tt_cel_value {
         double d;     /* DOUBLE */
         size_t count; /* LIST: items; MAP: keys plus values; OPTIONAL: 0 or 1; unused with json */
     };
-    struct tt_str text;               /* STRING, BYTES; TYPE: name; FAILED: reason */
+    struct tt_str text;               /* STRING, BYTES; TYPE: name; FAILED: reason;
+                                       * MAP: the type of `Object{}` or `JSONPatch{}`, or empty */
     yyjson_mut_val *json;             /* LIST, MAP backed by JSON; NULL: use items */
     const struct tt_cel_value *items; /* LIST, OPTIONAL; MAP: alternating keys and values */
 };

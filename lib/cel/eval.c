@@ -90,6 +90,7 @@ static int eval_items(struct cel_run *run, const struct cel_node *node, struct t
     }
     *ret = (struct tt_cel_value){
         .type = node->op == CEL_MAP ? TT_CEL_MAP : TT_CEL_LIST, .items = items, .count = count};
+    ret->text = node->literal.text;
     return TT_OK;
 }
 

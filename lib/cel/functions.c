@@ -416,9 +416,8 @@ bool cel_is_unsupported(struct tt_str name)
         /* lists */
         "distinct", "first", "flatten", "last", "lists", "reverse", "slice", "sort", "sortBy",
         /* other */
-        "authorizer", "bytes", "cel", "find", "findAll", "format", "jsonpatch",
-        "optional.ofNonZeroValue", "optional.unwrap", "quote", "sets", "strings", "unwrapOpt",
-        "validate"};
+        "authorizer", "bytes", "cel", "find", "findAll", "format", "optional.ofNonZeroValue",
+        "optional.unwrap", "quote", "sets", "strings", "unwrapOpt", "validate"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (tt_str_eq_c(name, names[i])) {
             return true;

@@ -33,6 +33,7 @@ struct parser {
 };
 
 static int read_expr(struct parser *p, struct cel_node **ret);
+static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *ret_field);
 
 /* Reports an error with its position in Kubernetes' format: "ERROR: <input>:1:4: ...". */
 static int fail_as(struct parser *p, int code, size_t at, const char *reason, struct tt_str what)
@@ -359,8 +360,8 @@ static int read_map(struct parser *p, struct cel_node *map)
     return r ? r : expect(p, "}");
 }
 
-/* Parses a name such as optional.of, the only library with a prefix. The prefix has been consumed,
- * and the current token is '.'. */
+/* Parses the next part of a qualified name such as optional.of. The prefix has been consumed, and
+ * the current token is '.'. */
 static int read_prefixed(struct parser *p, struct tt_str prefix, struct tt_str *ret_name)
 {
     int r = next(p);
@@ -402,6 +403,46 @@ static int read_plain_name(struct parser *p, struct tt_str name, size_t at, stru
     return r;
 }
 
+static int read_field(struct parser *p, struct cel_node *object)
+{
+    struct cel_node *key = NULL;
+    struct tt_str field;
+    int r =
+        p->token.kind == CEL_TOKEN_NAME ? read_field_name(p, p->token.text, &field) : unexpected(p);
+    r = r ? r : read_literal(p, tt_cel_text(field), &key);
+    r = r ? r : add(p, object, key);
+    r = r ? r : expect(p, ":");
+    return r ? r : read_child(p, object);
+}
+
+/* Parses `Object.a.b{field: value}` or `JSONPatch{...}`, whose first name has been consumed. The
+ * result is a map whose `text` is the type's name. */
+static int read_object(struct parser *p, struct tt_str name, struct cel_node **ret)
+{
+    int r = TT_OK;
+    while (r == TT_OK && is_punct(p, ".")) {
+        r = read_prefixed(p, name, &name);
+    }
+    r = r ? r : expect(p, "{");
+    r = r ? r : node_new(p, CEL_MAP, ret);
+    bool has_more = r == TT_OK && !is_punct(p, "}");
+    while (r == TT_OK && has_more) {
+        r = read_field(p, *ret);
+        has_more = r == TT_OK && is_punct(p, ",");
+        r = has_more ? next(p) : r;
+        has_more = has_more && !is_punct(p, "}");
+    }
+    if (r == TT_OK) {
+        (*ret)->literal.text = name;
+    }
+    return r ? r : expect(p, "}");
+}
+
+static bool is_one_of(struct tt_str name, const char *a, const char *b)
+{
+    return tt_str_eq_c(name, a) || tt_str_eq_c(name, b);
+}
+
 static int read_name(struct parser *p, struct cel_node **ret)
 {
     struct tt_str name = p->token.text;
@@ -413,8 +454,11 @@ static int read_name(struct parser *p, struct cel_node **ret)
         return read_literal(p, tt_cel_json(NULL), ret);
     }
     int r = next(p);
-    bool has_prefix = r == TT_OK && tt_str_eq_c(name, "optional") && is_punct(p, ".") &&
-                      !find_variable(p, name, &slot);
+    bool is_free = r == TT_OK && !find_variable(p, name, &slot);
+    if (is_free && is_one_of(name, "Object", "JSONPatch")) {
+        return read_object(p, name, ret);
+    }
+    bool has_prefix = is_free && is_one_of(name, "optional", "jsonpatch") && is_punct(p, ".");
     r = has_prefix ? read_prefixed(p, name, &name) : r;
     return r                  ? r
            : is_punct(p, "(") ? read_call(p, name, at, ret)

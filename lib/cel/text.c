@@ -252,6 +252,17 @@ static int fn_replace(struct cel_run *run, const struct tt_cel_value *args, size
     return TT_OK;
 }
 
+/* Escapes a key for use in a JSON Pointer (RFC 6901). */
+static int fn_escape_key(struct cel_run *run, const struct tt_cel_value *args, size_t count,
+                         struct tt_cel_value *ret)
+{
+    struct tt_cel_value tilde[] = {args[0], tt_cel_text(TT_STR("~")), tt_cel_text(TT_STR("~0"))};
+    struct tt_cel_value slash[] = {args[0], tt_cel_text(TT_STR("/")), tt_cel_text(TT_STR("~1"))};
+    (void)count;
+    int r = fn_replace(run, tilde, 3, &slash[0]);
+    return r ? r : fn_replace(run, slash, 3, ret);
+}
+
 static int fn_split(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                     struct tt_cel_value *ret)
 {
@@ -325,6 +336,7 @@ const struct cel_function cel_text_functions[] = {
     {"upperAscii", true, 1, 1, true, TT_CEL_STRING, fn_upper},
     {"trim", true, 1, 1, true, TT_CEL_STRING, fn_trim},
     {"replace", true, 3, 4, true, TT_CEL_STRING, fn_replace},
+    {"jsonpatch.escapeKey", false, 1, 1, true, TT_CEL_STRING, fn_escape_key},
     {"split", true, 2, 3, true, TT_CEL_LIST, fn_split},
     {"join", true, 1, 2, true, TT_CEL_STRING, fn_join},
 };

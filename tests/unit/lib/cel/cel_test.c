@@ -110,6 +110,8 @@ static void expressions_evaluate_to_true(void **state)
         "'abc'.charAt(1) == 'b' && ' a '.trim() == 'a' && 'abc'.contains('bc')",
         "[3, 1, 2].max() == 3 && [3, 1, 2].min() == 1 && [1, 2].sum() == 3 && ![2, 1].isSorted()",
         "r'\\d' == '\\\\d' && '''it's''' == \"it's\" // a remark",
+        "Object{spec: Object.spec{a__dash__b: 1,}} == {'spec': {'a-b': 1}}",
+        "JSONPatch{op: 'add', path: '/' + jsonpatch.escapeKey('a/~b')}.path == '/a~1~0b'",
         "b'abc'.size() == 3 && null == null && [] != {}",
         "string(0.1) == '0.1' && string(2.0) == '2' && string(0.00005) == '5e-05'",
         "string(1000000.0) == '1e+06' && string(-123.25) == '-123.25' && string(0.0) == '0'",
