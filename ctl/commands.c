@@ -47,6 +47,7 @@ struct table {
     X(NULL, ctl_doctor_commands)                                                                   \
     X(NULL, ctl_member_commands)                                                                   \
     X(NULL, ctl_backup_commands)                                                                   \
+    X(NULL, ctl_encryption_commands)                                                               \
     X(NULL, ctl_resume_commands)                                                                   \
     X("Sites", ctl_site_commands)                                                                  \
     X(NULL, ctl_site_join_commands)                                                                \

@@ -7,13 +7,12 @@
 
 #include "base/file.h"
 
-enum { PASSPHRASE_SIZE_MAX = 4096, SALT_PATH_SIZE = 4200, ROOT_FILE_SIZE_MAX = 4096 };
+enum { PASSPHRASE_SIZE_MAX = 4096, SALT_PATH_SIZE = 4200 };
 
 struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
     struct tt_pass_seal pass_seal; /* for controllers */
     struct tt_seal_ring *ring;     /* owned; NULL: no encryption */
-    struct tt_secret *root;        /* owned; --encryption-key, for joining servers; may be NULL */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -65,11 +64,10 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
         return TT_OK;
     }
     keys->ring = tt_seal_ring_new();
-    if (options->encryption_key != NULL) {
+    /* With both options, the passphrase applies until a rotation has created the key file. */
+    if (options->encryption_key != NULL &&
+        (options->encryption_passphrase == NULL || tt_path_exists(options->encryption_key))) {
         int r = tt_seal_ring_add_file(keys->ring, options->encryption_key, err);
-        if (r == TT_OK) {
-            r = read_secret(options->encryption_key, ROOT_FILE_SIZE_MAX, &keys->root, err);
-        }
         return r != TT_OK ? TT_WRAP(err, r, "--encryption-key") : TT_OK;
     }
     char salt[SALT_PATH_SIZE];
@@ -119,7 +117,6 @@ void server_keys_free(struct server_keys *keys)
         return;
     }
     tt_seal_ring_free(keys->ring);
-    tt_secret_free(keys->root);
     tt_free(keys);
 }
 
@@ -128,9 +125,9 @@ const struct tt_sealer *server_keys_sealer(const struct server_keys *keys)
     return keys->ring != NULL ? &keys->sealer : NULL;
 }
 
-const struct tt_secret *server_keys_root(const struct server_keys *keys)
+struct tt_seal_ring *server_keys_ring(const struct server_keys *keys)
 {
-    return keys->root;
+    return keys->ring;
 }
 
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)

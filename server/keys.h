@@ -21,9 +21,8 @@ const struct tt_sealer *server_keys_sealer(const struct server_keys *keys);
 /* Returns the interface with which controllers encrypt and decrypt stored values, or NULL if the
  * server has no root key. It is borrowed from `keys`. */
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys);
-/* Returns the trimmed contents of the --encryption-key file, borrowed from `keys`. Returns NULL
- * without that option, even if the root key is derived from a passphrase. */
-const struct tt_secret *server_keys_root(const struct server_keys *keys);
+/* Returns the root keys, borrowed from `keys`, or NULL if the server has none. */
+struct tt_seal_ring *server_keys_ring(const struct server_keys *keys);
 
 /* Checks that this server has the root keys of the first Secret, the first Stack and the first
  * StackRevision in the store `version`; decrypts nothing. Returns false if a key is missing, and

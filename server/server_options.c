@@ -90,7 +90,7 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Root key that encrypts Secrets at rest"},
         TT_OPTION_ALIAS_OF("seal-key", "encryption-key"),
         {"encryption-passphrase", 0, TT_OPTION_STRING, &o->encryption_passphrase, "FILE",
-         "File with a passphrase to use instead of --encryption-key"},
+         "File with a passphrase to use if there is no --encryption-key file"},
         TT_OPTION_ALIAS_OF("seal-passphrase", "encryption-passphrase"),
         {"encryption-salt", 0, TT_OPTION_STRING, &o->encryption_salt, "FILE",
          "Salt for the passphrase, created by \"tuttictl pki init\" and identical on all servers "
@@ -204,10 +204,6 @@ static int check_required(const struct server_options *o, struct tt_err *err)
             return TT_FAIL(err, TT_EBADREQUEST, "--%s is required; see \"tuttid server --help\"",
                            required[i].name);
         }
-    }
-    if (o->encryption_key != NULL && o->encryption_passphrase != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--encryption-key and --encryption-passphrase are mutually exclusive");
     }
     if (o->encryption_salt != NULL && o->encryption_passphrase == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--encryption-salt requires --encryption-passphrase");

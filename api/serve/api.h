@@ -42,7 +42,8 @@ struct tt_api_config {
     struct tt_previewer *previewer;    /* previews external effects for plans; may be NULL */
     const struct tt_clock *clock;      /* for deadlines, ages and timestamps */
     const struct tt_sealer *sealer;    /* if NULL, Secrets cannot be read or written */
-    const struct tt_secret *seal_key;  /* encryption key text, for new servers; may be NULL */
+    struct tt_seal_ring *key_ring;     /* the sealer's keys; may be NULL */
+    const char *key_path;              /* the file that stores them; NULL: a passphrase */
     struct tt_pool *pool;              /* compiles roles and bindings */
     struct tt_tls_context *server_tls; /* for the API's listeners; receives revocations */
     struct tt_tls_context *peer_tls;   /* for the peer listener; receives revocations; or NULL */

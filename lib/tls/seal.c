@@ -1,7 +1,12 @@
 #include "lib/tls/seal.h"
 
+#include <inttypes.h>
+#include <limits.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -36,6 +41,7 @@ enum {
     DATA_NONCE_AT = WRAPPED_AT + WRAPPED_SIZE,
     DATA_AT = DATA_NONCE_AT + NONCE_SIZE,
     ROOT_FILE_SIZE_MAX = 4096,
+    KEY_LINE_SIZE = 2 * TT_SEAL_KEY_SIZE + 1,
     SALT_SIZE = 16,
     SCRYPT_N = 1 << 15, /* 32 MiB with r = 8: about 0.1 s */
     SCRYPT_R = 8,
@@ -49,12 +55,16 @@ _Static_assert(DATA_AT + TAG_SIZE == TT_SEAL_OVERHEAD, "TT_SEAL_OVERHEAD matches
 struct root_key {
     uint64_t id;             /* never 0 */
     struct tt_secret *bytes; /* owned, TT_SEAL_KEY_SIZE */
+    bool is_retired;         /* no longer in the key file */
 };
 
+/* Keys are only appended, so encryption and decryption need no lock. */
 struct tt_seal_ring {
     struct root_key keys[TT_SEAL_RING_KEYS_MAX]; /* in the order added; all are used to decrypt */
-    size_t count;
-    size_t active; /* index, valid when count > 0 */
+    atomic_size_t count;
+    atomic_size_t active; /* index, valid when count > 0 */
+    pthread_mutex_t lock; /* serializes rotation steps; guards activated_ms and is_retired */
+    uint64_t activated_ms;
     /* Owned; cached because a fetch costs as much as decrypting a small value. */
     EVP_CIPHER *cipher;
 };
@@ -65,6 +75,7 @@ struct tt_seal_ring *tt_seal_ring_new(void)
 {
     struct tt_seal_ring *ring = TT_NEW(struct tt_seal_ring);
     ring->cipher = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL); /* if NULL, encryption fails */
+    (void)pthread_mutex_init(&ring->lock, NULL);
     return ring;
 }
 
@@ -77,6 +88,7 @@ void tt_seal_ring_free(struct tt_seal_ring *ring)
         tt_secret_free(ring->keys[i].bytes);
     }
     EVP_CIPHER_free(ring->cipher);
+    (void)pthread_mutex_destroy(&ring->lock);
     tt_free(ring);
 }
 
@@ -111,20 +123,24 @@ static const struct root_key *root_find(const struct tt_seal_ring *ring, uint64_
     return NULL;
 }
 
-/* Adds a root key, makes it active and wipes `key`. */
-static int root_add(struct tt_seal_ring *ring, uint8_t key[TT_SEAL_KEY_SIZE], struct tt_err *err)
+/* Adds a root key unless the ring has it, stores its index and wipes `key`. */
+static int root_add(struct tt_seal_ring *ring, uint8_t key[TT_SEAL_KEY_SIZE], size_t *ret_index,
+                    struct tt_err *err)
 {
     uint64_t id = key_id_of(key);
     const struct root_key *known = root_find(ring, id);
     int r = 0;
+    *ret_index = known != NULL ? (size_t)(known - ring->keys) : ring->count;
     if (known != NULL) {
-        ring->active = (size_t)(known - ring->keys);
+        ring->keys[*ret_index].is_retired = false;
     } else if (ring->count == TT_SEAL_RING_KEYS_MAX) {
-        r = TT_FAIL(err, TT_EINVALID, "more than %d root keys", TT_SEAL_RING_KEYS_MAX);
+        r = TT_FAIL(err, TT_EINVALID,
+                    "more than %d root keys: restart the server to unload the retired ones",
+                    TT_SEAL_RING_KEYS_MAX);
     } else {
         struct tt_secret *bytes = tt_secret_new(tt_str((const char *)key, TT_SEAL_KEY_SIZE));
-        ring->active = ring->count;
-        ring->keys[ring->count++] = (struct root_key){id, bytes};
+        ring->keys[*ret_index] = (struct root_key){.id = id, .bytes = bytes};
+        ring->count++;
     }
     OPENSSL_cleanse(key, TT_SEAL_KEY_SIZE);
     return r;
@@ -178,19 +194,40 @@ int tt_seal_salt_create(const char *path, struct tt_err *err)
     return hex_file_create(path, SALT_SIZE, err);
 }
 
-int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path, struct tt_err *err)
+/* Adds the keys of a key file and stores the index of the first one. */
+static int key_file_read(struct tt_seal_ring *ring, const char *path, size_t *ret_first,
+                         struct tt_err *err)
 {
-    uint8_t key[TT_SEAL_KEY_SIZE];
     struct stat st;
     if (stat(path, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         return TT_FAIL(err, TT_EFORBIDDEN, "root key %s must be readable by its owner only", path);
     }
-    int r = hex_file_read(path, key, sizeof key, err);
-    if (r != 0) {
+    struct tt_buf text = {0};
+    int r = tt_file_read(path, ROOT_FILE_SIZE_MAX, &text, err);
+    struct tt_str rest = r == 0 ? tt_str_trim(tt_buf_view(&text)) : TT_STR("");
+    for (size_t line = 1; r == 0 && (line == 1 || rest.len > 0); line++) {
+        uint8_t key[TT_SEAL_KEY_SIZE];
+        size_t index = 0;
+        struct tt_str digits = TT_STR("");
+        (void)tt_str_cut(&rest, '\n', &digits);
+        r = tt_hex_decode(tt_str_trim(digits), key, sizeof key) == (ptrdiff_t)sizeof key
+                ? root_add(ring, key, line == 1 ? ret_first : &index, err)
+                : TT_FAIL(err, TT_EINVALID, "line %zu of %s does not hold %zu bytes in hexadecimal",
+                          line, path, sizeof key);
         OPENSSL_cleanse(key, sizeof key);
-        return TT_WRAP(err, r, "load the root key");
     }
-    return root_add(ring, key, err);
+    wipe_file_buf(&text);
+    return r != 0 ? TT_WRAP(err, r, "load the root key") : 0;
+}
+
+int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path, struct tt_err *err)
+{
+    size_t first = 0;
+    int r = key_file_read(ring, path, &first, err);
+    if (r == 0) {
+        ring->active = first;
+    }
+    return r;
 }
 
 int tt_seal_ring_add_passphrase(struct tt_seal_ring *ring, const struct tt_secret *passphrase,
@@ -211,12 +248,131 @@ int tt_seal_ring_add_passphrase(struct tt_seal_ring *ring, const struct tt_secre
                        SCRYPT_MEMORY_MAX, key, sizeof key) != 1) {
         return TT_FAIL_SSL(err, TT_EINTERNAL, "derive the root key");
     }
-    return root_add(ring, key, err);
+    size_t index = 0;
+    r = root_add(ring, key, &index, err);
+    if (r == 0) {
+        ring->active = index;
+    }
+    return r;
 }
 
 bool tt_seal_ring_has(const struct tt_seal_ring *ring, uint64_t key_id)
 {
     return root_find(ring, key_id) != NULL;
+}
+
+/* ---- rotation ------------------------------------------------------------------------------ */
+
+/* Returns a key file with the key `first` and, unless `is_alone`, the others that are in use. */
+static struct tt_secret *key_file_text(const struct tt_seal_ring *ring, size_t first, bool is_alone)
+{
+    char text[TT_SEAL_RING_KEYS_MAX * KEY_LINE_SIZE + 1];
+    size_t size = 0;
+    for (size_t i = 0; i < (is_alone ? 1 : ring->count); i++) {
+        const struct root_key *root = &ring->keys[(first + i) % ring->count];
+        if (!root->is_retired) {
+            size += tt_hex_encode(tt_secret_reveal(root->bytes).ptr, TT_SEAL_KEY_SIZE, text + size);
+            text[size++] = '\n';
+        }
+    }
+    return tt_secret_take(text, size);
+}
+
+/* Writes a key file unless it already has these contents, so that it may be read-only. */
+static int key_file_write(const struct tt_seal_ring *ring, const char *path, size_t first,
+                          bool is_alone, struct tt_err *err)
+{
+    TT_AUTO(tt_secret) text = key_file_text(ring, first, is_alone);
+    struct tt_buf stored = {0};
+    bool is_same =
+        tt_file_read(path, ROOT_FILE_SIZE_MAX, &stored, NULL) == 0 &&
+        tt_str_eq(tt_str_trim(tt_buf_view(&stored)), tt_str_trim(tt_secret_reveal(text)));
+    wipe_file_buf(&stored);
+    return is_same ? 0 : tt_file_write_atomic(path, tt_secret_reveal(text), 0600, err);
+}
+
+/* Each old key gets a file of its own first, because older backups need it. */
+static int retire_others(struct tt_seal_ring *ring, const char *path, struct tt_err *err)
+{
+    for (size_t i = 0; i < ring->count; i++) {
+        char archive[PATH_MAX];
+        (void)snprintf(archive, sizeof archive, "%s.%016" PRIx64, path, ring->keys[i].id);
+        bool is_old = i != ring->active && !ring->keys[i].is_retired;
+        int r = is_old ? key_file_write(ring, archive, i, true, err) : 0;
+        if (r != 0) {
+            return r;
+        }
+    }
+    int r = key_file_write(ring, path, ring->active, true, err);
+    for (size_t i = 0; r == 0 && i < ring->count; i++) {
+        ring->keys[i].is_retired = i != ring->active;
+    }
+    return r;
+}
+
+static int rotate_locked(struct tt_seal_ring *ring, const struct tt_seal_rotation *rotation,
+                         uint8_t key[TT_SEAL_KEY_SIZE], struct tt_err *err)
+{
+    size_t index = 0;
+    /* The operator may have added keys to the file, and they must not be lost. */
+    int r = tt_path_exists(rotation->path) ? key_file_read(ring, rotation->path, &index, err) : 0;
+    if (r != 0) {
+        return r;
+    }
+    if (rotation->step == TT_SEAL_ADD) {
+        r = root_add(ring, key, &index, err);
+        return r != 0 ? r : key_file_write(ring, rotation->path, ring->active, false, err);
+    }
+    const struct root_key *root = root_find(ring, key_id_of(key));
+    if (root == NULL || root->is_retired) {
+        return TT_FAIL(err, TT_ECONFLICT, "the new root key has not been added to this server");
+    }
+    index = (size_t)(root - ring->keys);
+    if (rotation->step == TT_SEAL_RETIRE) {
+        return index == ring->active
+                   ? retire_others(ring, rotation->path, err)
+                   : TT_FAIL(err, TT_ECONFLICT, "the new root key is not active on this server");
+    }
+    r = key_file_write(ring, rotation->path, index, false, err);
+    if (r == 0 && index != ring->active) {
+        ring->active = index;
+        ring->activated_ms = rotation->now_ms;
+    }
+    return r;
+}
+
+int tt_seal_ring_rotate(struct tt_seal_ring *ring, const struct tt_seal_rotation *rotation,
+                        struct tt_err *err)
+{
+    uint8_t key[TT_SEAL_KEY_SIZE];
+    (void)pthread_mutex_lock(&ring->lock);
+    int r = tt_hex_decode(rotation->key, key, sizeof key) == (ptrdiff_t)sizeof key
+                ? rotate_locked(ring, rotation, key, err)
+                : TT_FAIL(err, TT_EINVALID, "a root key must have 64 hexadecimal digits");
+    (void)pthread_mutex_unlock(&ring->lock);
+    OPENSSL_cleanse(key, sizeof key);
+    return r;
+}
+
+void tt_seal_ring_status(struct tt_seal_ring *ring, struct tt_seal_ring_status *ret_status)
+{
+    (void)pthread_mutex_lock(&ring->lock);
+    *ret_status = (struct tt_seal_ring_status){.activated_ms = ring->activated_ms};
+    for (size_t i = 0; i < ring->count; i++) {
+        const struct root_key *root = &ring->keys[(ring->active + i) % ring->count];
+        if (!root->is_retired) {
+            ret_status->ids[ret_status->count++] = root->id;
+        }
+    }
+    (void)pthread_mutex_unlock(&ring->lock);
+}
+
+struct tt_secret *tt_seal_ring_export(struct tt_seal_ring *ring)
+{
+    (void)pthread_mutex_lock(&ring->lock);
+    struct tt_secret *text = key_file_text(ring, ring->active, false);
+    (void)pthread_mutex_unlock(&ring->lock);
+    return text;
 }
 
 /* ---- AES-256-GCM --------------------------------------------------------------------------- */

@@ -4,14 +4,14 @@
  * Each value is encrypted by AES-256-GCM with its own data key, which is wrapped (AES-256-GCM) by a
  * root key from the key ring. Associated data binds the value to its name (the store key), and the
  * wrapped key to the name and the root key ID, so a value cannot be moved to another name.
- * A root key has 32 bytes and comes from a file (64 hex digits, mode 0600) or from a passphrase,
- * through scrypt with a salt file. Its ID is derived from the key. All servers of a cluster need
- * the same root keys.
- * To rotate, add the new root key as the active one, rewrap every value (only the wrapped key
- * changes) and remove the old key. Nonces are random, so rotate before 2^32 encryptions.
+ * A root key has 32 bytes and comes from a key file or from a passphrase, through scrypt with a
+ * salt file. Its ID is derived from the key. A key file has mode 0600 and one key per line, as 64
+ * hex digits; the first key is active. All servers of a cluster need the same root keys.
+ * To rotate, add and activate a new root key, rewrap every value (only the wrapped key changes)
+ * and retire the old key. Nonces are random, so rotate before 2^32 encryptions.
  *
  * Ownership: documented per function.
- * Thread: any for a ring, which is immutable once set up; a secret's owner decides for the secret.
+ * Thread: any for a ring, once it is set up; a secret's owner decides for the secret.
  * Errors: TT_ECORRUPT if a value cannot be decrypted; TT_EUNAVAILABLE if its root key is not in the
  * ring (another server may have it). Messages never contain keys, plaintext or input bytes. */
 #ifndef LIB_TLS_SEAL_H
@@ -25,7 +25,7 @@ enum {
     TT_SEAL_SIZE_MAX = 2 << 20, /* plaintext bytes */
     TT_SEAL_KEY_SIZE = 32,
     TT_SEAL_NAME_SIZE_MAX = 4096,
-    TT_SEAL_RING_KEYS_MAX = 8
+    TT_SEAL_RING_KEYS_MAX = 32
 };
 
 /* A secret in memory. It is kept out of core dumps and swap where the system allows, is wiped when
@@ -49,9 +49,9 @@ struct tt_seal_ring;
 struct tt_seal_ring *tt_seal_ring_new(void);
 void tt_seal_ring_free(struct tt_seal_ring *ring);
 TT_DEFINE_AUTO(tt_seal_ring)
-/* Adds a root key from a file and makes it the active key, which is used for encryption. Adding the
- * same key twice is allowed; a ninth key is TT_EINVALID. Returns TT_EFORBIDDEN if the file grants
- * any permission to its group or to others. */
+/* Adds the root keys of a key file and makes the first one the active key, which is used for
+ * encryption. Adding the same key twice is allowed; too many keys are TT_EINVALID. Returns
+ * TT_EFORBIDDEN if the file grants any permission to its group or to others. */
 int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path,
                           struct tt_err *err) TT_MUST_USE;
 /* Derives a root key from a passphrase, adds it and makes it active. Blocks for about 0.1 s.
@@ -67,6 +67,33 @@ int tt_seal_salt_create(const char *path, struct tt_err *err) TT_MUST_USE;
 /* Returns the ID of the active root key, or 0 if the ring has no key yet. */
 uint64_t tt_seal_ring_active_id(const struct tt_seal_ring *ring);
 bool tt_seal_ring_has(const struct tt_seal_ring *ring, uint64_t key_id);
+
+/* The steps of a rotation, in order. Each is idempotent. */
+enum tt_seal_step {
+    TT_SEAL_ADD,      /* accept values that are encrypted with the key */
+    TT_SEAL_ACTIVATE, /* encrypt with the key, which must have been added */
+    /* Move all other keys from the key file to files named PATH.ID; the key must be active. They
+     * stay in memory, because the store's history still has values that need them. */
+    TT_SEAL_RETIRE
+};
+struct tt_seal_rotation {
+    enum tt_seal_step step;
+    struct tt_str key; /* the new root key, as 64 hex digits */
+    const char *path;  /* the ring's key file; created if it is missing */
+    uint64_t now_ms;   /* monotonic */
+};
+/* Performs one step, which takes effect only after the key file has been written. Blocks on the
+ * disk. Returns TT_ECONFLICT if an earlier step is missing. */
+int tt_seal_ring_rotate(struct tt_seal_ring *ring, const struct tt_seal_rotation *rotation,
+                        struct tt_err *err) TT_MUST_USE;
+struct tt_seal_ring_status {
+    uint64_t ids[TT_SEAL_RING_KEYS_MAX]; /* the keys that are not retired; the first is active */
+    size_t count;
+    uint64_t activated_ms; /* monotonic time of the last TT_SEAL_ACTIVATE; 0: none */
+};
+void tt_seal_ring_status(struct tt_seal_ring *ring, struct tt_seal_ring_status *ret_status);
+/* Returns the ring's keys in the format of a key file. The caller frees the secret. */
+struct tt_secret *tt_seal_ring_export(struct tt_seal_ring *ring);
 
 /* Encrypts `plain` under the active root key and binds it to the non-empty `name`, which tt_unseal
  * must be given too. Initialises `ret_sealed`, which the caller releases. Returns TT_EUNAVAILABLE

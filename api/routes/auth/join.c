@@ -413,15 +413,16 @@ static void write_members(struct tt_json_writer *w, const struct tt_cluster_stat
  * cluster uses a passphrase. */
 static int write_keys(const struct api_request *rq, struct tt_json_writer *w, struct tt_err *err)
 {
-    const struct tt_secret *seal_key = rq->worker->api->config.seal_key;
+    const struct tt_api_config *config = &rq->worker->api->config;
     struct tt_buf ca_key;
     int r = tt_pki_ca_key_pem(ca_of(rq), &ca_key, err);
     if (r == TT_OK) {
         tt_json_str(w, "caKey", tt_buf_view(&ca_key));
         tt_pki_buf_wipe(&ca_key);
     }
-    if (r == TT_OK && seal_key != NULL) {
-        tt_json_str(w, "sealKey", tt_secret_reveal(seal_key));
+    if (r == TT_OK && config->key_path != NULL) {
+        TT_AUTO(tt_secret) keys = tt_seal_ring_export(config->key_ring);
+        tt_json_str(w, "sealKey", tt_str_trim(tt_secret_reveal(keys)));
     }
     return r;
 }

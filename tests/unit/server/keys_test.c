@@ -182,7 +182,30 @@ static void former_option_names_are_accepted(void **state)
     assert_string_equal(options.encryption_key, "r");
 }
 
-static void two_root_keys_are_rejected(void **state)
+static void rotation_replaces_the_passphrase_with_a_key_file(void **state)
+{
+    struct world *world = *state;
+    struct tt_seal_rotation rotation = {
+        .key = TT_STR("00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"),
+        .path = fixture_path(&world->fixture, "seal.key", world->path)};
+    world->options.encryption_key = rotation.path;
+    struct server_keys *before = open_keys(world);
+    struct tt_seal_ring *ring = server_keys_ring(before);
+    uint64_t old_id = tt_seal_ring_active_id(ring);
+    for (rotation.step = TT_SEAL_ADD; rotation.step <= TT_SEAL_RETIRE; rotation.step++) {
+        assert_int_equal(tt_seal_ring_rotate(ring, &rotation, NULL), 0);
+        struct server_keys *restarted = open_keys(world);
+        const struct tt_seal_ring *loaded = server_keys_ring(restarted);
+        assert_true(tt_seal_ring_active_id(loaded) == tt_seal_ring_active_id(ring));
+        assert_true((tt_seal_ring_active_id(loaded) == old_id) == (rotation.step == TT_SEAL_ADD));
+        assert_true(tt_seal_ring_has(loaded, old_id) == (rotation.step != TT_SEAL_RETIRE));
+        server_keys_free(restarted);
+    }
+    assert_true(tt_seal_ring_has(ring, old_id)); /* for the history */
+    server_keys_free(before);
+}
+
+static void salt_requires_a_passphrase(void **state)
 {
     (void)state;
     struct server_options options;
@@ -196,7 +219,7 @@ static void two_root_keys_are_rejected(void **state)
                     (char[]){"--encryption-passphrase=p"}};
     assert_int_equal(server_options_parse(6, argv, &options, NULL), TT_OK);
     assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_EBADREQUEST);
-    assert_int_equal(server_options_parse(8, argv, &options, NULL), TT_EBADREQUEST);
+    assert_int_equal(server_options_parse(8, argv, &options, NULL), TT_OK);
     argv[5] = (char[]){"--encryption-passphrase=p"};
     assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_OK);
 }
@@ -213,7 +236,8 @@ int main(void)
         KEYS_TEST(plaintext_of_an_encrypted_value_is_wiped),
         KEYS_TEST(server_detects_a_key_mismatch),
         cmocka_unit_test(former_option_names_are_accepted),
-        cmocka_unit_test(two_root_keys_are_rejected),
+        cmocka_unit_test(salt_requires_a_passphrase),
+        KEYS_TEST(rotation_replaces_the_passphrase_with_a_key_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
