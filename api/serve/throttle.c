@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "api/serve/worker.h"
-#include "lib/http/backlog.h"
 #include "lib/http/retained.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "base/intmath.h"
-#include "lib/http/backlog.h"
+#include "lib/http/retained.h"
 #include "lib/tls/address.h"
 
 static struct http_account *find_or_add(struct tt_http_server *server, struct http_share *share,

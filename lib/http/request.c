@@ -7,7 +7,6 @@
 
 #include "base/intmath.h"
 #include "base/share.h"
-#include "lib/http/backlog.h"
 #include "lib/http/retained.h"
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };

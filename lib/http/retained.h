@@ -12,7 +12,11 @@
 #define TT_HTTP_RETAINED_MESSAGE                                                                   \
     "the open requests and unread responses of this user, or of the ServiceAccounts of this "      \
     "namespace, use too much memory"
+#define TT_HTTP_BACKLOGGED "too much response data is waiting for this client to read"
 
+/* Reports whether the unread responses of the exchange's client or tenant have reached their limit.
+ * The server checks this when a request arrives; a handler that responds later checks it again. */
+bool tt_http_is_backlogged(const struct tt_http_exchange *ex);
 /* Reports whether the tenant's other exchanges retain less than the limit. Call it before each step
  * that allocates in the exchange's arena; the next call, for any exchange, charges that step. */
 bool tt_http_may_allocate(struct tt_http_exchange *ex);

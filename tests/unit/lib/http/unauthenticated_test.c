@@ -1,6 +1,6 @@
 /* Tests that unauthenticated connections have tight limits and evict only each other, never
  * authenticated ones. */
-#include "lib/http/backlog.h"
+#include "lib/http/retained.h"
 #include "tests/unit/lib/http/raw.h"
 
 /* The server of web.h plus a TLS context for clients without a certificate. */
