@@ -267,7 +267,7 @@ static int needs_old_key(const struct tt_api_config *config, struct tt_version *
     return r;
 }
 
-/* Performs the step and responds with the keys. They remain as they are if a retirement is early. */
+/* Performs the step, unless a retirement is premature, and responds with the keys. */
 static int perform_step(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     const struct tt_api_config *config = &rq->worker->api->config;
