@@ -309,7 +309,7 @@ static int handle_step(struct api_request *rq, struct tt_err *err)
 }
 
 static const struct api_route routes[] = {
-    {"/tutti/v1/encryption-keys", TT_HTTP_GET, TT_ACCESS_OPERATIONS, handle_list},
+    {"/tutti/v1/encryption-keys", TT_HTTP_GET, TT_ACCESS_ADMIN, handle_list},
     {"/tutti/v1/encryption-keys", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_step},
     {"/tutti/v1/encryption-keys/reencrypt", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_reencrypt},
 };

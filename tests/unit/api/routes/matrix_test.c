@@ -38,7 +38,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/openapi/v3/*", TT_HTTP_GET, "nrAsa"},
     {"/.well-known/openid-configuration", TT_HTTP_GET, "nrAsa"},
     {"/openid/v1/jwks", TT_HTTP_GET, "nrAsa"},
-    {"/tutti/v1/encryption-keys", TT_HTTP_GET, "rAs"},
+    {"/tutti/v1/encryption-keys", TT_HTTP_GET, "A"},
     {"/tutti/v1/encryption-keys", TT_HTTP_POST, "A"},
     {"/tutti/v1/encryption-keys/reencrypt", TT_HTTP_POST, "A"},
     {"/tutti/v1/token-keys", TT_HTTP_GET, "rAs"},
