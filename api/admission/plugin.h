@@ -73,6 +73,7 @@ struct tt_admission_plugin {
     X(admission_definition_plugin)                                                                 \
     X(admission_webhook_configuration_plugin)                                                      \
     X(admission_provider_plugin)                                                                   \
+    X(admission_credential_plugin)                                                                 \
     X(admission_secret_reference_plugin)                                                           \
     X(admission_infrastructure_plugin)                                                             \
     X(admission_stack_plugin)                                                                      \

@@ -1,6 +1,7 @@
 /* A Provider passes Secrets to an executable, which uses them on behalf of other users' objects. A
  * user who references a Secret in a Provider must therefore be allowed to read it. The same
- * holds for the identities of a ServiceAccount and of the server's host. */
+ * holds for the identities of a ServiceAccount and of the server's host, and for the Secret of a
+ * CredentialSource. */
 #include "api/admission/plugin.h"
 
 static int authorize_identities(struct tt_admission *admission, struct tt_object *provider,
@@ -34,6 +35,24 @@ static int authorize_identities(struct tt_admission *admission, struct tt_object
                          admission_title(provider, admission->arena));
 }
 
+/* Requires permission to read the Secret that `ref` names in its member `name`. */
+static int authorize_secret(struct tt_admission *admission, struct tt_object *object,
+                            yyjson_mut_val *ref, const char *name, struct tt_err *err)
+{
+    const struct tt_rbac_request read = {.verb = TT_STR("get"),
+                                         .group = TT_STR(""),
+                                         .resource = TT_STR("secrets"),
+                                         .subresource = TT_STR(""),
+                                         .ns = tt_json_mut_get_str(ref, "namespace"),
+                                         .name = tt_json_mut_get_str(ref, name)};
+    return tt_admission_allows(admission, &read)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: the user cannot read Secret %.*s/%.*s",
+                         admission_title(object, admission->arena), TT_STR_ARG(read.ns),
+                         TT_STR_ARG(read.name));
+}
+
 static int provider_update(struct tt_admission *admission, struct tt_object *provider,
                            const struct tt_object *old, struct tt_err *err)
 {
@@ -43,19 +62,15 @@ static int provider_update(struct tt_admission *admission, struct tt_object *pro
     if (is_same || admission->subject == NULL) {
         return TT_OK;
     }
+    if (tt_str_eq_c(provider->kind->plural, "credentialsources")) {
+        return authorize_secret(admission, provider, yyjson_mut_obj_get(spec, "secretRef"), "name",
+                                err);
+    }
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "secrets"), i, n, item)
     {
-        const struct tt_rbac_request read = {.verb = TT_STR("get"),
-                                             .group = TT_STR(""),
-                                             .resource = TT_STR("secrets"),
-                                             .subresource = TT_STR(""),
-                                             .ns = tt_json_mut_get_str(item, "namespace"),
-                                             .name = tt_json_mut_get_str(item, "secret")};
-        if (!tt_admission_allows(admission, &read)) {
-            return TT_FAIL(err, TT_EFORBIDDEN,
-                           "%s is forbidden: the user cannot read Secret %.*s/%.*s",
-                           admission_title(provider, admission->arena), TT_STR_ARG(read.ns),
-                           TT_STR_ARG(read.name));
+        int r = authorize_secret(admission, provider, item, "secret", err);
+        if (r != TT_OK) {
+            return r;
         }
     }
     return authorize_identities(admission, provider, spec, err);
@@ -69,7 +84,8 @@ static int provider_create(struct tt_admission *admission, struct tt_object *pro
 
 const struct tt_admission_plugin admission_provider_plugin = {
     .name = "Provider",
-    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "providers")},
+    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "providers"),
+                  ADMISSION_RESOURCE("secrets.tutti.dev", "credentialsources")},
     .on_create = provider_create,
     .on_update = provider_update,
 };

@@ -142,7 +142,10 @@ static int merge_stored(const struct checker *checker, struct tt_object *object,
 static const char *grant_field(const struct tt_kind *kind)
 {
     bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
-    return admission_plugin_applies(&admission_stack_plugin, kind)      ? "spec.resources"
+    return admission_plugin_applies(&admission_stack_plugin, kind) ? "spec.resources"
+           : tt_str_eq_c(kind->kind, "CredentialSource") &&
+                   admission_plugin_applies(&admission_provider_plugin, kind)
+               ? "spec.secretRef"
            : admission_plugin_applies(&admission_provider_plugin, kind) ? "spec.secrets"
            : !admission_plugin_applies(&admission_roles_plugin, kind)   ? NULL
            : is_binding                                                 ? "roleRef.name"
@@ -178,8 +181,9 @@ static int check_specified(const struct checker *checker, struct tt_err *err)
 /* Checks that the fields through which the resource grants access are literal. */
 static int check_literal_grants(const struct checker *checker, struct tt_err *err)
 {
-    static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
-    static const char *const of_providers[] = {"secrets", "workloadIdentity", "hostIdentity"};
+    static const char *const of_policies[] = {"paramKind", "paramRef", "policyName", NULL};
+    static const char *const of_providers[] = {"secrets", "workloadIdentity", "hostIdentity",
+                                               "secretRef", NULL};
     const struct tt_kind *kind = checker->part->kind;
     if (is_placement(kind)) {
         int r = check_literal(checker, "kinds", err);
@@ -193,7 +197,7 @@ static int check_literal_grants(const struct checker *checker, struct tt_err *er
         : admission_plugin_applies(&admission_webhook_configuration_plugin, kind) ? of_policies
                                                                                   : NULL;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && fields != NULL && i < 3; i++) {
+    for (size_t i = 0; r == TT_OK && fields != NULL && fields[i] != NULL; i++) {
         r = check_literal(checker, fields[i], err);
     }
     return r;

@@ -1,0 +1,24 @@
+/* The rules of dynamic secrets that the API and the controllers share.
+ *
+ * A holder obtains a credential by creating a CredentialLease. When the lease is Ready, the Secret
+ * with the lease's name holds the credential. Changing the spec (renewTime, ttl) renews the lease,
+ * and deleting it revokes the credential. The lease remains until the revocation has succeeded.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_SECRETS_CREDENTIAL_H
+#define MODEL_KINDS_SECRETS_CREDENTIAL_H
+
+#include "lib/json/json.h"
+
+#define TT_SECRETS_GROUP "secrets.tutti.dev"
+
+/* Reports whether the CredentialSource `source` allows claims from the namespace `ns`. */
+bool tt_credential_source_grants(yyjson_val *source, struct tt_str ns);
+/* Reports whether the pki source `source` may issue a certificate for `name` to namespace `ns`. */
+bool tt_credential_source_allows_name(yyjson_val *source, struct tt_str ns, struct tt_str name);
+/* Converts a Go duration to whole seconds. Returns 0 if it is missing, invalid or negative. */
+int64_t tt_credential_seconds(struct tt_str duration);
+
+#endif

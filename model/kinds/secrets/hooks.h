@@ -1,0 +1,13 @@
+/* Declares what the files of this folder contribute to the table in hooks.c.
+ *
+ * Ownership: all tables are static and immutable.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_SECRETS_HOOKS_H
+#define MODEL_KINDS_SECRETS_HOOKS_H
+
+#include "model/kinds/area.h"
+
+extern const struct tt_rule kinds_validate_credential[];
+
+#endif
