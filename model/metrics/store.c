@@ -14,12 +14,14 @@ enum {
     STALE_MS = 10000,    /* in addition to two intervals */
     SWEEP_MS = 10000,
     UID_SIZE = 40,
+    NOISE_SAMPLES = 16, /* the time constant of the noise estimate */
 };
 
 /* A container, or the whole of a node. The arrays are rings of sums weighted by milliseconds. */
 struct part {
     struct tt_container_metrics latest;
     float cpu[STEPS], throttled[STEPS];
+    float cpu_change, cpu_noise; /* nanocores: from the previous sample, and see tt_metrics */
 };
 
 struct target {
@@ -169,6 +171,18 @@ static void add_usage(struct tt_resource_usage *total, const struct tt_resource_
     }
 }
 
+/* Updates the noise with the next sample. Only a change that reverses the previous one counts, so a
+ * step or a ramp is not noise. */
+static void track_noise(struct part *part, uint64_t cpu_nanocores)
+{
+    float change = (float)cpu_nanocores - (float)part->latest.usage.cpu_nanocores;
+    float rise = change > 0 ? change : part->cpu_change;
+    float fall = change > 0 ? -part->cpu_change : -change;
+    float reversal = rise < fall ? rise : fall;
+    part->cpu_noise += ((reversal > 0 ? reversal : 0) - part->cpu_noise) / NOISE_SAMPLES;
+    part->cpu_change = change;
+}
+
 static void record(struct tt_metric_store *store, struct target *target,
                    const struct tt_metrics *sample)
 {
@@ -185,9 +199,11 @@ static void record(struct tt_metric_store *store, struct target *target,
     target->has_containers = sample->container_count > 0;
     for (size_t i = 0; i < target->part_count; i++) {
         struct part *part = &target->parts[i];
-        part->latest = target->has_containers
-                           ? sample->containers[i]
-                           : (struct tt_container_metrics){.usage = sample->usage};
+        const struct tt_container_metrics next =
+            target->has_containers ? sample->containers[i]
+                                   : (struct tt_container_metrics){.usage = sample->usage};
+        track_noise(part, next.usage.cpu_nanocores);
+        part->latest = next;
         part->cpu[step] += (float)part->latest.usage.cpu_nanocores * (float)sample->window_ms;
         part->throttled[step] +=
             (float)part->latest.usage.throttled_permille * (float)sample->window_ms;
@@ -245,12 +261,14 @@ static void describe(const struct target *target, uint32_t window_ms, struct tt_
     out->wall_ms = target->wall_ms;
     out->window_ms = is_averaged ? measured_ms : target->window_ms;
     out->usage = (struct tt_resource_usage){0};
+    out->cpu_noise_nanocores = 0;
     out->has_network = target->has_network;
     out->rx_bytes_per_s = target->rx_bytes_per_s;
     out->tx_bytes_per_s = target->tx_bytes_per_s;
     out->container_count = target->has_containers ? target->part_count : 0;
     for (size_t i = 0; i < target->part_count; i++) {
         out->containers[i] = target->parts[i].latest;
+        out->cpu_noise_nanocores += (double)target->parts[i].cpu_noise;
         if (is_averaged) {
             average(target, &target->parts[i], step_count, measured_ms, &out->containers[i].usage);
         }

@@ -37,6 +37,7 @@ struct tt_metrics {
     uint64_t wall_ms;                        /* of the latest sample, on the leader's clock */
     uint32_t window_ms;                      /* the time before wall_ms that the rates cover */
     struct tt_resource_usage usage;          /* for a pod, the sum of its running containers */
+    double cpu_noise_nanocores;              /* typical size of a recent spike or dip in CPU */
     bool has_network;                        /* false for a pod in the host's network */
     uint64_t rx_bytes_per_s, tx_bytes_per_s; /* of the latest sample */
     size_t container_count;                  /* 0 for a node */

@@ -2,6 +2,7 @@
  * value that is missing, stale, negative or too large is unknown, never zero. */
 #include <ctype.h>
 
+#include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"
@@ -15,6 +16,7 @@ enum { FRESH_MS = 2000 }; /* how late a sample may be, beyond two of its windows
 /* A stabilization window of at least SMOOTHED_WINDOW_S applies to CPU usage that is averaged over
  * at least AVERAGE_MS. */
 enum { SMOOTHED_WINDOW_S = 60, AVERAGE_MS = 15000 };
+enum { NOISE_BAND = 5 }; /* times the noise; about three standard deviations of random load */
 
 struct reading {
     struct hpa_pass *run;
@@ -69,6 +71,26 @@ static const struct tt_resource_usage *usage_of(const struct reading *reading,
     return container.len == 0 ? &metrics->usage : NULL;
 }
 
+/* Returns the CPU usage in nanocores: the recent average, moved as far as needed to be within the
+ * noise of the latest sample. A step counts at once, but the peaks of a steady load do not. */
+static uint64_t denoise(const struct reading *reading, const struct hpa_replica *replica,
+                        uint64_t latest, double noise)
+{
+    struct tt_metrics metrics;
+    const struct tt_resource_usage *average =
+        tt_metric_store_get(reading->run->store, &replica->id, AVERAGE_MS, &metrics)
+            ? usage_of(reading, &metrics)
+            : NULL;
+    uint64_t band =
+        noise * NOISE_BAND < (double)UINT32_MAX * 1000 ? (uint64_t)(noise * NOISE_BAND) : 0;
+    if (average == NULL) {
+        return latest;
+    }
+    return average->cpu_nanocores < latest
+               ? latest - tt_u64_min(band, latest - average->cpu_nanocores)
+               : latest + tt_u64_min(band, average->cpu_nanocores - latest);
+}
+
 static struct hpa_sample sample_usage(const struct reading *reading,
                                       const struct hpa_replica *replica)
 {
@@ -84,8 +106,10 @@ static struct hpa_sample sample_usage(const struct reading *reading,
         return sample;
     }
     bool is_cpu = tt_str_eq_c(reading->name, "cpu");
-    tt_i128 value = is_cpu ? ((tt_i128)usage->cpu_nanocores + 999999) / 1000000
-                           : (tt_i128)usage->memory_bytes * 1000;
+    uint64_t cpu =
+        is_cpu ? denoise(reading, replica, usage->cpu_nanocores, metrics.cpu_noise_nanocores) : 0;
+    tt_i128 value =
+        is_cpu ? ((tt_i128)cpu + 999999) / 1000000 : (tt_i128)usage->memory_bytes * 1000;
     if (is_cpu && is_starting(replica, &metrics, reading->run->pass->now_ms)) {
         sample.state = HPA_SAMPLE_UNREADY;
     } else if (value <= HPA_VALUE_MAX) {

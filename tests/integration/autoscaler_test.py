@@ -6,6 +6,7 @@ Usage: autoscaler_test.py [unittest arguments]
 """
 import contextlib
 import http.server
+import itertools
 import json
 import ssl
 import threading
@@ -115,7 +116,8 @@ class Agent(threading.Thread):
         self.start()
 
     def sample(self):
-        return dict(self.usage)
+        return {pod: milli() if callable(milli) else milli
+                for pod, milli in dict(self.usage).items()}
 
     def run(self):
         with self.cluster.client(user="n1") as client:
@@ -228,6 +230,21 @@ class AutoscalerTest(unittest.TestCase):
             versions.add(self.call("GET", f"{HPAS}/calm")["metadata"]["resourceVersion"])
         self.assertLess(len(versions), 4)
         self.assertEqual(self.widgets.size("calm"), 2)
+
+    def test_peaks_of_a_steady_load_do_not_scale_out(self):
+        def wait_reports(count):
+            target = self.agent.count + count
+            wait_for("the reports", lambda: self.agent.count > target)
+
+        self.widgets.create("noisy", 1)
+        self.agent.usage = {"noisy-0": itertools.cycle([70, 5]).__next__}
+        wait_reports(10)
+        self.create(HPAS, autoscaler("noisy", metrics=[cpu(50)]))
+        self.wait_reason("noisy", "ValidMetricFound")
+        wait_reports(8)
+        self.assertEqual(self.widgets.size("noisy"), 1)
+        self.agent.usage = {"noisy-0": 500}
+        wait_for("a step scales out", lambda: self.widgets.size("noisy") > 1)
 
     def test_long_window_applies_to_average_cpu_usage(self):
         def report(milli):
