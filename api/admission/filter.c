@@ -4,6 +4,7 @@
 #include "api/admission/filter.h"
 
 #include "api/admission/context.h"
+#include "model/kinds/policy/exception.h"
 
 const char *tt_review_operation_name(enum tt_review_operation operation)
 {
@@ -12,6 +13,11 @@ const char *tt_review_operation_name(enum tt_review_operation operation)
                                         [TT_REVIEW_DELETE] = "DELETE",
                                         [TT_REVIEW_CONNECT] = "CONNECT"};
     return names[operation];
+}
+
+bool tt_review_is_exempt(struct tt_str group)
+{
+    return tt_str_eq(group, TT_STR(TT_REVIEW_GROUP)) || tt_str_eq(group, TT_STR(TT_POLICY_GROUP));
 }
 
 /* ---- rules ---- */
@@ -192,8 +198,7 @@ int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *
                     struct tt_err *err)
 {
     bool is_any = filter->matches_by_default && yyjson_arr_size(filter->rules) == 0;
-    /* This group is exempt; otherwise a webhook could block its own removal. */
-    bool is_exempt = tt_str_eq_c(review->kind->group, TT_REVIEW_GROUP);
+    bool is_exempt = tt_review_is_exempt(review->kind->group);
     const struct tt_kind *as =
         is_exempt ? NULL
         : is_any  ? review->kind

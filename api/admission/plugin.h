@@ -72,6 +72,7 @@ struct tt_admission_plugin {
     X(admission_signing_plugin)                                                                    \
     X(admission_definition_plugin)                                                                 \
     X(admission_webhook_configuration_plugin)                                                      \
+    X(admission_policy_exception_plugin)                                                           \
     X(admission_provider_plugin)                                                                   \
     X(admission_credential_plugin)                                                                 \
     X(admission_secret_reference_plugin)                                                           \

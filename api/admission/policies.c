@@ -9,16 +9,16 @@
 #include "api/admission/review.h"
 #include "api/admission/seal.h"
 #include "base/elided.h"
+#include "model/kinds/policy/mutation.h"
+#include "model/stack/policy/exceptions.h"
 #include "model/stack/unknown.h"
-
-#define POLICIES TT_WEBHOOKS_PREFIX "validatingadmissionpolicies/"
-#define BINDINGS TT_WEBHOOKS_PREFIX "validatingadmissionpolicybindings/"
 
 /* ---- reading ---- */
 
 bool tt_policies_is_key(struct tt_str key)
 {
-    return tt_str_starts(key, TT_STR(POLICIES)) || tt_str_starts(key, TT_STR(BINDINGS));
+    return tt_str_starts(key, TT_STR(TT_WEBHOOKS_PREFIX "validatingadmissionpolic")) ||
+           tt_str_starts(key, TT_STR(TT_WEBHOOKS_PREFIX "mutatingadmissionpolic"));
 }
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size, struct tt_err *err)
@@ -37,6 +37,10 @@ static int read_rule(struct tt_arena *arena, yyjson_val *root, struct tt_policy_
 {
     struct tt_str message = tt_json_get_str(root, "messageExpression");
     rule->root = root;
+    if (yyjson_obj_get(root, "patchType") != NULL) {
+        return tt_expression_compile(arena, tt_mutation_expression(root), TT_EXPRESSION_ALL,
+                                     TT_CEL_FAILED, &rule->expression, err);
+    }
     int r = tt_expression_compile(arena, tt_json_get_str(root, "expression"), TT_EXPRESSION_ALL,
                                   TT_CEL_BOOL, &rule->expression, err);
     return r || message.len == 0 ? r
@@ -49,6 +53,7 @@ static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, st
     yyjson_val *rules = yyjson_obj_get(policy->spec, "validations"), *item;
     yyjson_val *variables = yyjson_obj_get(policy->spec, "variables");
     size_t i, n;
+    rules = rules != NULL ? rules : yyjson_obj_get(policy->spec, "mutations");
     policy->rule_count = yyjson_arr_size(rules);
     policy->variable_count = yyjson_arr_size(variables);
     policy->rules = alloc_zeroed(arena, policy->rule_count * sizeof *policy->rules, err);
@@ -79,13 +84,23 @@ static int read_policy(struct tt_policies *policies, struct tt_arena *arena, yyj
     policy->spec = yyjson_obj_get(root, "spec");
     int r = tt_filter_read(arena, yyjson_obj_get(policy->spec, "matchConstraints"), "resourceRules",
                            &policy->filter, err);
-    r = r ? r
-          : tt_conditions_read(arena, yyjson_obj_get(policy->spec, "matchConditions"),
-                               TT_EXPRESSION_OF_POLICY, &policy->conditions, err);
-    r = r ? r : read_expressions(policy, arena, err);
+    if (r != TT_OK) {
+        return r;
+    }
     policy->next = policies->items;
     policies->items = policy;
-    return r;
+    struct tt_err why;
+    tt_err_init(&why);
+    r = tt_conditions_read(arena, yyjson_obj_get(policy->spec, "matchConditions"),
+                           TT_EXPRESSION_OF_POLICY, &policy->conditions, &why);
+    r = r ? r : read_expressions(policy, arena, &why);
+    /* Another version may have stored the policy. It fails only the requests that it matches. */
+    if (r == TT_EINVALID) {
+        policy->conditions.count = policy->rule_count = policy->variable_count = 0;
+        policy->problem = tt_arena_printf(arena, "%s", tt_err_cause(&why));
+    }
+    return r == TT_OK || policy->problem != NULL ? TT_OK
+                                                 : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
 static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yyjson_val *root,
@@ -122,8 +137,9 @@ static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yy
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err)
 {
-    return tt_str_starts(key, TT_STR(POLICIES)) ? read_policy(policies, arena, root, err)
-                                                : read_binding(policies, arena, root, err);
+    return tt_str_find_str(key, TT_STR("admissionpolicies/")) >= 0
+               ? read_policy(policies, arena, root, err)
+               : read_binding(policies, arena, root, err);
 }
 
 /* ---- authorization ---- */
@@ -146,7 +162,10 @@ int admission_policy_authorize(struct tt_admission *admission, const struct tt_o
     yyjson_mut_val *own_kind = tt_json_mut_get(object->root, "spec.paramKind");
     struct tt_str name = tt_json_mut_get_str(object->root, "spec.policyName");
     const struct tt_object_ref ref = {.group = TT_STR(TT_REVIEW_GROUP),
-                                      .resource = TT_STR("validatingadmissionpolicies"),
+                                      .resource =
+                                          tt_str_starts(object->kind->plural, TT_STR("mutating"))
+                                              ? TT_STR("mutatingadmissionpolicies")
+                                              : TT_STR("validatingadmissionpolicies"),
                                       .ns = TT_STR(""),
                                       .name = name};
     const struct tt_kind *kind = param_kind(admission, tt_json_mut_get_str(own_kind, "apiVersion"),
@@ -227,8 +246,8 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
 }
 
 /* A variable that fails to evaluate only fails the expressions that use it. */
-static int set_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
-                         struct tt_err *err)
+int admission_policy_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
+                               struct tt_err *err)
 {
     yyjson_val *list = yyjson_obj_get(policy->spec, "variables");
     struct tt_cel_value *items =
@@ -307,6 +326,16 @@ static bool is_match_unknown(const struct tt_policy_binding *binding, yyjson_mut
     return is_unknown;
 }
 
+bool admission_policy_reads_unknown(const struct tt_policy_binding *binding,
+                                    yyjson_mut_val *planned)
+{
+    bool is_unknown = is_match_unknown(binding, planned);
+    for (size_t i = 0; !is_unknown && i < binding->policy->rule_count; i++) {
+        is_unknown = is_rule_unknown(binding->policy, &binding->policy->rules[i], planned);
+    }
+    return is_unknown;
+}
+
 static void warn_deferred(const struct tt_admission *admission, const struct tt_policy *policy)
 {
     tt_issues_add(admission->reviews->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
@@ -337,12 +366,29 @@ static int code_of(struct tt_str reason)
                                                           : TT_EINVALID;
 }
 
+bool admission_policy_is_excepted(const struct tt_admission *admission,
+                                  const struct tt_policy *policy, const struct tt_review *review)
+{
+    const struct tt_exception_query query = {
+        .policy = policy->name,
+        .kind = review->kind->kind,
+        .ns = review->ns,
+        .name = review->name,
+        .labels = tt_json_mut_get(review->object != NULL ? review->object : review->old,
+                                  "metadata.labels"),
+        .now_ms = admission->now_ms};
+    return tt_exceptions_find(admission->version, &query).len > 0;
+}
+
 static int enforce_actions(struct tt_admission *admission, const struct tt_policy_binding *binding,
                            const struct tt_review *review, int code, struct tt_str why,
                            struct tt_err *err)
 {
     struct tt_issues *warnings = admission->reviews->warnings;
     const struct tt_kind *kind = review->kind;
+    if (admission_policy_is_excepted(admission, binding->policy, review)) {
+        return TT_OK;
+    }
     if (has_action(binding, "Warn") && warnings != NULL) {
         tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "Validation failed for ValidatingAdmissionPolicy '%.*s' with binding '%.*s': "
@@ -428,17 +474,19 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
     return r;
 }
 
-/* Loads the parameters and the Namespace, evaluates the match conditions and, if the policy
- * applies, evaluates its variables. */
-static int prepare(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                   const struct tt_review *review, struct tt_evaluation *evaluation,
-                   bool *ret_applies, struct tt_err *err)
+int admission_policy_prepare(struct tt_admission *admission,
+                             const struct tt_policy_binding *binding,
+                             const struct tt_review *review, struct tt_evaluation *evaluation,
+                             bool *ret_applies, struct tt_err *err)
 {
     const struct tt_object_ref ns = {.group = TT_STR(""),
                                      .resource = TT_STR("namespaces"),
                                      .ns = TT_STR(""),
                                      .name = review->ns};
     bool skips = false, is_true = true;
+    if (binding->policy->problem != NULL) {
+        return TT_FAIL(err, TT_EINVALID, "%s", binding->policy->problem);
+    }
     int r = set_params(admission, binding, review, &evaluation->values[TT_EXPRESSION_PARAMS],
                        &skips, err);
     if (r == TT_OK && review->ns.len > 0) {
@@ -447,20 +495,32 @@ static int prepare(struct tt_admission *admission, const struct tt_policy_bindin
     r = r || skips ? r
                    : tt_conditions_match(&binding->policy->conditions, evaluation, &is_true, err);
     *ret_applies = !skips && is_true;
-    return r || !*ret_applies ? r : set_variables(binding->policy, evaluation, err);
+    return r || !*ret_applies ? r : admission_policy_variables(binding->policy, evaluation, err);
+}
+
+int admission_policy_match(struct tt_admission *admission, const struct tt_policy_binding *binding,
+                           const struct tt_review *review, const struct tt_kind **ret_as,
+                           struct tt_err *err)
+{
+    const struct tt_kind *binding_as = NULL;
+    int r = tt_filter_match(&binding->policy->filter, admission, review, ret_as, err);
+    if (r != TT_OK || *ret_as == NULL) {
+        return r;
+    }
+    r = tt_filter_match(&binding->filter, admission, review, &binding_as, err);
+    *ret_as = binding_as != NULL ? *ret_as : NULL;
+    return r;
 }
 
 static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
                  const struct tt_review *review, yyjson_mut_val *planned, struct tt_err *err)
 {
-    const struct tt_kind *as = NULL, *binding_as = NULL;
+    const struct tt_kind *as = NULL;
     struct tt_evaluation evaluation;
     struct tt_err why;
     bool applies = false;
-    int r = tt_filter_match(&binding->policy->filter, admission, review, &as, err);
-    r = r || as == NULL ? r
-                        : tt_filter_match(&binding->filter, admission, review, &binding_as, err);
-    if (r || as == NULL || binding_as == NULL) {
+    int r = admission_policy_match(admission, binding, review, &as, err);
+    if (r || as == NULL) {
         return r;
     }
     if (is_match_unknown(binding, planned)) {
@@ -469,7 +529,7 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
     }
     tt_err_init(&why);
     r = tt_evaluation_begin(&evaluation, admission, review, as, &why);
-    r = r ? r : prepare(admission, binding, review, &evaluation, &applies, &why);
+    r = r ? r : admission_policy_prepare(admission, binding, review, &evaluation, &applies, &why);
     if (r) {
         return handle_error(admission, binding, review, &why, err);
     }

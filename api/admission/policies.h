@@ -1,4 +1,4 @@
-/* The active ValidatingAdmissionPolicies: CEL expressions that written objects must satisfy. They
+/* The active admission policies: CEL expressions that validate or mutate written objects. They
  * are evaluated in process during admission, without network calls.
  *
  * Ownership: policies belong to a struct tt_webhooks and live in its arena.
@@ -12,7 +12,7 @@
 
 struct tt_policy_rule {
     yyjson_val *root;          /* source JSON */
-    struct tt_cel *expression; /* must be true */
+    struct tt_cel *expression; /* must be true; for a mutation, produces the patch */
     struct tt_cel *message;    /* messageExpression; NULL: use the message in root */
 };
 struct tt_policy {
@@ -21,10 +21,11 @@ struct tt_policy {
     yyjson_val *spec;                /* source JSON */
     struct tt_review_filter filter;  /* matchConstraints */
     struct tt_conditions conditions; /* matchConditions */
-    struct tt_policy_rule *rules;    /* validations */
+    struct tt_policy_rule *rules;    /* validations or mutations */
     size_t rule_count;
     struct tt_cel **variables; /* in the order of spec.variables */
     size_t variable_count;
+    const char *problem; /* why the stored expressions do not compile, or NULL */
 };
 struct tt_policy_binding {
     struct tt_policy_binding *next; /* sorted by name */
@@ -39,9 +40,9 @@ struct tt_policies {
     struct tt_policy_binding *last;     /* tail of bindings */
     size_t binding_count;
 };
-/* Reports whether the store key belongs to a ValidatingAdmissionPolicy or to a binding of one. */
+/* Reports whether the store key belongs to an admission policy or to a binding of one. */
 bool tt_policies_is_key(struct tt_str key);
-/* Compiles the ValidatingAdmissionPolicy or binding `root`, stored under `key`, and adds it to
+/* Compiles the admission policy or binding `root`, stored under `key`, and adds it to
  * `policies`, which borrows `root` from then on. Call it in key order, so that policies precede
  * their bindings: a binding whose policy has not been added is ignored. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
@@ -53,6 +54,26 @@ int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struc
  * NULL. */
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
+/* Sets *ret_as as tt_filter_match does, for the filters of both a binding and its policy. */
+int admission_policy_match(struct tt_admission *admission, const struct tt_policy_binding *binding,
+                           const struct tt_review *review, const struct tt_kind **ret_as,
+                           struct tt_err *err) TT_MUST_USE;
+/* Completes `evaluation`, after tt_evaluation_begin: loads the parameters and the Namespace,
+ * evaluates the match conditions and, if the policy applies, evaluates its variables. */
+int admission_policy_prepare(struct tt_admission *admission,
+                             const struct tt_policy_binding *binding,
+                             const struct tt_review *review, struct tt_evaluation *evaluation,
+                             bool *ret_applies, struct tt_err *err) TT_MUST_USE;
+/* Evaluates the policy's variables again, after the object in `evaluation` has changed. */
+int admission_policy_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
+                               struct tt_err *err) TT_MUST_USE;
+/* Reports whether a value of `planned` (may be NULL) that is known only after apply may decide
+ * whether the binding applies or what one of its expressions yields. */
+bool admission_policy_reads_unknown(const struct tt_policy_binding *binding,
+                                    yyjson_mut_val *planned);
+/* Reports whether a PolicyException exempts the request's object from `policy`. */
+bool admission_policy_is_excepted(const struct tt_admission *admission,
+                                  const struct tt_policy *policy, const struct tt_review *review);
 /* Checks that the user who writes a policy or binding may get all objects of its paramKind in all
  * namespaces, or of all kinds if the paramKind is unknown; returns TT_EFORBIDDEN otherwise. Accepts
  * an object without parameters and any write by the control plane. */

@@ -1,6 +1,6 @@
-/* Mutating webhooks are called in order, each with the output of the previous one. Those with
- * reinvocationPolicy IfNeeded are called again if the object changed after their turn. Validating
- * webhooks run in parallel: all their calls are recorded before the attempt ends.
+/* Mutating policies and then webhooks run in order, each with the output of the previous one. Those
+ * with reinvocationPolicy IfNeeded are called again if the object changed after their turn.
+ * Validating webhooks run in parallel: all their calls are recorded before the attempt ends.
  *
  * Every attempt replays the responses received so far. Only calls and responses are retained, so
  * the object that was validated is the object that is written.
@@ -10,6 +10,7 @@
 #include "api/admission/review.h"
 
 #include "api/admission/context.h"
+#include "api/admission/policy/mutating.h"
 #include "api/admission/review_text.h"
 #include "api/admission/seal.h"
 #include "lib/json/patch.h"
@@ -63,6 +64,11 @@ void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webh
     reviews->webhooks = webhooks;
     reviews->budget = EXPRESSION_BUDGET;
     reviews->rejection = TT_STR("");
+}
+
+bool tt_reviews_is_depleted(const struct tt_reviews *reviews)
+{
+    return reviews != NULL && reviews->budget < EXPRESSION_BUDGET / 2;
 }
 
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews)
@@ -336,25 +342,28 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
 {
     *ret_changed = false;
     const struct tt_webhooks *webhooks = admission->reviews ? admission->reviews->webhooks : NULL;
-    size_t count = 0, changes = 0;
+    size_t count = 0;
     while (webhooks != NULL && count < webhooks->count && webhooks->items[count].is_mutating) {
         count++;
     }
-    if (count == 0) {
+    if (webhooks == NULL || count + webhooks->mutating.binding_count == 0) {
         return TT_OK;
     }
-    /* Value of changes after each webhook. */
-    size_t *seen = tt_arena_alloc(admission->arena, count * sizeof *seen);
+    struct tt_mutating mutating = {.admission = admission, .review = review, .object = object};
+    /* Value of mutating.changes after each webhook. */
+    size_t *seen = tt_arena_alloc(admission->arena, (count + 1) * sizeof *seen);
     int r = seen != NULL ? TT_OK : no_memory(err);
-    for (size_t k = 0; r == TT_OK && k < ROUNDS * count; k++) {
-        const struct tt_webhook *webhook = &webhooks->items[k % count];
-        bool is_reinvocation = k >= count;
-        if (!is_reinvocation || (webhook->allows_reinvocation && seen[k % count] != changes)) {
-            r = mutate_with(admission, webhook, review, object, &changes, err);
-            seen[k % count] = changes;
+    for (size_t round = 0; r == TT_OK && round < ROUNDS; round++) {
+        r = tt_mutating_round(&mutating, err);
+        for (size_t i = 0; r == TT_OK && i < count; i++) {
+            const struct tt_webhook *webhook = &webhooks->items[i];
+            if (round == 0 || (webhook->allows_reinvocation && seen[i] != mutating.changes)) {
+                r = mutate_with(admission, webhook, review, object, &mutating.changes, err);
+                seen[i] = mutating.changes;
+            }
         }
     }
-    *ret_changed = changes > 0;
+    *ret_changed = mutating.changes > 0;
     return r;
 }
 

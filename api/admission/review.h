@@ -38,6 +38,8 @@ struct tt_reviews {
 /* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
  * never sent, and resets the expression budget and the rejection message. Keeps completed calls. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
+/* Reports whether more than half of the expression budget is spent. Accepts NULL. */
+bool tt_reviews_is_depleted(const struct tt_reviews *reviews);
 /* Removes one unsent webhook call from `reviews` and returns it, or NULL if there is none. The
  * caller sends it and then passes it to tt_reviews_complete. */
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
@@ -69,10 +71,10 @@ int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call 
  * call->endpoint. The port defaults to 443. Returns false if the call's arena is full. */
 bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client) TT_MUST_USE;
 
-/* Runs the matching mutating webhooks in order, and at most once more those that allow reinvocation
- * if the object changed after them. Sets review->object and review->doc from `object`. Sets
- * *ret_changed if the object was patched: it then has the shape of its kind, but must be defaulted
- * and validated again. Returns TT_EPENDING if a webhook must be called first. Like
+/* Runs the matching mutating policies and webhooks in order, and at most once more those that allow
+ * reinvocation if the object changed after them. Sets review->object and review->doc from `object`.
+ * Sets *ret_changed if the object was patched: it then has the shape of its kind, but must be
+ * defaulted and validated again. Returns TT_EPENDING if a webhook must be called first. Like
  * tt_review_validate and tt_review_readonly, does nothing if admission->reviews is NULL. */
 int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
                      struct tt_object *object, bool *ret_changed, struct tt_err *err) TT_MUST_USE;

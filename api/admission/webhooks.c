@@ -62,8 +62,10 @@ static int read_item(struct loader *loader, const struct tt_item *item, struct t
         return r;
     }
     if (tt_policies_is_key(item->key)) {
-        return tt_policies_read(&loader->webhooks->policies, loader->webhooks->arena, item->key,
-                                yyjson_doc_get_root(doc), err);
+        bool is_mutating = tt_str_starts(item->key, TT_STR(TT_WEBHOOKS_PREFIX "mutating"));
+        return tt_policies_read(is_mutating ? &loader->webhooks->mutating
+                                            : &loader->webhooks->policies,
+                                loader->webhooks->arena, item->key, yyjson_doc_get_root(doc), err);
     }
     yyjson_val *list = yyjson_obj_get(yyjson_doc_get_root(doc), "webhooks");
     if (list != NULL && !grow(loader, yyjson_arr_size(list))) {

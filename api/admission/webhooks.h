@@ -31,6 +31,7 @@ struct tt_webhooks {
     struct tt_webhook *items; /* in call order, mutating webhooks first */
     size_t count;
     struct tt_policies policies; /* ValidatingAdmissionPolicies */
+    struct tt_policies mutating; /* MutatingAdmissionPolicies */
     uint64_t changed_at;         /* tt_version_marked at the time of loading */
 };
 /* Reloads the admission webhooks and policies from the store snapshot `version` if one of their
@@ -42,7 +43,8 @@ void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct 
 /* Reports whether any webhook or policy binding is registered. */
 static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 {
-    return webhooks->count + webhooks->policies.binding_count > 0;
+    return webhooks->count + webhooks->policies.binding_count + webhooks->mutating.binding_count >
+           0;
 }
 
 /* Matches a request against a webhook. Sets *ret_as to the version of the kind that the webhook

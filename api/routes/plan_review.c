@@ -7,18 +7,19 @@
 
 #include "api/admission/chain.h"
 #include "api/admission/plugin.h"
-#include "api/admission/review.h"
+#include "api/admission/policy/mutating.h"
 #include "api/routes/schedule.h"
 #include "api/serve/worker.h"
 #include "base/elide.h"
 #include "model/object/warnings.h"
+#include "model/stack/policy/mutated.h"
 #include "model/stack/unknown.h"
 
 enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
     NOTES_SIZE_MAX = 16 << 10,
-    BUDGETS_MAX = 20, /* CEL cost of one plan, in multiples of the limit of one write */
+    COST_MAX = 10000000, /* CEL steps of one plan; 20 times the limit of one write */
 };
 
 struct reviewer {
@@ -47,14 +48,12 @@ static bool is_core(const struct tt_kind *kind, const char *name)
     return kind->group.len == 0 && tt_str_eq_c(kind->kind, name);
 }
 
-/* Reports whether the checks may read objects of this kind. */
-static bool is_rule(const struct tt_webhooks *webhooks, const struct tt_kind *kind,
-                    const struct tt_object_ref *ref)
+static bool is_parameter(const struct tt_policies *policies, const struct tt_kind *kind,
+                         const struct tt_object_ref *ref)
 {
-    bool is_found = tt_str_eq_c(kind->group, TT_REVIEW_GROUP) || is_core(kind, "Namespace") ||
-                    is_core(kind, "ResourceQuota") || is_core(kind, "LimitRange");
-    for (const struct tt_policy_binding *binding = webhooks->policies.bindings;
-         !is_found && binding != NULL; binding = binding->next) {
+    bool is_found = false;
+    for (const struct tt_policy_binding *binding = policies->bindings; !is_found && binding != NULL;
+         binding = binding->next) {
         is_found =
             tt_str_eq(tt_json_get_str(binding->policy->spec, "paramKind.kind"), kind->kind) &&
             tt_str_eq(tt_json_get_str(binding->spec, "paramRef.name"), ref->name);
@@ -62,11 +61,21 @@ static bool is_rule(const struct tt_webhooks *webhooks, const struct tt_kind *ki
     return is_found;
 }
 
+/* Reports whether the checks may read the object. */
+static bool is_rule(const struct tt_webhooks *webhooks, const struct tt_kind *kind,
+                    const struct tt_object_ref *ref)
+{
+    return tt_review_is_exempt(kind->group) || is_core(kind, "Namespace") ||
+           is_core(kind, "ResourceQuota") || is_core(kind, "LimitRange") ||
+           is_parameter(&webhooks->policies, kind, ref) ||
+           is_parameter(&webhooks->mutating, kind, ref);
+}
+
 /* Reports whether a policy may apply to Stacks. */
-static bool reviews_stacks(const struct tt_webhooks *webhooks)
+static bool reviews_stacks(const struct tt_policies *policies)
 {
     bool is_found = false;
-    for (const struct tt_policy *policy = webhooks->policies.items; policy; policy = policy->next) {
+    for (const struct tt_policy *policy = policies->items; policy; policy = policy->next) {
         yyjson_val *rule, *item;
         size_t i, n, k, count;
         yyjson_arr_foreach(policy->filter.rules, i, n, rule)
@@ -175,7 +184,7 @@ static int check_policies(struct reviewer *reviewer, struct attempt *attempt,
                           const struct tt_stack_change *change, struct tt_err *err)
 {
     uint64_t budget = attempt->reviews.budget;
-    if (reviewer->cost > BUDGETS_MAX * budget) {
+    if (reviewer->cost > COST_MAX) {
         tt_issues_add(&attempt->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "admission policies were not evaluated: the plan exceeds their cost limit");
         return TT_OK;
@@ -213,16 +222,60 @@ static int charge_quotas(struct reviewer *reviewer, struct attempt *attempt,
     return TT_OK;
 }
 
+/* Runs the mutating policies, and shows their effect in change->desired. */
+static int run_mutations(struct reviewer *reviewer, struct attempt *attempt,
+                         struct tt_stack_change *change, struct tt_err *err)
+{
+    yyjson_mut_val *before = attempt->object.root, *after = NULL;
+    uint64_t budget = attempt->reviews.budget;
+    struct tt_mutating mutating = {.admission = &attempt->admission,
+                                   .review = &attempt->review,
+                                   .object = &attempt->object,
+                                   .planned =
+                                       change->unknown_count > 0 ? change->desired.root : NULL,
+                                   .notes_changes = true};
+    int r = tt_mutating_round(&mutating, err);
+    if (r == TT_OK) {
+        r = tt_mutating_round(&mutating, err);
+    }
+    reviewer->cost += budget - attempt->reviews.budget;
+    attempt->is_mutated |= mutating.is_incomplete;
+    if (r != TT_OK || mutating.changes == 0) {
+        return r;
+    }
+    after = tt_json_copy(change->desired.doc, attempt->object.root); /* outlives this review */
+    return after != NULL &&
+                   tt_mutated_overlay(change->desired.doc, change->desired.root, before, after)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the mutated object");
+}
+
+/* Serves world->mutate until the plan has exceeded its cost limit. */
+static bool mutate(const struct tt_stack_world *world, struct tt_object *object,
+                   const struct tt_object *old)
+{
+    struct reviewer *reviewer = world->mutator;
+    struct api_request *rq = reviewer->rq;
+    const struct tt_admission context = {.version = reviewer->version,
+                                         .subject =
+                                             world->stack.name.len == 0 ? &rq->subject : NULL,
+                                         .kinds = rq->kinds,
+                                         .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
+    return reviewer->cost <= COST_MAX &&
+           tt_mutating_predict(&context, &rq->worker->webhooks, object, old, &reviewer->cost);
+}
+
 /* Runs the checks and returns the first rejection. */
-static int check(struct reviewer *reviewer, struct attempt *attempt,
-                 const struct tt_stack_change *change, struct tt_err *err)
+static int check(struct reviewer *reviewer, struct attempt *attempt, struct tt_stack_change *change,
+                 struct tt_err *err)
 {
     if (prepare(attempt, change) != TT_OK) {
         return TT_OK; /* the write decides */
     }
     attempt->is_mutated = has_mutating_webhook(attempt);
-    int r = check_pod_security(attempt, err);
-    if (r != TT_OK) {
+    attempt->is_mutated |= reviewer->cost > COST_MAX;
+    int r = reviewer->cost <= COST_MAX ? run_mutations(reviewer, attempt, change, err) : TT_OK;
+    if (r != TT_OK || (r = check_pod_security(attempt, err)) != TT_OK) {
         return r;
     }
     run_plugins(attempt, change);
@@ -304,7 +357,9 @@ int api_plan_reviewed(struct api_request *rq, const struct tt_plan_source *sourc
     struct tt_plan_source reviewed = *source;
     reviewed.review = review;
     reviewed.reviewer = &reviewer;
-    reviewed.needs_full_stacks = reviews_stacks(&rq->worker->webhooks);
+    reviewed.needs_full_stacks = reviews_stacks(&rq->worker->webhooks.policies) ||
+                                 reviews_stacks(&rq->worker->webhooks.mutating);
+    reviewed.mutate = rq->worker->webhooks.mutating.binding_count > 0 ? mutate : NULL;
     for (size_t i = 0; i < TT_ADMISSION_EXTRA_OPS_MAX; i++) {
         tt_buf_init(&reviewer.quota_texts[i], TT_OBJECT_GROWN_MAX);
     }

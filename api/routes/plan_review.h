@@ -1,4 +1,4 @@
-/* Predicts in a plan what ValidatingAdmissionPolicies, Pod Security and ResourceQuotas will decide.
+/* Predicts in a plan what admission policies, Pod Security and ResourceQuotas will decide.
  *
  * Ownership: borrows; the plan is allocated in the given document.
  * Thread: the request's worker.

@@ -11,9 +11,9 @@ static bool is_reviewed(const struct api_request *rq)
 {
     bool is_machine = rq->subject.kind == TT_SUBJECT_AGENT ||
                       rq->subject.kind == TT_SUBJECT_SERVER || rq->subject.kind == TT_SUBJECT_SITE;
-    /* This group is exempt, so that unreadable webhooks can be deleted. */
+    /* Some groups are exempt, so that unreadable webhooks can be deleted. */
     return !is_machine && rq->worker->api->config.webhooks != NULL &&
-           !tt_str_eq_c(rq->path.group, TT_REVIEW_GROUP);
+           !tt_review_is_exempt(rq->path.group);
 }
 
 static struct api_reviews *reviews_new(struct api_request *rq)
@@ -129,8 +129,11 @@ int api_reviews_connect(struct api_request *rq, struct tt_version *version,
     if (admission == NULL) {
         return api_no_memory(err);
     }
-    *admission = (struct tt_admission){
-        .version = version, .arena = rq->arena, .subject = &rq->subject, .kinds = rq->kinds};
+    *admission = (struct tt_admission){.version = version,
+                                       .arena = rq->arena,
+                                       .subject = &rq->subject,
+                                       .kinds = rq->kinds,
+                                       .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     int r = api_reviews_begin(rq, version, &admission->reviews, err);
     if (r == TT_OK && admission->reviews != NULL) {
         r = tt_review_readonly(admission, review, err);

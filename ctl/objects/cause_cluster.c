@@ -420,16 +420,20 @@ static void find_in_webhooks(yyjson_val *configuration, const struct ctl_lookup 
 static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
                            struct ctl_cause *cause)
 {
-    const struct finder_list list = {ADMISSION "/v1", "validatingadmissionpolicybindings", NULL,
-                                     TT_STR("")};
+    bool is_mutating = tt_json_get(policy, "spec.mutations") != NULL;
+    const struct finder_list list = {ADMISSION "/v1",
+                                     is_mutating ? "mutatingadmissionpolicybindings"
+                                                 : "validatingadmissionpolicybindings",
+                                     NULL, TT_STR("")};
     yyjson_val *bindings = NULL, *binding;
     size_t i, n;
     bool is_bound = !finder_list(lookup, policy, &list, &bindings);
     yyjson_arr_foreach(bindings, i, n, binding)
     {
-        const struct ctl_object_id id =
-            finder_global(ADMISSION "/v1", "ValidatingAdmissionPolicyBinding",
-                          tt_json_get_str(binding, "metadata.name"));
+        const struct ctl_object_id id = finder_global(
+            ADMISSION "/v1",
+            is_mutating ? "MutatingAdmissionPolicyBinding" : "ValidatingAdmissionPolicyBinding",
+            tt_json_get_str(binding, "metadata.name"));
         if (!tt_str_eq(tt_json_get_str(binding, "spec.policyName"),
                        tt_json_get_str(policy, "metadata.name"))) {
             continue;
@@ -446,8 +450,10 @@ static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
 static void find_in_policy_binding(yyjson_val *binding, const struct ctl_lookup *lookup,
                                    struct ctl_cause *cause)
 {
-    const struct ctl_object_id policy = finder_global(ADMISSION "/v1", "ValidatingAdmissionPolicy",
-                                                      tt_json_get_str(binding, "spec.policyName"));
+    bool is_mutating = tt_json_get(binding, "spec.validationActions") == NULL;
+    const struct ctl_object_id policy = finder_global(
+        ADMISSION "/v1", is_mutating ? "MutatingAdmissionPolicy" : "ValidatingAdmissionPolicy",
+        tt_json_get_str(binding, "spec.policyName"));
     yyjson_val *reference = tt_json_get(binding, "spec.paramRef"), *found = NULL;
     if (finder_is_missing(lookup, policy, cause)) {
         tt_buf_c(&cause->text, "enforces nothing");
@@ -493,6 +499,8 @@ const struct finder finders_cluster[] = {
     {"apiregistration.k8s.io", "APIService", NULL, "API aggregation is not supported"},
     {ADMISSION, "MutatingWebhookConfiguration", find_in_webhooks, NULL},
     {ADMISSION, "ValidatingWebhookConfiguration", find_in_webhooks, NULL},
+    {ADMISSION, "MutatingAdmissionPolicy", find_in_policy, NULL},
+    {ADMISSION, "MutatingAdmissionPolicyBinding", find_in_policy_binding, NULL},
     {ADMISSION, "ValidatingAdmissionPolicy", find_in_policy, NULL},
     {ADMISSION, "ValidatingAdmissionPolicyBinding", find_in_policy_binding, NULL},
     {"flowcontrol.apiserver.k8s.io", "FlowSchema", NULL, NO_FLOW_CONTROL},

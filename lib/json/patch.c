@@ -395,7 +395,7 @@ static int op_test(struct patching *p, struct tt_str path, yyjson_mut_val *val)
     struct location loc;
     int r = resolve(p, path, &loc);
     if (r == TT_OK && (loc.val == NULL || !tt_json_equal(loc.val, val))) {
-        r = op_fail(p, TT_EINVALID, path, "the test failed");
+        r = op_fail(p, TT_EINVALID, path, TT_JSON_PATCH_TEST_FAILED);
     }
     return r;
 }

@@ -12,6 +12,9 @@
 
 #include "lib/json/json.h"
 
+/* The end of the message for a `test` operation whose value differs. */
+#define TT_JSON_PATCH_TEST_FAILED "the test failed"
+
 enum {
     TT_JSON_PATCH_OPS_MAX = 10000,
     TT_JSON_PATCH_VALUES_MAX = 200000, /* values in the result; bounds copy amplification */

@@ -417,6 +417,26 @@ static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, y
     return tt_json_equal(live, desired) ? live : tt_json_copy(ctx->doc, desired);
 }
 
+struct tt_str kinds_fields_atomic(struct kinds_place at, yyjson_mut_val *val)
+{
+    struct tt_str found = TT_STR("");
+    yyjson_mut_val *key, *below;
+    size_t i, n;
+    yyjson_mut_arr_foreach(val, i, n, below)
+    {
+        found = found.len > 0 ? found : kinds_fields_atomic(item_of(at), below);
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, below)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        struct kinds_place place = member_of(at, name);
+        bool is_atomic =
+            yyjson_mut_is_ctn(below) && !has_members(place, below) && !has_items(place, below);
+        found = found.len > 0 ? found : is_atomic ? name : kinds_fields_atomic(place, below);
+    }
+    return found;
+}
+
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *desired)
 {

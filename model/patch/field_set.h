@@ -47,6 +47,9 @@ yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place
  * position in the schema. */
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *desired);
+/* Returns the name of a member of the object `val`, at any depth, that kinds_fields_merge would
+ * replace as a whole because it is an atomic list or map. Returns "" if there is none. */
+struct tt_str kinds_fields_atomic(struct kinds_place at, yyjson_mut_val *val);
 /* Removes from the object `live` the fields that are in the FieldsV1 set dropped_kept[0] but not in
  * the set dropped_kept[1], which may be NULL. A list item, or a struct below the top level, is
  * removed whole, including fields that the set does not name. */

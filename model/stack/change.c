@@ -12,6 +12,7 @@
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
 #include "model/stack/ignore.h"
+#include "model/stack/policy/mutated.h"
 #include "model/stack/provider/plan.h"
 #include "model/stack/sensitive.h"
 #include "model/stack/unknown.h"
@@ -417,8 +418,9 @@ static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack
 }
 
 static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change,
-                     struct tt_err *err)
+                     yyjson_mut_val *manifest, struct tt_err *err)
 {
+    struct tt_object admitted;
     struct tt_issues causes;
     struct tt_err cause;
     tt_issues_init(&causes, world->arena);
@@ -428,7 +430,8 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
                 : TT_OK;
     r = r == TT_OK ? tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause)
                    : r;
-    if (r == TT_ETOOLARGE) {
+    if (r == TT_ETOOLARGE ||
+        (r == TT_OK && !tt_mutated_update(world, change, manifest, &admitted))) {
         return TT_TOO_LARGE(err, "the stack");
     }
     if (r != TT_OK) {
@@ -436,14 +439,14 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
         return TT_OK;
     }
-    if (tt_object_equal(&change->desired, &change->old)) {
+    if (tt_object_equal(&admitted, &change->old)) {
         change->kind = TT_STACK_UNCHANGED;
         return TT_OK;
     }
     change->kind = TT_STACK_UPDATE;
-    r = change->unknown_count == 0 ? tt_object_validate_update(&change->desired, &change->old,
-                                                               TT_PART_MAIN, &causes, &cause)
-                                   : TT_OK;
+    r = change->unknown_count == 0
+            ? tt_object_validate_update(&admitted, &change->old, TT_PART_MAIN, &causes, &cause)
+            : TT_OK;
     return r == TT_OK ? TT_OK : replace_or_reject(world, change, &causes, err);
 }
 
@@ -497,7 +500,7 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
         return TT_TOO_LARGE(err, "the stack");
     }
     r = tt_applied_merge(type, change->desired.doc, change->desired.root, last, desired.root, err);
-    return r == TT_OK ? normalise(world, change, err) : r;
+    return r == TT_OK ? normalise(world, change, desired.root, err) : r;
 }
 
 /* ---- ownership ---- */
@@ -655,42 +658,6 @@ static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
     return tt_unknown_within(val);
 }
 
-/* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
- * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
- * recursion. */
-static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val,
-                                       yyjson_mut_val *was, bool *ret_is_full)
-{
-    if (is_unknown(val) && was == NULL) {
-        return NULL;
-    }
-    yyjson_mut_val *copy = yyjson_mut_is_obj(val) ? yyjson_mut_obj(doc)
-                           : yyjson_mut_is_arr(val)
-                               ? yyjson_mut_arr(doc)
-                               : tt_json_copy_values(doc, is_unknown(val) ? was : val);
-    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(was);
-    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(was);
-    yyjson_mut_val *key, *item;
-    size_t i, n;
-    *ret_is_full |= copy == NULL;
-    yyjson_mut_obj_foreach(val, i, n, key, item)
-    {
-        struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *old =
-            tt_unknown_within(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
-        yyjson_mut_val *member = with_old_values(doc, item, old, ret_is_full);
-        *ret_is_full |=
-            member != NULL && !yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key), member);
-    }
-    yyjson_mut_arr_foreach(val, i, n, item)
-    {
-        yyjson_mut_val *next =
-            with_old_values(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
-        *ret_is_full |= next != NULL && !yyjson_mut_arr_append(copy, next);
-    }
-    return copy;
-}
-
 /* Appends the changed immutable fields to `text`; with `only_unknown`, only those that depend on
  * unknown values. */
 static void list_immutable(const struct tt_object *object, const struct tt_object *old,
@@ -719,7 +686,7 @@ int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_
     tt_buf_init(&fields, WHY_MAX);
     tt_issues_init(&issues, world->arena);
     bool is_full = false;
-    known.root = with_old_values(known.doc, known.root, change->old.root, &is_full);
+    known.root = tt_unknown_restore(known.doc, known.root, change->old.root, &is_full);
     if (is_full) {
         return TT_TOO_LARGE(err, "the stack");
     }

@@ -62,6 +62,10 @@ struct tt_stack_world {
      * allows everything. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
     void *ctx;
+    /* Applies the MutatingAdmissionPolicies as tt_mutating_predict does. NULL: there are none. */
+    bool (*mutate)(const struct tt_stack_world *world, struct tt_object *object,
+                   const struct tt_object *old);
+    void *mutator; /* for `mutate` */
     /* For plans: the planned objects by resource index, to which references resolve. NULL means the
      * stored object. */
     yyjson_val **planned;

@@ -56,6 +56,8 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
                                    .convert = source->convert,
                                    .may_read = source->may_read,
                                    .ctx = source->ctx,
+                                   .mutate = source->mutate,
+                                   .mutator = source->reviewer,
                                    .planned_state =
                                        planner->is_input ? &planner->planned_state : NULL};
 }

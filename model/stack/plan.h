@@ -60,7 +60,10 @@ struct tt_plan_source {
      * adds a note to change->why, in world->arena. May be NULL. */
     int (*review)(void *reviewer, const struct tt_stack_world *world,
                   struct tt_stack_change *change, struct tt_err *err);
-    void *reviewer;         /* passed to `review` */
+    /* As in struct tt_stack_world. */
+    bool (*mutate)(const struct tt_stack_world *world, struct tt_object *object,
+                   const struct tt_object *old);
+    void *reviewer;         /* passed to `review`, and the world's `mutator` */
     bool needs_full_stacks; /* `review` reads the resources of Stacks, so none is trimmed */
     /* Called for each planned object, whether or not it exists. May be NULL. */
     void (*visit)(void *ctx, const struct tt_object_ref *ref, bool is_changing);

@@ -42,3 +42,36 @@ void tt_unknown_remove(yyjson_mut_val *val)
         }
     }
 }
+
+yyjson_mut_val *tt_unknown_restore(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
+                                   bool *ret_is_full)
+{
+    if (is_unknown(val) && was == NULL) {
+        return NULL;
+    }
+    yyjson_mut_val *copy = yyjson_mut_is_obj(val) ? yyjson_mut_obj(doc)
+                           : yyjson_mut_is_arr(val)
+                               ? yyjson_mut_arr(doc)
+                               : tt_json_copy_values(doc, is_unknown(val) ? was : val);
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(was);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(was);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    *ret_is_full |= copy == NULL;
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        yyjson_mut_val *old =
+            tt_unknown_within(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
+        yyjson_mut_val *member = tt_unknown_restore(doc, item, old, ret_is_full);
+        *ret_is_full |=
+            member != NULL && !yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key), member);
+    }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        yyjson_mut_val *next =
+            tt_unknown_restore(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
+        *ret_is_full |= next != NULL && !yyjson_mut_arr_append(copy, next);
+    }
+    return copy;
+}

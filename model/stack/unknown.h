@@ -12,5 +12,10 @@
 bool tt_unknown_within(yyjson_mut_val *val);
 /* Removes the unknown members and items from `val`, at any depth. */
 void tt_unknown_remove(yyjson_mut_val *val);
+/* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
+ * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
+ * recursion. */
+yyjson_mut_val *tt_unknown_restore(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
+                                   bool *ret_is_full);
 
 #endif

@@ -6,6 +6,7 @@
  * reconciles again. */
 #include "reconciler/engine/pass.h"
 
+#include "api/admission/review.h"
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
@@ -421,6 +422,9 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                  const struct tt_object_create *params, const struct tt_object *old,
                  enum tt_object_part part, struct tt_err *err)
 {
+    if (pass->write_count > 0 && tt_reviews_is_depleted(pass->reviews)) { /* writes share it */
+        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for admission policies");
+    }
     struct tt_issues causes;
     tt_issues_init(&causes, pass->arena);
     struct tt_admission admission = {.version = pass->version,

@@ -20,7 +20,8 @@ NOT_READY = 3  # the exit code
 # versions of a StateMachineAlias from being deleted.
 DATA = """
 Activator ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
-NetworkIsolation NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ScalingBound
+NetworkIsolation NetworkPolicy PodTemplate PolicyException
+PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
 """.split()
 
@@ -208,6 +209,11 @@ CASES = [
          policy(paramKind={"apiVersion": "example.com/v1", "kind": "Limit"})),
     Case("ValidatingAdmissionPolicyBinding", "typo", NO_KIND,
          policy_binding("typo", paramRef=PARAMETER)),
+    Case("MutatingAdmissionPolicy", "unbound", "no binding refers to it", spec(
+        matchConstraints=policy()["spec"]["matchConstraints"], reinvocationPolicy="Never",
+        mutations=[{"patchType": "JSONPatch", "jsonPatch": {"expression": "[]"}}])),
+    Case("MutatingAdmissionPolicyBinding", "a", "MutatingAdmissionPolicy absent: not found",
+         spec(policyName="absent")),
     Case("FlowSchema", "a", NO_EFFECT, spec(priorityLevelConfiguration={"name": "a"})),
     Case("PriorityLevelConfiguration", "a", NO_EFFECT, spec(type="Limited", limited={
         "limitResponse": {"type": "Reject"}})),

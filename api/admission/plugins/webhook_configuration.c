@@ -26,7 +26,8 @@ static int check_size(struct tt_admission *admission, const struct tt_object *ob
                       struct tt_err *err)
 {
     static const char *const resources[] = {
-        "mutatingwebhookconfigurations", "validatingadmissionpolicies",
+        "mutatingadmissionpolicies",         "mutatingadmissionpolicybindings",
+        "mutatingwebhookconfigurations",     "validatingadmissionpolicies",
         "validatingadmissionpolicybindings", "validatingwebhookconfigurations"};
     struct sum sum = {.excluded = object};
     int r = TT_OK;
@@ -62,7 +63,9 @@ static int webhooks_update(struct tt_admission *admission, struct tt_object *obj
 
 const struct tt_admission_plugin admission_webhook_configuration_plugin = {
     .name = "WebhookConfiguration",
-    .resources = {ADMISSION_RESOURCE(TT_REVIEW_GROUP, "mutatingwebhookconfigurations"),
+    .resources = {ADMISSION_RESOURCE(TT_REVIEW_GROUP, "mutatingadmissionpolicies"),
+                  ADMISSION_RESOURCE(TT_REVIEW_GROUP, "mutatingadmissionpolicybindings"),
+                  ADMISSION_RESOURCE(TT_REVIEW_GROUP, "mutatingwebhookconfigurations"),
                   ADMISSION_RESOURCE(TT_REVIEW_GROUP, "validatingadmissionpolicies"),
                   ADMISSION_RESOURCE(TT_REVIEW_GROUP, "validatingadmissionpolicybindings"),
                   ADMISSION_RESOURCE(TT_REVIEW_GROUP, "validatingwebhookconfigurations")},

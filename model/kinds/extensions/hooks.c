@@ -29,7 +29,20 @@ static const struct tt_field_warning priority_level_configuration_warnings[] = {
     {.path = NULL},
 };
 
+static const struct tt_field_alias same_fields[] = {{NULL, NULL}};
+static const struct tt_storage_alias beta_policy = {
+    .version = {"v1beta1", sizeof "v1beta1" - 1},
+    .stored_version = {"admissionregistration.k8s.io/v1",
+                       sizeof "admissionregistration.k8s.io/v1" - 1},
+    .fields = same_fields};
+
 static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND("admissionregistration.k8s.io", "MutatingAdmissionPolicy",
+             "mutatingadmissionpolicies"),
+     .storage_alias = &beta_policy},
+    {TT_KIND("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding",
+             "mutatingadmissionpolicybindings"),
+     .storage_alias = &beta_policy},
     {TT_KIND("apiregistration.k8s.io", "APIService", "apiservices"),
      .warnings = api_service_warnings},
     {TT_KIND("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions"),

@@ -130,6 +130,54 @@ static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
     check_conditions(ctx, spec_val, &spec);
 }
 
+static void validate_mutation(struct rule_check *ctx, yyjson_mut_val *val,
+                              const struct tt_field_path *path)
+{
+    static const char *const members[] = {"applyConfiguration", "jsonPatch"};
+    struct tt_str type = tt_json_mut_get_str(val, "patchType");
+    size_t chosen = tt_str_eq_c(type, "JSONPatch");
+    const struct tt_field_path inner = {.parent = path, .name = tt_str_c(members[chosen])};
+    yyjson_mut_val *patch = yyjson_mut_obj_get(val, members[chosen]);
+    if (type.len == 0) {
+        return;
+    }
+    if (patch == NULL) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, members[chosen],
+                   "Required value: must be specified when patchType is %.*s", TT_STR_ARG(type));
+    }
+    if (yyjson_mut_obj_get(val, members[!chosen]) != NULL) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, members[!chosen],
+                   "Invalid value: must not be specified when patchType is %.*s", TT_STR_ARG(type));
+    }
+    check_expression(ctx, patch, "expression", TT_EXPRESSION_ALL, TT_CEL_FAILED, &inner);
+}
+
+static void validate_mutating_policy(struct rule_check *ctx, yyjson_mut_val *val,
+                                     const struct tt_field_path *path)
+{
+    const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
+    const struct tt_field_path match = {.parent = &spec, .name = TT_STR("matchConstraints")};
+    yyjson_mut_val *spec_val = yyjson_mut_obj_get(val, "spec"), *rule;
+    yyjson_mut_val *rules = tt_json_mut_get(spec_val, "matchConstraints.resourceRules");
+    size_t i, n;
+    if (yyjson_mut_obj_get(spec_val, "matchConstraints") != NULL &&
+        yyjson_mut_arr_size(rules) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &match, "resourceRules", "Required value");
+    }
+    yyjson_mut_arr_foreach(rules, i, n, rule)
+    {
+        if (count_of(yyjson_mut_obj_get(rule, "operations"), "DELETE") > 0) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &match, "resourceRules",
+                       "Unsupported value: \"DELETE\": a deletion cannot be mutated");
+        }
+    }
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(spec_val, "mutations")) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, &spec, "mutations",
+                   "Required value: mutations must contain at least one item");
+    }
+    check_conditions(ctx, spec_val, &spec);
+}
+
 static void validate_binding(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
@@ -226,6 +274,8 @@ const struct tt_rule kinds_validate_webhook[] = {
     {"webhookRule", NULL, validate_webhook_rule, NULL},
     {"matchCondition", NULL, validate_match_condition, NULL},
     {"policy", NULL, validate_policy, NULL},
+    {"mutatingPolicy", NULL, validate_mutating_policy, NULL},
+    {"policyMutation", NULL, validate_mutation, NULL},
     {"policyValidation", NULL, validate_policy_validation, NULL},
     {"policyVariable", NULL, validate_variable, NULL},
     {"policyBinding", NULL, validate_binding, NULL},

@@ -12,6 +12,7 @@
  * remaining work, because each object commits together with its inventory row. */
 #include <stdarg.h>
 
+#include "api/admission/policy/mutating.h"
 #include "base/elide.h"
 #include "model/object/repair.h"
 #include "model/stack/expired.h"
@@ -163,6 +164,16 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
 {
     const struct tt_pass *pass = ctx;
     return tt_item_json(pass->seal, item, arena, ret_text);
+}
+
+static bool mutate(const struct tt_stack_world *world, struct tt_object *object,
+                   const struct tt_object *old)
+{
+    const struct tt_pass *pass = world->mutator;
+    const struct tt_admission context = {
+        .version = pass->version, .kinds = pass->kinds, .now_ms = pass->now_ms};
+    uint64_t cost = 0;
+    return tt_mutating_predict(&context, pass->reviews->webhooks, object, old, &cost);
 }
 
 /* Adds the finalizer. Sets *ret_changed if it wrote the Stack, which requeues it. */
@@ -519,7 +530,11 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
                                            .stack = stack->id,
                                            .text = text_of,
                                            .convert = convert,
-                                           .ctx = pass};
+                                           .ctx = pass,
+                                           .mutator = pass};
+    if (pass->reviews != NULL && pass->reviews->webhooks->mutating.binding_count > 0) {
+        stack->world.mutate = mutate;
+    }
     r = r == TT_OK ? reconcile_view(stack, err) : r;
     stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);
     if (r != TT_EBUSY || stack->view.item == NULL) {

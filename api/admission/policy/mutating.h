@@ -1,0 +1,34 @@
+/* Runs the bound MutatingAdmissionPolicies on an object.
+ *
+ * Ownership: borrows; results live in the admission's arena.
+ * Thread: any.
+ * Errors: TT_EINVALID if a policy fails and its failurePolicy is Fail.
+ * Source: Kubernetes 1.34. */
+#ifndef API_ADMISSION_POLICY_MUTATING_H
+#define API_ADMISSION_POLICY_MUTATING_H
+
+#include "api/admission/review.h"
+
+/* The mutation of one object. The caller sets the first four members and zeroes the rest. */
+struct tt_mutating {
+    struct tt_admission *admission; /* `reviews` must not be NULL */
+    struct tt_review *review;       /* its object follows `object` */
+    struct tt_object *object;       /* a change replaces its root */
+    /* For plans: the object with its values known after apply, or NULL. A policy that may read such
+     * a value is skipped. */
+    yyjson_mut_val *planned;
+    bool notes_changes; /* names each policy that changes the object in a warning */
+    bool is_incomplete; /* a policy was skipped because of `planned` */
+    size_t changes;     /* by policies; the caller adds those of webhooks */
+    size_t *seen;       /* `changes` after each binding; NULL before the first round */
+};
+/* Runs the matching policies in the order of their bindings' names. A second call runs only those
+ * with reinvocationPolicy IfNeeded after whose turn the object has changed. */
+int tt_mutating_round(struct tt_mutating *mutating, struct tt_err *err) TT_MUST_USE;
+/* Predicts what the policies make of `object` when a Stack creates it or, if `old` is not NULL,
+ * updates it. Leaves the former root intact, and adds the CEL steps to *cost. Returns false if they
+ * reject or do not change it. */
+bool tt_mutating_predict(const struct tt_admission *context, const struct tt_webhooks *webhooks,
+                         struct tt_object *object, const struct tt_object *old, uint64_t *cost);
+
+#endif

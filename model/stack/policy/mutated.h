@@ -1,0 +1,22 @@
+/* Accounts for MutatingAdmissionPolicies when a change is computed, so that their effect is neither
+ * drift nor a reason to replace an object, and so that plans show it (ADR 0411).
+ *
+ * Ownership: results live in the documents of the change.
+ * Thread: the arena's.
+ * Errors: false if an arena is full. */
+#ifndef MODEL_STACK_POLICY_MUTATED_H
+#define MODEL_STACK_POLICY_MUTATED_H
+
+#include "model/stack/change.h"
+
+/* Sets *ret_admitted to change->desired, a prepared update of change->old, as the policies would
+ * leave it. Also gives a field of change->desired its stored value if that is what the policies
+ * make of `manifest` on creation. */
+bool tt_mutated_update(const struct tt_stack_world *world, struct tt_stack_change *change,
+                       yyjson_mut_val *manifest, struct tt_object *ret_admitted) TT_MUST_USE;
+/* Applies to the object `target` in `doc` the differences between the objects `before` and `after`.
+ * Leaves the values of `target` that are known only after apply. */
+bool tt_mutated_overlay(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *before,
+                        yyjson_mut_val *after) TT_MUST_USE;
+
+#endif

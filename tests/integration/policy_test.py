@@ -1,0 +1,269 @@
+#!/usr/bin/env python3
+"""Tests MutatingAdmissionPolicies, PlanPolicies and PolicyExceptions on a real server.
+
+Usage: policy_test.py [unittest arguments]
+"""
+import http.client
+import time
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+from stack_test import config_map, deployment, stack
+
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+POLICY = "/apis/policy.tutti.dev/v1"
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+DAY_S = 86400
+
+
+def rule(resource, *operations):
+    return {"apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource],
+            "operations": operations or ["CREATE", "UPDATE"]}  # fmt: skip
+
+
+def merge(expression):
+    return {"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}
+
+
+def patch(expression):
+    return {"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}
+
+
+def put(path, value, op="add"):
+    return patch(f"[JSONPatch{{op: '{op}', path: '{path}', value: {value}}}]")
+
+
+def after(seconds):
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + seconds))
+
+
+def exception(name, policy, seconds=DAY_S, **selector):
+    return {"metadata": {"name": name}, "spec": {
+        "policies": [policy], "selector": selector, "reason": "a test", "expiresAt": after(seconds)
+    }}  # fmt: skip
+
+
+class Base(unittest.TestCase):
+    cluster = None
+
+    def setUp(self):
+        self.ns = f"n{abs(hash(self.id()))}"
+        self.create("/api/v1/namespaces", self.ns)
+        self.maps = f"/api/v1/namespaces/{self.ns}/configmaps"
+        self.stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        self.apps = f"/apis/apps/v1/namespaces/{self.ns}"
+
+    def request(self, method, path, body=None, user="admin"):
+        def done():
+            try:
+                with self.cluster.client(user=user) as client:
+                    response = client.call(method, path, body, MERGE if method == "PATCH" else None)
+            except (OSError, http.client.HTTPException):
+                return None
+            return response if response.code < 500 else None
+
+        return wait_for(f"{method} {path}", done)
+
+    def call(self, method, path, body=None, user="admin", code=200):
+        response = self.request(method, path, body, user)
+        self.assertEqual(response.code, code, response.text)
+        return response.json
+
+    def create(self, path, name, code=201, **fields):
+        return self.call("POST", path, {"metadata": {"name": name}, **fields}, code=code)
+
+    def install(self, path, name, spec):
+        self.create(path, name, spec=spec)
+        self.addCleanup(self.request, "DELETE", f"{path}/{name}")
+
+    def mutating(self, name, match, *mutations, **spec):
+        self.install(f"{ADMISSION}/mutatingadmissionpolicies", name, {
+            "matchConstraints": {"resourceRules": [match]}, "mutations": mutations,
+            "reinvocationPolicy": "Never", **spec})  # fmt: skip
+        self.install(f"{ADMISSION}/mutatingadmissionpolicybindings", name, {"policyName": name})
+
+    def validating(self, name, match, expression):
+        self.install(f"{ADMISSION}/validatingadmissionpolicies", name, {
+            "matchConstraints": {"resourceRules": [match]},
+            "validations": [{"expression": expression}]})  # fmt: skip
+        self.install(f"{ADMISSION}/validatingadmissionpolicybindings", name,
+                     {"policyName": name, "validationActions": ["Deny"]})  # fmt: skip
+
+    def exempt(self, name, policy, **selector):
+        spec = exception(name, policy, **selector)["spec"]
+        self.install(f"{POLICY}/policyexceptions", name, spec)
+
+    def plan(self, *objects, **fields):
+        body = {"namespace": self.ns, "objects": objects, **fields}
+        return self.call("POST", "/tutti/v1/plan", body)
+
+    def await_stack(self, name, reason=None):
+        """Waits until the Stack's current spec is ready, or is not for `reason`."""
+
+        def done():
+            found = self.call("GET", f"{self.stacks}/{name}")
+            status = found.get("status", {})
+            ready = (status.get("conditions") or [{}])[0]
+            is_met = ready.get("reason") == reason if reason else ready.get("status") == "True"
+            is_current = status.get("observedGeneration") == found["metadata"]["generation"]
+            return is_met and is_current and ready
+
+        return wait_for(f"{name} is {reason or 'ready'}", done)
+
+    def edit(self, manifest):
+        path = f"{self.stacks}/{manifest['metadata']['name']}"
+        self.call("PATCH", path, {"spec": manifest["spec"]})
+
+
+class Mutations(Base):
+    def test_mutations_run_in_order_before_validation(self):
+        maps = rule("configmaps")
+        self.mutating("a", maps, put("/data/seen", "object.data.?late.orValue('nothing')"),
+                      reinvocationPolicy="IfNeeded")  # fmt: skip
+        self.mutating("b", maps, merge("Object{data: {'late': 'b'}}"),
+                      put("/data/next", "variables.late + '!'"),
+                      patch("[JSONPatch{op: 'add', path: '/data/no', value: ''},"
+                            " JSONPatch{op: 'test', path: '/data/late', value: 'other'}]"),
+                      variables=[{"name": "late", "expression": "object.data.late"}])  # fmt: skip
+        self.validating("late", maps, "has(object.data.late)")
+        self.assertEqual(self.create(self.maps, "m", data={"own": "1"})["data"],
+                         {"own": "1", "seen": "b", "late": "b", "next": "b!"})  # fmt: skip
+        beta = self.call("GET", f"{ADMISSION}beta1/mutatingadmissionpolicies/a")
+        self.assertEqual(beta["apiVersion"], "admissionregistration.k8s.io/v1beta1")
+
+    def test_failed_mutation_rejects_or_is_skipped(self):
+        for i, (mutation, message) in enumerate((
+            (put("/metadata/name", "'other'"), "changes the object's name"),
+            (put("/data/a/b", "'x'"), "JSON patch operation 0"),
+            (put("/data/n", "1"), "data"),
+            (put("", "1", "replace"), ""),
+            (patch("[JSONPatch{op: 'remove', path: '/metadata'}]"), "changes the object's name"),
+            (merge("Object{typo: 1}"), "typo"),
+            (merge("Object{data: {'a': object.absent}}"), "no such key"),
+        )):  # fmt: skip
+            for policy in ("Fail", "Ignore"):
+                name = f"{policy.lower()}{i}"
+                self.mutating(name, {**rule("configmaps"), "resourceNames": [name]}, mutation,
+                              put("/data/last", "'y'"), failurePolicy=policy)  # fmt: skip
+            self.assertRegex(self.create(self.maps, f"fail{i}", 422, data={"k": "v"})["message"],
+                             f"MutatingAdmissionPolicy 'fail{i}'.*{message}")  # fmt: skip
+            self.assertEqual(self.create(self.maps, f"ignore{i}", data={"k": "v"})["data"],
+                             {"k": "v", "last": "y"})  # fmt: skip
+
+    def test_plans_show_mutations_and_stacks_converge(self):
+        image = "/spec/template/spec/containers/0/image"
+        self.mutating("mirror", rule("deployments"),
+                      put(image, "'mirror/' + object.spec.template.spec.containers[0].image"))
+        self.mutating("once", rule("configmaps", "CREATE"), put("/data/tier", "'forced'"),
+                      merge("Object{metadata: Object.metadata{labels: {'owner': 'ops'}}}"))
+        self.validating("owned", rule("configmaps"), "has(object.metadata.labels.owner)")
+        frozen = config_map("frozen", {"tier": "mine"})
+        frozen["object"]["immutable"] = True
+        manifest = stack("s", deployment("web"), frozen)
+        changes = {c["name"]: c for c in self.plan(manifest)["changes"]}
+        self.assertEqual(changes["frozen"]["why"], "changed by MutatingAdmissionPolicy 'once'")
+        for value in ("forced", "ops"):
+            self.assertIn(value, str(changes["frozen"]["fields"]))
+        self.assertIn("mirror/none", str(changes["web"]["fields"]))
+        self.call("POST", self.stacks, manifest, code=201)
+        self.await_stack("s")
+        self.assertEqual([c for c in self.plan(manifest)["changes"] if "stack" in c], [])
+        self.assertEqual(self.plan(stacks=["s"])["changes"], [])
+        # An unrelated edit neither replaces the immutable object nor mutates the image twice.
+        uid = self.call("GET", f"{self.maps}/frozen")["metadata"]["uid"]
+        frozen["object"]["metadata"] = {"labels": {"more": "1"}}
+        manifest["spec"]["resources"][0]["object"]["spec"]["minReadySeconds"] = 1
+        self.assertEqual({c["action"] for c in self.plan(manifest)["changes"]}, {"update"})
+        self.edit(manifest)
+        self.await_stack("s")
+        self.assertEqual(self.call("GET", f"{self.maps}/frozen")["metadata"]["uid"], uid)
+        web = self.call("GET", f"{self.apps}/deployments/web")
+        self.assertEqual(web["spec"]["template"]["spec"]["containers"][0]["image"], "mirror/none")
+        self.assertEqual(web["metadata"]["generation"], 2)
+        # Real drift is still repaired.
+        self.call("PATCH", f"{self.apps}/deployments/web", {"spec": {"minReadySeconds": 9}})
+        wait_for("the repair",
+                 lambda: self.call("GET", f"{self.apps}/deployments/web")["spec"] == web["spec"])
+
+    def test_mutating_replica_sets_does_not_multiply_them(self):
+        self.mutating("sets", rule("replicasets"), put("/spec/template/spec/hostname", "'h'"))
+        self.create(f"{self.apps}/deployments", "web", spec=deployment("web")["object"]["spec"])
+        wait_for("the rollout", lambda: "NewReplicaSetAvailable" in str(
+            self.call("GET", f"{self.apps}/deployments/web")))
+        self.assertEqual(len(self.call("GET", f"{self.apps}/replicasets")["items"]), 1)
+
+
+class Exceptions(Base):
+    def test_exception_covers_its_objects_until_it_expires(self):
+        self.validating("never", rule("configmaps"), "false")
+        self.mutating("mark", rule("configmaps"), put("/data", "{'marked': 'yes'}"))
+        self.exempt("a", "never", namespaces=[self.ns], names=["a", "b"])
+        self.exempt("b", "mark", kinds=["ConfigMap"], names=["b"])
+        self.exempt("c", "never", namespaces=["other"], names=["c"])
+        self.exempt("d", "never", matchLabels={"legacy": "yes"})
+        self.assertIn("data", self.create(self.maps, "a"))
+        self.assertNotIn("data", self.create(self.maps, "b"))
+        self.create(self.maps, "c", 422)
+        self.create(self.maps, "d", metadata={"name": "d", "labels": {"legacy": "yes"}})
+        self.exempt("brief", "never", seconds=2, names=["e"])
+        wait_for("the expiry", lambda: self.request(
+            "POST", f"{self.maps}?dryRun=All", {"metadata": {"name": "e"}}).code == 422)
+
+    def test_exception_is_bounded_and_needs_its_own_permission(self):
+        path = f"{POLICY}/policyexceptions"
+        long = exception("long", "p", 91 * DAY_S, names=["a"])
+        self.assertIn("at most 90 days", self.call("POST", path, long, code=422)["message"])
+        self.call("POST", path, exception("all", "p", namespace=["typo"]), code=422)
+        self.exempt("long", "p", seconds=89 * DAY_S, names=["a"])
+        self.call("PATCH", f"{path}/long", {"spec": long["spec"]}, code=422)
+        self.create(f"{RBAC}/namespaces/{self.ns}/rolebindings", "ann",
+                    roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                    subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+        own = {"apiVersion": "policy.tutti.dev/v1", "kind": "PolicyException",
+               **exception("own", "p", names=["a"])}  # fmt: skip
+        self.call("POST", path, own, user="ann", code=403)
+        self.call("POST", self.stacks, stack("s", {"name": "own", "object": own}), "ann", 403)
+
+
+class Lockout(Base):
+    def test_policies_that_reject_everything_can_be_lifted(self):
+        everything = rule("*/*", "*")
+        spec = deployment("web")["object"]["spec"]
+        self.create(f"{self.apps}/deployments", "web", spec=spec)
+        wait_for("its set", lambda: self.call("GET", f"{self.apps}/replicasets")["items"])
+        self.create("/api/v1/namespaces", "doomed")
+        self.create("/api/v1/namespaces/doomed/configmaps", "m")
+        accounts = f"/api/v1/namespaces/{self.ns}/serviceaccounts"
+        self.create(accounts, "ci")
+        self.call("DELETE", "/api/v1/namespaces/doomed")
+        self.validating("deny", everything, "false")
+        self.mutating("crash", everything, put("/a/b/c", "1 / 0"))
+        server = self.cluster.leader()
+        server.kill()
+        server.start()
+        self.create(self.maps, "m", 422)
+        self.call("DELETE", f"{self.apps}/deployments/web", code=422)
+        self.call("POST", f"{accounts}/ci/token", {"spec": {}}, code=201)
+        wait_for("the deletion",
+                 lambda: self.request("GET", "/api/v1/namespaces/doomed").code == 404)
+        for name in ("deny", "crash"):
+            self.exempt(name, name, namespaces=["*"])
+        self.create(self.maps, "m")
+        self.create("/api/v1/namespaces", "after")
+        for name in ("deny", "crash"):
+            self.call("DELETE", f"{POLICY}/policyexceptions/{name}")
+        self.call("DELETE", f"{ADMISSION}/mutatingadmissionpolicies/crash")
+        self.create(self.maps, "n", 422)
+        self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/deny")
+        self.create(self.maps, "n")
+
+
+def setUpModule():
+    Base.cluster = unittest.enterModuleContext(Cluster(1))
+    for user in ("ann", "bob"):
+        Base.cluster.issue("user", user)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
