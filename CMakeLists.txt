@@ -28,7 +28,9 @@ tt_third_party(api/client           PkgConfig::fyaml)
 tt_third_party(api/routes           PkgConfig::zstd)
 tt_third_party(reconciler/provider  PkgConfig::ldns)
 tt_third_party(agent/network        PkgConfig::nftables PkgConfig::ldns)
-# libcurl is not linked: it is loaded on first use (ADR 0190).
+tt_third_party(reconciler/secrets   OpenSSL::Crypto)
+# libcurl and libpq are not linked: they are loaded on first use (ADR 0190).
+target_include_directories(tt_reconciler_provider SYSTEM PRIVATE ${pq_INCLUDE_DIRS})
 target_include_directories(tt_lib_curl SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
 
 tt_program(tuttid     server/main.c     DEPS server ALLOCATOR ${TT_MIMALLOC_LIBRARY})

@@ -8,14 +8,15 @@
 #include "reconciler/engine/metrics.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/secrets/secrets.h"
 #include "reconciler/sites/sites.h"
 #include "reconciler/terraform/terraform.h"
 #include "reconciler/workflow/workflow.h"
 
 static const struct tt_domain *const domains[] = {
-    &tt_containers_domain, &tt_core_domain,      &tt_infrastructure_domain,
-    &tt_provider_domain,   &tt_terraform_domain, &tt_workflow_domain,
-    &tt_sites_domain,      &tt_cost_domain,      &tt_autoscaling_domain,
+    &tt_containers_domain,  &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
+    &tt_terraform_domain,   &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
+    &tt_autoscaling_domain, &tt_secrets_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 

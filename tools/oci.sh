@@ -38,7 +38,7 @@ oci_root() {
     cp -a "$tree/usr/lib/tutti" "$root/usr/lib"
     cp -a "$tree/usr/share/doc/tutti" "$root/usr/share/doc"
     # shellcheck disable=SC2046 # one word per library
-    oci_copy_libraries "$root" "$sysroot" "$triplet" libcurl.so.4 libgcc_s.so.1 \
+    oci_copy_libraries "$root" "$sysroot" "$triplet" libcurl.so.4 libpq.so.5 libgcc_s.so.1 \
         $(release_needed "$tree"/usr/bin/* "$tree"/usr/lib/tutti/* | grep -E "$RELEASE_SYSTEM")
     case $3 in
     amd64) ln -s "../lib/$triplet/ld-linux-x86-64.so.2" "$root/usr/lib64" ;;

@@ -10,7 +10,7 @@ packages_of() {
         echo build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libnghttp2-dev \
             libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
-            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev python3
+            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3
         ;;
     format)
         echo "clang-format-$(clang_version)"
@@ -64,6 +64,9 @@ packages_of() {
         ;;
     database)
         echo redis-server
+        ;;
+    postgres)
+        echo postgresql
         ;;
     machines)
         echo libvirt-daemon libvirt-clients qemu-system-x86 qemu-utils dnsmasq-base genisoimage \

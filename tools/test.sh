@@ -86,6 +86,7 @@ install_peer() {
     haproxy) source tools/haproxy.sh && haproxy_install ;;
     sshd) need_idle servers sshd ssh.service && need ansible ;;
     redis) need_idle database redis-server redis-server.service ;;
+    postgres) need_idle postgres pg_ctlcluster postgresql.service ;;
     example) need example ;;
     libvirt) (source tools/guest.sh && guest_install) || log "tests of libvirt will be skipped" ;;
     moto) (source tools/moto.sh && moto_install) || log "tests of AWS will be skipped" ;;

@@ -48,6 +48,14 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
  * Authentication.ConnectionArn; scope (see tt_web_request) for signed requests.
  * Result: StatusCode, Headers, ResponseBody. */
 struct tt_effector *tt_http_effector_new(const char *class, const struct tt_domain_env *env);
+/* Creates the effector of class "credentials", for CredentialSources of the types postgres and pki.
+ *
+ * Request: do ("check source", or "issue", "activate", "renew" or "revoke" and " credential"),
+ * source (its spec), secret {namespace, name}, input {namespace and name of the lease, username,
+ * ttlSeconds, maxExpireMs, dnsNames}.
+ * Result: startMs, expireMs and, after an issue, the encrypted `data` of a Secret; or `gone` if the
+ * user to renew does not exist. */
+struct tt_effector *tt_credentials_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector of class "aws" or "aws-watch" for AWS resources, which are found by their
  * object's UID. An endpoint in the Secret must be in env->egress_hosts.
  *
@@ -62,6 +70,7 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
  * - "find waste": the unattached volumes and addresses and the instances that have `tags`. The
  *   result's `resources` have kind, id, state, sku and, from CloudWatch, activity.
  * - "stop waste", "delete waste": the one of them with `kind` and `id`, if it is still unused.
+ * - "check source", "issue credential": as for class "credentials", with STS.
  * - "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 

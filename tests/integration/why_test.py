@@ -150,6 +150,10 @@ CASES = [
     Case("VerticalPodAutoscaler", "web", "does not exist; correct spec.targetRef",
          spec(targetRef={"kind": "Deployment", "name": "typo"})),
     Case("Namespace", "held", "example.com/hold", HELD, is_deleted=True),
+    Case("CredentialSource", "ca", "Secret absent not found", spec(
+        namespaces=["other"], pki={}, secretRef={"namespace": "default", "name": "absent"})),
+    Case("CredentialClaim", "db", "CredentialSource typo does not exist", spec(sourceName="typo")),
+    Case("CredentialLease", "db", "CredentialSource typo does not exist", spec(sourceName="typo")),
     # Networking
     Case("Service", "web", UNSCHEDULED, spec(selector={"app": "web"}, ports=[{"port": 80}])),
     Case("Endpoints", "web", UNSCHEDULED, None),

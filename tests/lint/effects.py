@@ -29,6 +29,7 @@ READERS = {
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
          "model/kinds/infra/node_pool",
          "model/kinds/storage/volume", "model/cost", "reconciler/cost",
+         "reconciler/secrets", "model/kinds/secrets/credential",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions",
          "model/kinds/autoscaling/vpa", "reconciler/autoscaling"],
 }  # fmt: skip

@@ -421,6 +421,7 @@ void aws_query(struct aws_work *work, const char *service, const char *action)
 {
     const char *version = strcmp(service, "ec2") == 0          ? "2016-11-15"
                           : strcmp(service, "rds") == 0        ? "2014-10-31"
+                          : strcmp(service, "sts") == 0        ? "2011-06-15"
                           : strcmp(service, "monitoring") == 0 ? "2010-08-01"
                                                                : "2015-12-01";
     begin(work, service, "POST", action);
@@ -538,6 +539,7 @@ static const struct {
     {"write targets", aws_targets},      {"find waste", aws_waste_find},
     {"stop waste", aws_waste_stop},      {"delete waste", aws_waste_delete},
     {"stop server", aws_server_stop},    {"power instances", aws_power},
+    {"check source", aws_session_check}, {"issue credential", aws_session_issue},
 };
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)

@@ -89,6 +89,8 @@ void aws_server_apply(struct aws_work *work);
 void aws_server_refresh(struct aws_work *work);
 void aws_server_stop(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
+void aws_session_check(struct aws_work *work);
+void aws_session_issue(struct aws_work *work);
 void aws_power(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
 void aws_bucket_refresh(struct aws_work *work);

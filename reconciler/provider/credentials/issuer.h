@@ -1,0 +1,41 @@
+/* The issuers of dynamic secrets. provider.h describes their requests and results.
+ *
+ * Ownership: a job belongs to the effector; results live in the call's arena.
+ * Thread: a thread of the effector's pool, so issuers may block.
+ * Errors: messages name the system and the remedy, and never contain a secret. */
+#ifndef RECONCILER_PROVIDER_CREDENTIALS_ISSUER_H
+#define RECONCILER_PROVIDER_CREDENTIALS_ISSUER_H
+
+#include <stdatomic.h>
+
+#include "base/work.h"
+#include "reconciler/engine/effects/effector.h"
+
+struct issuer_job {
+    struct tt_work work;
+    struct tt_effect_call *call;
+    atomic_bool is_cancelled; /* set by the dispatcher's loop */
+    struct tt_str action;     /* the request's `do` */
+    yyjson_val *source, *input;
+    uint64_t start_ms, expire_ms; /* the credential's lifetime in Unix time; whole seconds */
+    struct tt_str result;
+    int code;
+};
+
+/* Initializes a job from the request of `call`, with a lifetime that starts now. */
+void issuer_job_init(struct issuer_job *job, struct tt_effect_call *call);
+/* Reads a key of the source's Secret as a NUL-terminated string. */
+int issuer_secret(const struct issuer_job *job, const char *key, const char **ret_value,
+                  struct tt_err *err) TT_MUST_USE;
+struct issuer_entry {
+    const char *key;
+    struct tt_str value; /* empty: the entry is omitted */
+};
+/* Sets the job's result to its lifetime and the encrypted Secret data `entries`, if any. */
+int issuer_set_result(struct issuer_job *job, const struct issuer_entry *entries, size_t count,
+                      struct tt_err *err) TT_MUST_USE;
+
+int issuer_run_postgres(struct issuer_job *job, struct tt_err *err) TT_MUST_USE;
+int issuer_run_pki(struct issuer_job *job, struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,170 @@
+/* Creates, renews and revokes PostgreSQL users. Every action can be repeated.
+ *
+ * A user is a member of the source's permanent role and starts its sessions as that role, so its
+ * successors can use the objects that it creates. The administrator is a member of the user, which
+ * lets one who is not a superuser end its sessions and reassign its objects.
+ *
+ * Creation is committed by a separate message, so a statement of a dead leader that was waiting for
+ * a lock cannot create the user after its revocation. */
+#include "base/rng.h"
+#include "lib/curl/url.h"
+#include "reconciler/provider/credentials/pq.h"
+
+enum { PASSWORD_SIZE = 24, TERMINATE_TRIES_MAX = 100, DATABASES_MAX = 64 };
+
+struct user {
+    const char *id, *literal; /* its name, quoted */
+    const char *owner_id;     /* the permanent role */
+};
+
+static int generate(struct issuer_job *job, struct tt_err *err)
+{
+    yyjson_val *source = yyjson_obj_get(job->source, "postgres");
+    struct tt_arena *arena = job->call->arena;
+    struct tt_str username = tt_json_get_str(job->input, "username");
+    uint8_t bytes[PASSWORD_SIZE];
+    char password[2 * PASSWORD_SIZE + 1];
+    const char *ca = NULL;
+    const char *port = tt_arena_printf(arena, "%d", (int)tt_json_get_i64(source, "port", 0));
+    TT_AUTO_BUF struct tt_buf database;
+    tt_buf_init(&database, 4096);
+    url_escape(&database, tt_json_get_str(source, "database"));
+    tt_random_bytes(bytes, sizeof bytes);
+    tt_hex_encode(bytes, sizeof bytes, password);
+    if (issuer_secret(job, "ca.crt", &ca, NULL) != TT_OK) {
+        ca = "";
+    }
+    const struct issuer_entry entries[] = {
+        {"username", username},
+        {"password", tt_str_c(password)},
+        {"host", tt_json_get_str(source, "host")},
+        {"port", tt_str_c(port)},
+        {"database", tt_json_get_str(source, "database")},
+        {"uri", tt_str_c(tt_arena_printf(arena, "postgresql://%.*s:%s@%.*s:%.*s/%.*s?sslmode=%s",
+                                         TT_STR_ARG(username), password,
+                                         TT_STR_ARG(tt_json_get_str(source, "host")),
+                                         TT_STR_ARG(tt_str_c(port)),
+                                         TT_STR_ARG(tt_buf_view(&database)), pq_ssl_mode(job)))},
+        {"ca.crt", tt_str_c(ca)}};
+    int r = issuer_set_result(job, entries, sizeof entries / sizeof entries[0], err);
+    explicit_bzero(bytes, sizeof bytes);
+    explicit_bzero(password, sizeof password);
+    return r;
+}
+
+/* Creates a user and rolls that back, which tests the role and the administrator's privileges. */
+static void check(struct pq *pq, const struct user *user)
+{
+    pq_run(pq, "BEGIN; CREATE ROLE tutti_check_%08x IN ROLE %s ROLE CURRENT_USER; ROLLBACK",
+           (unsigned)tt_random_u64(), user->owner_id);
+}
+
+static void create(struct pq *pq, const struct user *user, const char *until)
+{
+    struct issuer_job *job = pq->job;
+    struct tt_str password;
+    if (pq->code == TT_OK) {
+        pq->code = tt_effect_secret(job->call, tt_json_get_str(job->input, "namespace"),
+                                    tt_json_get_str(job->input, "name"), TT_STR("password"),
+                                    &password, pq->err);
+    }
+    if (pq->code == TT_OK) {
+        pq_run(
+            pq,
+            "BEGIN; CREATE ROLE %s LOGIN PASSWORD %s VALID UNTIL '%s' IN ROLE %s ROLE CURRENT_USER;"
+            "ALTER ROLE %s SET role = %s",
+            user->id, pq_verifier(pq, password), until, user->owner_id, user->id, user->owner_id);
+        pq_run(pq, "COMMIT");
+    }
+}
+
+static void terminate_sessions(struct pq *pq, const struct user *user)
+{
+    for (int i = 0; i < TERMINATE_TRIES_MAX; i++) {
+        if (*pq_run(pq, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s",
+                    user->literal) == '\0') {
+            return;
+        }
+        pq_run(pq, "SELECT pg_sleep(0.02)");
+    }
+    if (pq->code == TT_OK) {
+        pq->code = TT_FAIL(pq->err, TT_ETIMEOUT, "the sessions of %s have not ended", user->id);
+    }
+}
+
+static void disown(struct pq *pq, const struct user *user)
+{
+    pq_run(pq, "REASSIGN OWNED BY %s TO %s; DROP OWNED BY %s", user->id, user->owner_id, user->id);
+}
+
+static void drop(struct pq *pq, const struct user *user)
+{
+    /* A session can lock its own role and so block NOLOGIN. */
+    pq_run(pq, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s",
+           user->literal);
+    pq_run(pq, "ALTER ROLE %s NOLOGIN", user->id);
+    terminate_sessions(pq, user);
+    disown(pq, user);
+    for (int i = 0; i < DATABASES_MAX; i++) { /* DROP OWNED covers only one database */
+        struct pq other;
+        const char *database =
+            pq_run(pq,
+                   "SELECT datname FROM pg_shdepend JOIN pg_database d ON d.oid = dbid JOIN "
+                   "pg_roles r ON r.oid = refobjid WHERE rolname = %s LIMIT 1",
+                   user->literal);
+        if (database[0] == '\0') {
+            break;
+        }
+        pq_open(&other, pq->job, database, pq->err);
+        disown(&other, user);
+        pq_close(&other);
+        pq->code = other.code;
+    }
+    pq_run(pq, "DROP ROLE %s", user->id);
+}
+
+/* Runs an action on a user. Returns false if a renewal found that it does not exist. */
+static bool act(struct pq *pq, struct user *user)
+{
+    struct issuer_job *job = pq->job;
+    char until[TT_TIME_TEXT_SIZE];
+    tt_time_format(job->expire_ms, until);
+    user->id = pq_identifier(pq, tt_json_get_str(job->input, "username"));
+    user->literal = pq_literal(pq, tt_json_get_str(job->input, "username"));
+    bool exists = *pq_run(pq, "SELECT 1 FROM pg_roles WHERE rolname = %s", user->literal) != '\0';
+    if (tt_str_eq_c(job->action, "revoke credential")) {
+        if (exists) {
+            drop(pq, user);
+        }
+    } else if (exists) {
+        pq_run(pq, "ALTER ROLE %s VALID UNTIL '%s'", user->id, until);
+    } else if (tt_str_eq_c(job->action, "activate credential")) {
+        create(pq, user, until);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+int issuer_run_postgres(struct issuer_job *job, struct tt_err *err)
+{
+    struct pq pq;
+    bool is_found = true;
+    if (tt_str_eq_c(job->action, "issue credential")) {
+        return generate(job, err);
+    }
+    pq_open(&pq, job, yyjson_get_str(tt_json_get(job->source, "postgres.database")), err);
+    struct user user = {.owner_id =
+                            pq_identifier(&pq, tt_json_get_str(job->source, "postgres.role"))};
+    if (tt_str_eq_c(job->action, "check source")) {
+        check(&pq, &user);
+    } else {
+        is_found = act(&pq, &user);
+    }
+    pq_close(&pq);
+    if (pq.code == TT_OK && !is_found) {
+        job->result = TT_STR("{\"gone\":true}");
+        return TT_OK;
+    }
+    return pq.code == TT_OK ? issuer_set_result(job, NULL, 0, err) : pq.code;
+}

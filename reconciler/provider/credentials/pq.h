@@ -1,0 +1,46 @@
+/* A blocking connection to PostgreSQL through libpq, which is loaded on first use.
+ *
+ * Ownership: pq_close releases a connection, also after a failure. Strings live in the call's
+ * arena.
+ * Thread: the job's.
+ * Errors: the first failure is kept in `code` and `err`, and later calls do nothing. */
+#ifndef RECONCILER_PROVIDER_CREDENTIALS_PQ_H
+#define RECONCILER_PROVIDER_CREDENTIALS_PQ_H
+
+#include <libpq-fe.h>
+
+#include "reconciler/provider/credentials/issuer.h"
+
+#define PQ_FUNCTIONS(X)                                                                            \
+    X(clear)                                                                                       \
+    X(connectdbParams)                                                                             \
+    X(consumeInput) X(encryptPasswordConn) X(errorMessage) X(escapeIdentifier) X(escapeLiteral)    \
+        X(finish) X(freemem) X(getResult) X(getvalue) X(isBusy) X(ntuples) X(resultErrorField)     \
+            X(resultStatus) X(sendQuery) X(setNoticeProcessor) X(socket) X(status)
+
+struct pq {
+#define PQ_MEMBER(name) __typeof__(PQ##name) *(name);
+    PQ_FUNCTIONS(PQ_MEMBER)
+#undef PQ_MEMBER
+    struct issuer_job *job;
+    PGconn *conn; /* NULL: not connected */
+    int code;
+    struct tt_err *err;
+};
+
+/* Connects to `database` on the job's source as its administrator. */
+void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err);
+void pq_close(struct pq *pq);
+/* Runs printf-style SQL, whose statements form one transaction. Returns the first value of the last
+ * row set, or "" if there is none or the connection has failed. */
+const char *pq_run(struct pq *pq, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Return `text` as a quoted identifier or literal, or "" if the connection has failed. */
+const char *pq_identifier(struct pq *pq, struct tt_str text);
+const char *pq_literal(struct pq *pq, struct tt_str text);
+/* Returns the SCRAM verifier of a password as a literal, so that the server never sees or logs the
+ * password. */
+const char *pq_verifier(struct pq *pq, struct tt_str password);
+/* Returns libpq's name for the source's sslMode. */
+const char *pq_ssl_mode(const struct issuer_job *job);
+
+#endif

@@ -1,0 +1,59 @@
+/* The controllers of dynamic secrets, and the helpers that they share.
+ *
+ *   CredentialClaim ──owns──▶ CredentialLease ──owns──▶ the lease's Secret
+ *          └──owns──▶ the claim's Secret, a copy of the current lease's
+ *
+ * Ownership: the caller owns a controller until tt_controller_free. Results live in the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
+#ifndef RECONCILER_SECRETS_CREDENTIALS_H
+#define RECONCILER_SECRETS_CREDENTIALS_H
+
+#include "model/kinds/secrets/credential.h"
+#include "reconciler/engine/controller.h"
+#include "reconciler/engine/effects/effect.h"
+
+#define CREDENTIAL_EFFECT "run"
+
+struct tt_controller *tt_credential_source_controller_new(void);
+struct tt_controller *tt_credential_lease_controller_new(void);
+struct tt_controller *tt_credential_claim_controller_new(void);
+/* Creates the controller that restarts annotated workloads when a Secret or ConfigMap changes. */
+struct tt_controller *tt_restart_controller_new(void);
+
+/* Reads the CredentialSource that a claim or lease names. */
+int credential_get_source(struct tt_pass *pass, const struct tt_view *request,
+                          struct tt_view *ret_source, struct tt_err *err) TT_MUST_USE;
+/* Returns the reason why `source` cannot serve the claim or lease `request` and sets *ret_message,
+ * or returns NULL if it can. */
+const char *credential_check_request(struct tt_pass *pass, const struct tt_view *source,
+                                     const struct tt_view *request, struct tt_str *ret_message);
+/* Begins the effect `action` of `about` at `source`; reconciler/provider/provider.h describes the
+ * actions and their `input`, which belongs to `doc`. */
+struct credential_call {
+    const struct tt_view *about, *source;
+    const char *action;
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *input;
+};
+int credential_begin(struct tt_pass *pass, const struct credential_call *call,
+                     struct tt_err *err) TT_MUST_USE;
+/* Returns the milliseconds until the failed effect `row` is retried: 0 if it has not failed, is due
+ * or was made with another spec of `source`. */
+uint64_t credential_retry_ms(const struct tt_pass *pass, const struct tt_effect_row *row,
+                             const struct tt_view *source);
+/* Adds the creation of the Secret `name` with `data`, which `owner` controls. */
+int credential_create_secret(struct tt_pass *pass, const struct tt_view *owner, struct tt_str name,
+                             yyjson_val *data, struct tt_err *err) TT_MUST_USE;
+/* Builds the ownerReferences that make `owner` the controller of an object. */
+yyjson_mut_val *credential_owners(struct tt_pass *pass, yyjson_mut_doc *doc,
+                                  const struct tt_view *owner);
+bool credential_is_owned(const struct tt_view *object, const struct tt_view *owner);
+/* Returns the timestamp at a dotted path in Unix milliseconds, or 0 if there is none. */
+uint64_t credential_time_ms(const struct tt_view *view, const char *dotted);
+bool credential_set_time(struct tt_object *object, const char *dotted,
+                         uint64_t wall_ms) TT_MUST_USE;
+/* Returns the time at which two thirds of the interval between two timestamps have passed. */
+uint64_t credential_due_ms(const struct tt_view *view, const char *from, const char *to);
+
+#endif
