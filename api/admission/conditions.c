@@ -1,5 +1,6 @@
 #include "api/admission/conditions.h"
 
+#include "api/admission/deputy.h"
 #include "api/admission/review_text.h"
 
 enum { ATTRIBUTES_SIZE_MAX = 64 << 10 };
@@ -24,6 +25,55 @@ int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_express
     return r;
 }
 
+/* Checks a permission of a ServiceAccount or of the writer. A controller that acts on behalf of a
+ * user has that user's permissions, so that a Stack cannot be used to pass the check. */
+static bool is_allowed(const struct tt_cel_access *access)
+{
+    struct tt_admission *admission = access->ctx;
+    const struct tt_deputy *deputy = admission->subject == NULL ? admission->deputy : NULL;
+    const struct tt_subject *subject = deputy != NULL ? &deputy->subject : admission->subject;
+    const struct tt_str *attributes = access->attributes;
+    const struct tt_rbac_request request = {.verb = attributes[TT_CEL_ACCESS_VERB],
+                                            .group = attributes[TT_CEL_ACCESS_GROUP],
+                                            .resource = attributes[TT_CEL_ACCESS_RESOURCE],
+                                            .subresource = attributes[TT_CEL_ACCESS_SUBRESOURCE],
+                                            .ns = attributes[TT_CEL_ACCESS_NAMESPACE],
+                                            .name = attributes[TT_CEL_ACCESS_NAME],
+                                            .path = attributes[TT_CEL_ACCESS_PATH]};
+    struct tt_auth_basis basis = {admission->version,
+                                  deputy != NULL ? deputy->rbac : admission->rbac};
+    struct tt_rbac_grant rows;
+    if (access->has_account) {
+        subject = tt_deputy_account(admission->arena, attributes[TT_CEL_ACCESS_ACCOUNT_NAMESPACE],
+                                    attributes[TT_CEL_ACCESS_ACCOUNT]);
+    }
+    if (subject == NULL) {
+        return !access->has_account;
+    }
+    /* A controller that writes on its own behalf has no index. */
+    struct tt_rbac *own =
+        access->has_account && basis.rbac == NULL ? tt_rbac_new(admission->version) : NULL;
+    basis.rbac = own != NULL ? own : basis.rbac;
+    bool allows = tt_auth_allows(subject, &request, &basis, &rows);
+    tt_rbac_unref(own);
+    return allows;
+}
+
+static void set_authorizer(struct tt_evaluation *evaluation, struct tt_admission *admission,
+                           const struct tt_review *review)
+{
+    evaluation->access =
+        (struct tt_cel_access){.attributes = {[TT_CEL_ACCESS_GROUP] = review->kind->group,
+                                              [TT_CEL_ACCESS_RESOURCE] = review->kind->plural,
+                                              [TT_CEL_ACCESS_SUBRESOURCE] = review->subresource,
+                                              [TT_CEL_ACCESS_NAMESPACE] = review->ns,
+                                              [TT_CEL_ACCESS_NAME] = review->name},
+                               .is_allowed = is_allowed,
+                               .ctx = admission};
+    evaluation->values[TT_EXPRESSION_AUTHORIZER] =
+        (struct tt_cel_value){.type = TT_CEL_AUTHORIZER, .access = &evaluation->access};
+}
+
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err)
@@ -35,6 +85,7 @@ int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *a
     review_write_attributes(&attributes, &request, admission);
     *evaluation =
         (struct tt_evaluation){.arena = admission->arena, .budget = &admission->reviews->budget};
+    set_authorizer(evaluation, admission, review);
     int r = tt_buf_ok(&attributes) ? tt_json_parse(admission->arena, tt_buf_view(&attributes),
                                                    TT_JSON_DUPLICATES_REJECT, NULL, &doc, err)
                                    : TT_FAIL(err, TT_ETOOLARGE, "the user has too many groups");

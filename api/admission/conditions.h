@@ -12,6 +12,7 @@
 #define API_ADMISSION_CONDITIONS_H
 
 #include "api/admission/filter.h"
+#include "lib/cel/authorizer.h"
 #include "model/kinds/extensions/expression.h"
 
 struct tt_conditions {
@@ -27,13 +28,14 @@ int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_express
 
 struct tt_evaluation {
     struct tt_cel_value values[TT_EXPRESSION_ALL]; /* CEL variables; null unless set */
+    struct tt_cel_access access;                   /* of the variable `authorizer` */
     struct tt_arena *arena;                        /* the admission's arena */
     uint64_t *budget;                              /* remaining cost budget of the whole request */
 };
 /* Initializes `evaluation` for running CEL expressions against an admission request: sets the
- * variables object, oldObject and request. `as` is the API version that `request` names; the
- * objects are not converted. admission->reviews must not be NULL, because it holds the cost
- * budget. */
+ * variables object, oldObject, request and authorizer. `as` is the API version that `request`
+ * names; the objects are not converted. admission->reviews must not be NULL, because it holds the
+ * cost budget. */
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err) TT_MUST_USE;

@@ -2,17 +2,16 @@
  * Kubernetes objects. Compile an expression once with tt_cel_compile and evaluate it with
  * tt_cel_eval, which enforces a cost budget.
  *
- * Supported: numbers, strings, lists, maps, macros, two-variable comprehensions, optional values,
- * and the string and list libraries. Not supported: times, messages, URLs, quantities, IP addresses
- * and the authorizer. An expression that uses them is rejected at compile time, never
- * misinterpreted. Field names that are not CEL identifiers are escaped as in Kubernetes: `a-b` as
- * a__dash__b and `in` as __in__.
+ * It implements the language without Protocol Buffers messages, and the libraries that Kubernetes
+ * enables (docs/reference/cel.md). The quantity and format libraries are in model/schema/cel.h, and
+ * the optional type checker is in check.h. Field names that are not CEL identifiers are escaped as
+ * in Kubernetes: `a-b` as a__dash__b and `in` as __in__.
  *
  * Ownership: a compiled expression lives in its arena. A result borrows from the run's arena and
  * from the input values.
  * Thread: any; compiled expressions are read-only.
- * Errors: TT_EINVALID for a compile or runtime error, in Kubernetes' wording; TT_ENOTFOUND for a
- * Kubernetes function that is not supported; TT_ETOOLARGE if a cost or memory limit is exceeded. */
+ * Errors: TT_EINVALID for a compile or runtime error, in Kubernetes' wording; TT_ETOOLARGE if a
+ * cost or memory limit is exceeded. */
 #ifndef LIB_CEL_CEL_H
 #define LIB_CEL_CEL_H
 
@@ -30,15 +29,32 @@ enum tt_cel_type {
     TT_CEL_MAP,
     TT_CEL_OPTIONAL,
     TT_CEL_TYPE,
-    TT_CEL_FAILED, /* an error raised on use; for variables only; try() catches it if `truth` */
+    TT_CEL_TIMESTAMP, /* `i` Unix seconds and `nanos` */
+    TT_CEL_DURATION,  /* `i` nanoseconds */
+    TT_CEL_URL,       /* `text` */
+    TT_CEL_IP,        /* `text` holds 4 or 16 bytes */
+    TT_CEL_CIDR,      /* like IP, with the prefix length `i` */
+    TT_CEL_QUANTITY,  /* `text` holds a tt_i128 of nano units */
+    TT_CEL_SEMVER,    /* `text`, without build metadata */
+    TT_CEL_FORMAT,    /* `i` identifies the format */
+    /* The authorizer library (authorizer.h). */
+    TT_CEL_AUTHORIZER,
+    TT_CEL_PATH_CHECK,
+    TT_CEL_GROUP_CHECK,
+    TT_CEL_RESOURCE_CHECK,
+    TT_CEL_DECISION, /* `truth` */
+    TT_CEL_FAILED,   /* an error raised on use; for variables only; try() catches it if `truth` */
 };
+struct tt_cel_access;
 struct tt_cel_value {
     enum tt_cel_type type; /* determines which members are used */
+    int32_t nanos;         /* TIMESTAMP: 0 to 999,999,999 */
     union {
-        bool truth;   /* BOOL */
-        int64_t i;    /* INT */
-        uint64_t u;   /* UINT */
-        double d;     /* DOUBLE */
+        const struct tt_cel_access *access; /* AUTHORIZER and the checks */
+        bool truth;                         /* BOOL */
+        int64_t i;                          /* INT */
+        uint64_t u;                         /* UINT */
+        double d;                           /* DOUBLE */
         size_t count; /* LIST: items; MAP: keys plus values; OPTIONAL: 0 or 1; unused with json */
     };
     struct tt_str text;               /* STRING, BYTES; TYPE: name; FAILED: reason;

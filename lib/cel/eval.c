@@ -37,15 +37,11 @@ int cel_out_of_memory(struct cel_run *run)
     return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
 }
 
-int cel_spend(struct cel_run *run, uint64_t steps)
+int cel_out_of_budget(struct cel_run *run)
 {
-    if (*run->budget <= steps) {
-        *run->budget = 0;
-        tt_err_init(&run->err);
-        return TT_FAIL(&run->err, TT_ETOOLARGE, "operation cancelled: actual cost limit exceeded");
-    }
-    *run->budget -= steps;
-    return TT_OK;
+    *run->budget = 0;
+    tt_err_init(&run->err);
+    return TT_FAIL(&run->err, TT_ETOOLARGE, "operation cancelled: actual cost limit exceeded");
 }
 
 static int eval_bool(struct cel_run *run, const struct cel_node *node, bool *ret_truth)
@@ -83,9 +79,15 @@ static int eval_items(struct cel_run *run, const struct cel_node *node, struct t
         return cel_out_of_memory(run);
     }
     for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
-        int r = eval(run, child, &items[count++]);
+        struct tt_cel_value *item = &items[count++];
+        int r = eval(run, child, item);
         if (r) {
             return r;
+        }
+        if (child->op == CEL_OPT_ENTRY && item->count > 0) {
+            *item = *item->items;
+        } else if (child->op == CEL_OPT_ENTRY) {
+            count -= node->op == CEL_MAP ? 2 : 1;
         }
     }
     *ret = (struct tt_cel_value){
@@ -94,11 +96,58 @@ static int eval_items(struct cel_run *run, const struct cel_node *node, struct t
     return TT_OK;
 }
 
+static int eval_map(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    int r = eval_items(run, node, ret);
+    for (size_t i = 0; r == TT_OK && i < ret->count; i += 2) {
+        const struct tt_cel_value *key = &ret->items[i];
+        if (key->type < TT_CEL_BOOL || key->type > TT_CEL_STRING || key->type == TT_CEL_DOUBLE) {
+            return cel_fail(run, "unsupported key type: %s", cel_type_name(key->type));
+        }
+    }
+    return r;
+}
+
+static int eval_opt_entry(struct cel_run *run, const struct cel_node *node,
+                          struct tt_cel_value *ret)
+{
+    int r = eval(run, node->first, ret);
+    return r || ret->type == TT_CEL_OPTIONAL ? r : cel_no_overload(run);
+}
+
+static bool accepts(const struct cel_overload *overload, const struct cel_call *call)
+{
+    for (size_t i = 0; i < call->count; i++) {
+        if (overload->types[i] != TT_CEL_FAILED && overload->types[i] != call->args[i].type) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
-    struct tt_cel_value args;
-    int r = eval_items(run, node, &args);
-    return r ? r : node->function->call(run, args.items, args.count, ret);
+    struct tt_cel_value args[CEL_ARGUMENTS_MAX];
+    struct cel_call call = {.run = run, .args = args, .pattern = node->pattern};
+    const struct cel_overload *overload = node->overloads;
+    for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
+        int r = eval(run, child, &args[call.count++]);
+        if (r) {
+            return r;
+        }
+        if (overload->function->cost == CEL_COST_LAZY && args[0].type == TT_CEL_OPTIONAL &&
+            args[0].count > 0) {
+            break;
+        }
+    }
+    while (overload != NULL && !accepts(overload, &call)) {
+        overload = overload->next;
+    }
+    if (overload == NULL) {
+        return cel_no_overload(run);
+    }
+    call.variant = overload->function->variant;
+    return overload->function->call(&call, ret);
 }
 
 static int eval_library_call(struct cel_run *run, const struct cel_node *node,
@@ -131,21 +180,6 @@ static int eval_try(struct cel_run *run, const struct cel_node *node, struct tt_
 
 /* ---- members ---- */
 
-static int new_optional(struct cel_run *run, const struct tt_cel_value *value, bool is_present,
-                        struct tt_cel_value *ret)
-{
-    struct tt_cel_value *copy = is_present ? tt_arena_alloc(run->arena, sizeof *copy) : NULL;
-    if (is_present && copy == NULL) {
-        return cel_out_of_memory(run);
-    }
-    if (copy != NULL) {
-        *copy = *value;
-    }
-    *ret =
-        (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = copy, .count = is_present ? 1 : 0};
-    return TT_OK;
-}
-
 static int fail_missing(struct cel_run *run, const struct tt_cel_value *of,
                         const struct tt_cel_value *key)
 {
@@ -157,41 +191,50 @@ static int fail_missing(struct cel_run *run, const struct tt_cel_value *of,
                : cel_fail(run, "no such key");
 }
 
+/* Looks up `key` in `of`, or in its content if it is an optional value. As in Kubernetes, a value
+ * that is not a list or a map, such as null, has no fields. */
+static int find_member(struct cel_run *run, const struct tt_cel_value *of,
+                       const struct tt_cel_value *key, struct tt_cel_value *ret, bool *ret_found)
+{
+    *ret_found = false;
+    of = of->type == TT_CEL_OPTIONAL && of->count > 0 ? of->items : of;
+    if (of->type == TT_CEL_AUTHORIZER && tt_str_eq_c(key->text, "requestResource")) {
+        *ret = (struct tt_cel_value){.type = TT_CEL_RESOURCE_CHECK, .access = of->access};
+        *ret_found = true;
+    }
+    if (of->type != TT_CEL_MAP && of->type != TT_CEL_LIST) {
+        return TT_OK;
+    }
+    int r = cel_find(run, of, key, ret, ret_found);
+    return r == TT_OK && *ret_found && ret->type == TT_CEL_FAILED ? cel_raise(run, ret) : r;
+}
+
 /* Looks up `key` in `of`. Selecting from an optional value yields an optional value. */
-static int find(struct cel_run *run, struct tt_cel_value of, const struct tt_cel_value *key,
+static int find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
                 bool is_optional, struct tt_cel_value *ret)
 {
-    struct tt_cel_value found = {.type = TT_CEL_NULL};
-    bool is_present = true;
-    if (of.type == TT_CEL_OPTIONAL) {
-        is_optional = true;
-        is_present = of.count > 0;
-        of = is_present ? *of.items : of;
+    bool is_present;
+    int r = find_member(run, of, key, ret, &is_present);
+    if (r == TT_OK && (is_optional || of->type == TT_CEL_OPTIONAL)) {
+        return cel_optional(run, is_present ? ret : NULL, ret);
     }
-    int r = is_present ? cel_find(run, &of, key, &found, &is_present) : TT_OK;
-    if (r == TT_OK && found.type == TT_CEL_FAILED) {
-        return cel_raise(run, &found);
-    }
-    if (r == TT_OK && is_optional) {
-        return new_optional(run, &found, is_present, ret);
-    }
-    *ret = found;
-    return r == TT_OK && !is_present ? fail_missing(run, &of, key) : r;
+    return r == TT_OK && !is_present ? fail_missing(run, of, key) : r;
 }
 
 static int eval_select(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     struct tt_cel_value of;
     int r = eval(run, node->first, &of);
-    return r ? r : find(run, of, &node->literal, node->op == CEL_OPT_SELECT, ret);
+    return r ? r : find(run, &of, &node->literal, node->op == CEL_OPT_SELECT, ret);
 }
 
 static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
-    struct tt_cel_value of, found = {.type = TT_CEL_NULL};
+    struct tt_cel_value of, found;
+    bool is_present = false;
     int r = eval(run, node->first, &of);
-    r = r ? r : find(run, of, &node->literal, true, &found);
-    *ret = cel_bool(r == TT_OK && found.count > 0);
+    r = r ? r : find_member(run, &of, &node->literal, &found, &is_present);
+    *ret = cel_bool(is_present);
     return r;
 }
 
@@ -200,7 +243,7 @@ static int eval_index(struct cel_run *run, const struct cel_node *node, struct t
     struct tt_cel_value of, key;
     int r = eval(run, node->first, &of);
     r = r ? r : eval(run, node->last, &key);
-    return r ? r : find(run, of, &key, node->op == CEL_OPT_INDEX, ret);
+    return r ? r : find(run, &of, &key, node->op == CEL_OPT_INDEX, ret);
 }
 
 /* ---- logic ---- */
@@ -394,6 +437,9 @@ static int calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_va
                      const struct tt_cel_value *b, struct tt_cel_value *ret)
 {
     bool is_quotient = op == CEL_DIVIDE || op == CEL_MODULO;
+    if (a->type == TT_CEL_TIMESTAMP || a->type == TT_CEL_DURATION) {
+        return cel_time_calculate(run, op, a, b, ret);
+    }
     if (a->type != b->type) {
         return cel_no_overload(run);
     }
@@ -581,13 +627,68 @@ static int eval_opt_map(struct cel_run *run, const struct cel_node *node, struct
     run->slots[node->slot] = *of.items;
     r = eval(run, node->last, &result);
     if (r || node->op == CEL_OPT_MAP) {
-        return r ? r : new_optional(run, &result, true, ret);
+        return r ? r : cel_optional(run, &result, ret);
     }
     *ret = result;
     return result.type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
 }
 
+static int eval_sort_by(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct cel_list pairs = {0};
+    struct cel_cursor cursor;
+    int r = begin_loop(run, node, &cursor);
+    while (r == TT_OK && bind_next(run, node, &cursor)) {
+        struct tt_cel_value key;
+        r = eval(run, node->last, &key);
+        r = r ? r : cel_list_add_entry(run, &pairs, key, run->slots[node->slot]);
+    }
+    return r ? r : cel_sort_pairs(run, cel_list_value(&pairs, TT_CEL_LIST), ret);
+}
+
+static int eval_bind(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    struct tt_cel_value value;
+    int r = eval(run, node->first, &value);
+    if (r) {
+        return r;
+    }
+    run->slots[node->slot] = value;
+    return eval(run, node->last, ret);
+}
+
 /* ---- dispatch ---- */
+
+/* Converts a JSON value, or the content of an optional one, to the type that its schema
+ * declares. */
+static int convert(struct cel_run *run, enum tt_cel_type type, struct tt_cel_value *value)
+{
+    if (value->type == TT_CEL_OPTIONAL && value->count > 0) {
+        struct tt_cel_value content = *value->items;
+        int r = convert(run, type, &content);
+        return r ? r : cel_optional(run, &content, value);
+    }
+    if (type == TT_CEL_DOUBLE && value->type == TT_CEL_INT) {
+        *value = (struct tt_cel_value){.type = type, .d = (double)value->i};
+    }
+    if (type == TT_CEL_DOUBLE || value->type != TT_CEL_STRING) {
+        return TT_OK;
+    }
+    if (type == TT_CEL_TIMESTAMP && value->text.len == sizeof "2006-01-02" - 1) {
+        int r = cel_printf(run, value, "%.*sT00:00:00Z", TT_STR_ARG(value->text));
+        return r ? r : cel_time_parse(run, type, value->text, value);
+    }
+    if (type != TT_CEL_BYTES) {
+        return cel_time_parse(run, type, value->text, value);
+    }
+    char *bytes = tt_arena_alloc(run->arena, value->text.len + 1);
+    ptrdiff_t size = bytes != NULL ? tt_base64_decode(value->text, bytes, value->text.len) : -1;
+    if (size < 0) {
+        return bytes != NULL ? cel_fail(run, "invalid base64") : cel_out_of_memory(run);
+    }
+    *value = (struct tt_cel_value){.type = type, .text = tt_str(bytes, (size_t)size)};
+    return cel_spend(run, value->text.len / CEL_BYTES_PER_STEP);
+}
 
 static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
@@ -601,7 +702,10 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_INDEX] = eval_index,
         [CEL_OPT_INDEX] = eval_index,
         [CEL_LIST] = eval_items,
-        [CEL_MAP] = eval_items,
+        [CEL_MAP] = eval_map,
+        [CEL_OPT_ENTRY] = eval_opt_entry,
+        [CEL_SORT_BY] = eval_sort_by,
+        [CEL_BIND] = eval_bind,
         [CEL_NOT] = eval_not,
         [CEL_NEGATE] = eval_negate,
         [CEL_AND] = eval_logic,
@@ -634,18 +738,27 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_OPT_FLAT_MAP] = eval_opt_map,
     };
     int r = cel_spend(run, 1);
-    return r ? r : by_op[node->op](run, node, ret);
+    r = r ? r : by_op[node->op](run, node, ret);
+    return r || node->conversion == TT_CEL_NULL ? r : convert(run, node->conversion, ret);
 }
 
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *params,
                 struct tt_cel_value *ret_value, struct tt_err *err)
 {
-    struct cel_run run = {.arena = params->arena, .budget = params->budget};
-    run.slots = tt_arena_alloc(params->arena, (cel->slot_count + 1) * sizeof *run.slots);
+    enum { LOCAL_SLOTS = 16 };
+    struct tt_cel_value slots[LOCAL_SLOTS];
+    struct cel_run run; /* not zeroed, because `err` is large */
+    run.arena = params->arena;
+    run.budget = params->budget;
+    run.failed_use_count = 0;
+    run.depth = 0;
+    tt_err_init(&run.err);
+    run.slots = cel->slot_count <= LOCAL_SLOTS
+                    ? slots
+                    : tt_arena_alloc(params->arena, cel->slot_count * sizeof *run.slots);
     if (run.slots == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the expression exceeds the memory limit");
     }
-    memset(run.slots, 0, (cel->slot_count + 1) * sizeof *run.slots);
     if (cel->declared_count > 0) {
         memcpy(run.slots, params->values, cel->declared_count * sizeof *run.slots);
     }

@@ -1,103 +1,91 @@
-/* Built-in functions for sizes, conversions, optional values and lists. String functions are in
- * text.c. */
+/* Built-in functions for sizes, conversions and optional values. */
 #include <inttypes.h>
 #include <math.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "lib/cel/node.h"
+#include "lib/cel/library.h"
 
-/* ---- sizes ---- */
+enum { DOUBLE_TEXT_COST = 50 }; /* formatting a double takes up to 17 attempts */
 
-static int fn_size(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                   struct tt_cel_value *ret)
+int cel_printf(struct cel_run *run, struct tt_cel_value *ret, const char *fmt, ...)
 {
-    const struct tt_cel_value *of = &args[0];
-    size_t size = 0;
-    (void)count;
-    if (of->type == TT_CEL_STRING) {
-        for (size_t i = 0; i < of->text.len; i++) {
-            size += ((unsigned char)of->text.ptr[i] & 0xc0) != 0x80 ? 1 : 0; /* count code points */
-        }
-    } else if (of->type == TT_CEL_BYTES) {
-        size = of->text.len;
-    } else if (of->type == TT_CEL_LIST || of->type == TT_CEL_MAP) {
-        size = cel_count(of);
-    } else {
-        return cel_no_overload(run);
-    }
+    TT_AUTO_BUF struct tt_buf buf;
+    va_list args;
+    cel_text_begin(run, &buf);
+    va_start(args, fmt);
+    tt_buf_vprintf(&buf, fmt, args);
+    va_end(args);
+    return cel_text_end(run, TT_OK, &buf, ret);
+}
+
+static int fn_size(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    const struct tt_cel_value *of = call->args;
+    size_t size = of->type == TT_CEL_STRING  ? tt_utf8_count(of->text)
+                  : of->type == TT_CEL_BYTES ? of->text.len
+                                             : cel_count(of);
     *ret = cel_int((int64_t)size);
-    return cel_spend(run, size / 64);
+    return cel_spend(call->run, size / 64);
 }
 
 /* ---- conversions ---- */
 
-static int fn_int(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                  struct tt_cel_value *ret)
+static int fn_identity(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    const struct tt_cel_value *of = &args[0];
-    (void)count;
-    *ret = cel_int(of->i); /* correct for an int, and for a uint that fits */
-    if (of->type == TT_CEL_DOUBLE) {
-        if (!(of->d > -9223372036854775808.0 && of->d < 9223372036854775808.0)) {
-            return cel_fail(run, "integer overflow");
-        }
-        *ret = cel_int((int64_t)of->d);
-        return TT_OK;
-    }
-    if (of->type == TT_CEL_STRING) {
-        return tt_str_to_i64(of->text, &ret->i) ? TT_OK
-                                                : cel_fail(run, "cannot convert the string to int");
-    }
-    if (of->type == TT_CEL_UINT && of->u > INT64_MAX) {
-        return cel_fail(run, "integer overflow");
-    }
-    return of->type == TT_CEL_INT || of->type == TT_CEL_UINT ? TT_OK : cel_no_overload(run);
+    *ret = call->args[0];
+    return TT_OK;
 }
 
-static int fn_uint(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                   struct tt_cel_value *ret)
+static int fn_int(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    const struct tt_cel_value *of = &args[0];
-    (void)count;
+    const struct tt_cel_value *of = call->args;
+    *ret = cel_int(of->i); /* correct for a timestamp, and for a uint that fits */
+    if (of->type == TT_CEL_DOUBLE) {
+        if (!(of->d > -9223372036854775808.0 && of->d < 9223372036854775808.0)) {
+            return cel_fail(call->run, "integer overflow");
+        }
+        ret->i = (int64_t)of->d;
+    }
+    if (of->type == TT_CEL_STRING && !tt_str_to_i64(of->text, &ret->i)) {
+        return cel_fail(call->run, "cannot convert the string to int");
+    }
+    return of->type == TT_CEL_UINT && of->u > INT64_MAX ? cel_fail(call->run, "integer overflow")
+                                                        : TT_OK;
+}
+
+static int fn_uint(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    const struct tt_cel_value *of = call->args;
     *ret = (struct tt_cel_value){.type = TT_CEL_UINT, .u = of->u};
     if (of->type == TT_CEL_DOUBLE) {
         if (!(of->d >= 0 && of->d < 18446744073709551616.0)) {
-            return cel_fail(run, "unsigned integer overflow");
+            return cel_fail(call->run, "unsigned integer overflow");
         }
         ret->u = (uint64_t)of->d;
-        return TT_OK;
     }
-    if (of->type == TT_CEL_STRING) {
-        return tt_str_to_u64(of->text, &ret->u)
-                   ? TT_OK
-                   : cel_fail(run, "cannot convert the string to uint");
+    if (of->type == TT_CEL_STRING && !tt_str_to_u64(of->text, &ret->u)) {
+        return cel_fail(call->run, "cannot convert the string to uint");
     }
-    if (of->type == TT_CEL_INT && of->i < 0) {
-        return cel_fail(run, "unsigned integer overflow");
-    }
-    return of->type == TT_CEL_INT || of->type == TT_CEL_UINT ? TT_OK : cel_no_overload(run);
+    return of->type == TT_CEL_INT && of->i < 0 ? cel_fail(call->run, "unsigned integer overflow")
+                                               : TT_OK;
 }
 
-static int fn_double(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                     struct tt_cel_value *ret)
+static int fn_double(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    const struct tt_cel_value *of = &args[0];
+    const struct tt_cel_value *of = call->args;
     char text[64];
     char *end = text;
-    (void)count;
-    *ret = (struct tt_cel_value){.type = TT_CEL_DOUBLE};
-    if (of->type == TT_CEL_STRING) {
-        (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_str_head(of->text, 63)));
-        ret->d = strtod(text, &end);
-        return of->text.len > 0 && end == text + of->text.len
-                   ? TT_OK
-                   : cel_fail(run, "cannot convert the string to double");
+    *ret = (struct tt_cel_value){.type = TT_CEL_DOUBLE, .d = cel_to_double(of)};
+    if (of->type != TT_CEL_STRING) {
+        return TT_OK;
     }
-    ret->d = of->type == TT_CEL_INT    ? (double)of->i
-             : of->type == TT_CEL_UINT ? (double)of->u
-                                       : of->d;
-    return cel_is_number(of) ? TT_OK : cel_no_overload(run);
+    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_str_head(of->text, 63)));
+    ret->d = strtod(text, &end);
+    return of->text.len > 0 && end == text + of->text.len
+               ? TT_OK
+               : cel_fail(call->run, "cannot convert the string to double");
 }
 
 const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent)
@@ -119,309 +107,154 @@ const char *cel_format_double(struct tt_arena *arena, double d, bool allows_expo
     return tt_arena_printf(arena, "%.*f", digits > exponent ? digits - (int)exponent : 0, d);
 }
 
-static int fn_string(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                     struct tt_cel_value *ret)
+int cel_string(struct cel_run *run, const struct tt_cel_value *value, struct tt_cel_value *ret)
 {
-    const struct tt_cel_value *of = &args[0];
-    const char *text = NULL;
-    (void)count;
-    if (of->type == TT_CEL_STRING || of->type == TT_CEL_BYTES) {
-        *ret = tt_cel_text(of->text);
-        return of->type == TT_CEL_STRING || tt_utf8_valid(of->text)
-                   ? TT_OK
-                   : cel_fail(run, "invalid UTF-8 in bytes");
+    enum tt_cel_type type = value->type;
+    if (type == TT_CEL_TIMESTAMP || type == TT_CEL_DURATION) {
+        return cel_time_string(run, value, ret);
     }
-    if (of->type == TT_CEL_BOOL) {
-        text = of->truth ? "true" : "false";
-    } else if (of->type == TT_CEL_INT) {
-        text = tt_arena_printf(run->arena, "%" PRId64, of->i);
-    } else if (of->type == TT_CEL_UINT) {
-        text = tt_arena_printf(run->arena, "%" PRIu64, of->u);
-    } else if (of->type == TT_CEL_DOUBLE) {
-        text = cel_format_double(run->arena, of->d, true);
-    } else {
-        return cel_no_overload(run);
+    if (type == TT_CEL_IP || type == TT_CEL_CIDR) {
+        return cel_address_string(run, value, ret);
     }
-    *ret = tt_cel_text(tt_str_c(text));
-    return text != NULL ? TT_OK : cel_out_of_memory(run);
-}
-
-static int fn_bool(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                   struct tt_cel_value *ret)
-{
-    const struct tt_cel_value *of = &args[0];
-    (void)count;
-    bool is_true = tt_str_eq_c(of->text, "true"), is_false = tt_str_eq_c(of->text, "false");
-    *ret = of->type == TT_CEL_BOOL ? *of : cel_bool(is_true);
-    return of->type == TT_CEL_BOOL || (of->type == TT_CEL_STRING && (is_true || is_false))
-               ? TT_OK
-               : cel_no_overload(run);
-}
-
-static int fn_type(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                   struct tt_cel_value *ret)
-{
-    (void)run;
-    (void)count;
+    if (type == TT_CEL_INT) {
+        return cel_printf(run, ret, "%" PRId64, value->i);
+    }
+    if (type == TT_CEL_UINT) {
+        return cel_printf(run, ret, "%" PRIu64, value->u);
+    }
+    if (type == TT_CEL_DOUBLE) {
+        *ret = tt_cel_text(tt_str_c(cel_format_double(run->arena, value->d, true)));
+        return ret->text.ptr != NULL ? cel_spend(run, DOUBLE_TEXT_COST) : cel_out_of_memory(run);
+    }
     *ret =
-        (struct tt_cel_value){.type = TT_CEL_TYPE, .text = tt_str_c(cel_type_name(args[0].type))};
+        tt_cel_text(type != TT_CEL_BOOL ? value->text : tt_str_c(value->truth ? "true" : "false"));
+    int r = cel_spend(run, ret->text.len / 64);
+    return r || type != TT_CEL_BYTES || tt_utf8_valid(ret->text)
+               ? r
+               : cel_fail(run, "invalid UTF-8 in bytes");
+}
+
+static int fn_string(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    return cel_string(call->run, call->args, ret);
+}
+
+static int fn_bytes(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    *ret = (struct tt_cel_value){.type = TT_CEL_BYTES, .text = call->args[0].text};
     return TT_OK;
 }
 
-static int fn_identity(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                       struct tt_cel_value *ret)
+static int fn_bool(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    (void)run;
-    (void)count;
-    *ret = args[0];
+    static const char *const words[] = {"false", "true", "False", "True", "FALSE",
+                                        "TRUE",  "f",    "t",     "0",    "1"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (tt_str_eq_c(call->args[0].text, words[i])) {
+            *ret = cel_bool(i % 2 == 1);
+            return TT_OK;
+        }
+    }
+    return cel_fail(call->run, "cannot convert the string to bool");
+}
+
+static int fn_type(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    *ret = (struct tt_cel_value){.type = TT_CEL_TYPE,
+                                 .text = tt_str_c(cel_type_name(call->args[0].type))};
     return TT_OK;
 }
 
 /* ---- optional values ---- */
 
-static int fn_optional_of(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                          struct tt_cel_value *ret)
+static bool is_zero(const struct tt_cel_value *value)
 {
-    (void)run;
-    (void)count;
-    *ret = (struct tt_cel_value){
-        .type = TT_CEL_OPTIONAL, .items = args, .count = 1}; /* args are in the arena */
+    if (value->type == TT_CEL_LIST || value->type == TT_CEL_MAP) {
+        return cel_count(value) == 0;
+    }
+    if (value->type == TT_CEL_STRING || value->type == TT_CEL_BYTES) {
+        return value->text.len == 0;
+    }
+    if (cel_is_number(value) || value->type == TT_CEL_DURATION) {
+        return cel_to_double(value) == 0 || value->u == 0;
+    }
+    return value->type == TT_CEL_NULL || (value->type == TT_CEL_BOOL && !value->truth);
+}
+
+/* Implements optional.none, optional.of and, with variant 1, optional.ofNonZeroValue. */
+static int fn_optional(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    bool is_empty = call->count == 0 || (call->variant == 1 && is_zero(call->args));
+    return cel_optional(call->run, is_empty ? NULL : call->args, ret);
+}
+
+static int fn_has_value(const struct cel_call *call, struct tt_cel_value *ret)
+{
+    *ret = cel_bool(call->args[0].count > 0);
     return TT_OK;
 }
 
-static int fn_optional_none(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                            struct tt_cel_value *ret)
+/* Implements value and orValue. */
+static int fn_value(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    (void)run;
-    (void)args;
-    (void)count;
-    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL};
+    if (call->args[0].count == 0 && call->count == 1) {
+        return cel_fail(call->run, "optional.none() dereference");
+    }
+    *ret = call->args[0].count > 0 ? *call->args[0].items : call->args[1];
     return TT_OK;
 }
 
-static int fn_has_value(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                        struct tt_cel_value *ret)
+static int fn_or(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    (void)count;
-    *ret = cel_bool(args[0].count > 0);
-    return args[0].type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
-}
-
-static int fn_value(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                    struct tt_cel_value *ret)
-{
-    (void)count;
-    if (args[0].type != TT_CEL_OPTIONAL) {
-        return cel_no_overload(run);
-    }
-    if (args[0].count == 0) {
-        return cel_fail(run, "optional.none() dereference");
-    }
-    *ret = *args[0].items;
+    *ret = call->args[call->count - 1];
     return TT_OK;
 }
 
-static int fn_or_value(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                       struct tt_cel_value *ret)
-{
-    (void)count;
-    if (args[0].type != TT_CEL_OPTIONAL) {
-        return cel_no_overload(run);
-    }
-    *ret = args[0].count > 0 ? *args[0].items : args[1];
-    return TT_OK;
-}
-
-static int fn_or(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                 struct tt_cel_value *ret)
-{
-    (void)count;
-    *ret = args[0].count > 0 ? args[0] : args[1];
-    return args[0].type == TT_CEL_OPTIONAL && args[1].type == TT_CEL_OPTIONAL
-               ? TT_OK
-               : cel_no_overload(run);
-}
-
-/* ---- lists ---- */
-
-/* Scans a list for its maximum (direction 1), minimum (-1) or sortedness (0). */
-static int walk(struct cel_run *run, const struct tt_cel_value *list, int direction,
-                struct tt_cel_value *ret, bool *ret_sorted)
-{
-    struct cel_cursor cursor;
-    struct tt_cel_value item;
-    size_t seen = 0;
-    *ret_sorted = true;
-    if (list->type != TT_CEL_LIST) {
-        return cel_no_overload(run);
-    }
-    cel_cursor_init(&cursor, list);
-    while (cel_next(&cursor, &item)) {
-        int order = 0, r = cel_spend(run, 1 + item.text.len / 64);
-        if (r) {
-            return r;
-        }
-        if (seen++ > 0 && !cel_compare(&item, ret, &order)) {
-            return cel_no_overload(run);
-        }
-        *ret_sorted = *ret_sorted && order >= 0;
-        *ret = seen == 1 || direction == 0 || order * direction > 0 ? item : *ret;
-    }
-    return seen == 0 && direction != 0
-               ? cel_fail(run, "%s called on empty list", direction > 0 ? "max" : "min")
-               : TT_OK;
-}
-
-static int fn_is_sorted(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                        struct tt_cel_value *ret)
-{
-    struct tt_cel_value last;
-    bool is_sorted;
-    (void)count;
-    int r = walk(run, &args[0], 0, &last, &is_sorted);
-    *ret = cel_bool(is_sorted);
-    return r;
-}
-
-static int fn_max(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                  struct tt_cel_value *ret)
-{
-    bool is_sorted;
-    (void)count;
-    return walk(run, &args[0], 1, ret, &is_sorted);
-}
-
-static int fn_min(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                  struct tt_cel_value *ret)
-{
-    bool is_sorted;
-    (void)count;
-    return walk(run, &args[0], -1, ret, &is_sorted);
-}
-
-static int fn_sum(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                  struct tt_cel_value *ret)
-{
-    struct cel_cursor cursor;
-    struct tt_cel_value item;
-    (void)count;
-    *ret = cel_int(0);
-    if (args[0].type != TT_CEL_LIST) {
-        return cel_no_overload(run);
-    }
-    int r = cel_spend(run, cel_count(&args[0]));
-    cel_cursor_init(&cursor, &args[0]);
-    while (r == TT_OK && cel_next(&cursor, &item)) {
-        if (item.type == TT_CEL_INT && ret->type == TT_CEL_INT) {
-            if (__builtin_add_overflow(ret->i, item.i, &ret->i)) {
-                return cel_fail(run, "integer overflow");
-            }
-        } else if (cel_is_number(&item)) {
-            double sum = ret->type == TT_CEL_INT ? (double)ret->i : ret->d;
-            double more = item.type == TT_CEL_DOUBLE ? item.d
-                          : item.type == TT_CEL_UINT ? (double)item.u
-                                                     : (double)item.i;
-            *ret = (struct tt_cel_value){.type = TT_CEL_DOUBLE, .d = sum + more};
-        } else {
-            return cel_no_overload(run);
-        }
-    }
-    return r;
-}
-
-int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
-                  struct tt_cel_value *ret)
-{
-    struct cel_cursor cursor;
-    struct tt_cel_value item;
-    *ret = cel_int(-1);
-    cel_cursor_init(&cursor, &args[0]);
-    for (int64_t i = 0; (is_last || ret->i < 0) && cel_next(&cursor, &item); i++) {
-        bool is_equal = false;
-        int r = cel_spend(run, 1);
-        r = r ? r : cel_equal(run, &item, &args[1], &is_equal);
-        if (r) {
-            return r;
-        }
-        *ret = is_equal ? cel_int(i) : *ret;
-    }
-    return TT_OK;
-}
-
-/* ---- function table ---- */
-
-static const struct cel_function functions[] = {
-    {"size", false, 1, 1, true, TT_CEL_INT, fn_size},
-    {"size", true, 1, 1, true, TT_CEL_INT, fn_size},
-    {"int", false, 1, 1, true, TT_CEL_INT, fn_int},
-    {"uint", false, 1, 1, true, TT_CEL_UINT, fn_uint},
-    {"double", false, 1, 1, true, TT_CEL_DOUBLE, fn_double},
-    {"string", false, 1, 1, true, TT_CEL_STRING, fn_string},
-    {"bool", false, 1, 1, true, TT_CEL_BOOL, fn_bool},
-    {"type", false, 1, 1, true, TT_CEL_TYPE, fn_type},
-    {"dyn", false, 1, 1, false, TT_CEL_NULL, fn_identity},
-    {"optional.of", false, 1, 1, true, TT_CEL_OPTIONAL, fn_optional_of},
-    {"optional.none", false, 0, 0, true, TT_CEL_OPTIONAL, fn_optional_none},
-    {"hasValue", true, 1, 1, true, TT_CEL_BOOL, fn_has_value},
-    {"value", true, 1, 1, false, TT_CEL_NULL, fn_value},
-    {"orValue", true, 2, 2, false, TT_CEL_NULL, fn_or_value},
-    {"or", true, 2, 2, true, TT_CEL_OPTIONAL, fn_or},
-    {"isSorted", true, 1, 1, true, TT_CEL_BOOL, fn_is_sorted},
-    {"max", true, 1, 1, false, TT_CEL_NULL, fn_max},
-    {"min", true, 1, 1, false, TT_CEL_NULL, fn_min},
-    {"sum", true, 1, 1, false, TT_CEL_NULL, fn_sum},
+const struct cel_function cel_core_functions[] = {
+    {"size", "y:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", "{AB:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", "s:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", "[A:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", ".y:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", ".{AB:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", ".s:i", fn_size, 0, CEL_COST_FIXED},
+    {"size", ".[A:i", fn_size, 0, CEL_COST_FIXED},
+    {"int", "i:i", fn_identity, 0, CEL_COST_FIXED},
+    {"int", "u:i", fn_int, 0, CEL_COST_FIXED},
+    {"int", "d:i", fn_int, 0, CEL_COST_FIXED},
+    {"int", "t:i", fn_int, 0, CEL_COST_FIXED},
+    {"int", "s:i", fn_int, 0, CEL_COST_FIXED},
+    {"uint", "u:u", fn_identity, 0, CEL_COST_FIXED},
+    {"uint", "i:u", fn_uint, 0, CEL_COST_FIXED},
+    {"uint", "d:u", fn_uint, 0, CEL_COST_FIXED},
+    {"uint", "s:u", fn_uint, 0, CEL_COST_FIXED},
+    {"double", "d:d", fn_identity, 0, CEL_COST_FIXED},
+    {"double", "i:d", fn_double, 0, CEL_COST_FIXED},
+    {"double", "u:d", fn_double, 0, CEL_COST_FIXED},
+    {"double", "s:d", fn_double, 0, CEL_COST_FIXED},
+    {"bool", "b:b", fn_identity, 0, CEL_COST_FIXED},
+    {"bool", "s:b", fn_bool, 0, CEL_COST_FIXED},
+    {"bytes", "y:y", fn_identity, 0, CEL_COST_FIXED},
+    {"bytes", "s:y", fn_bytes, 0, CEL_COST_FIXED},
+    {"string", "s:s", fn_identity, 0, CEL_COST_FIXED},
+    {"string", "y:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "b:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "u:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "d:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "t:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "r:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "I:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "C:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "U:s", fn_string, 0, CEL_COST_FIXED},
+    {"string", "i:s", fn_string, 0, CEL_COST_FIXED},
+    {"type", "*:T", fn_type, 0, CEL_COST_FIXED},
+    {"dyn", "*:*", fn_identity, 0, CEL_COST_FIXED},
+    {"optional.none", ":?*", fn_optional, 0, CEL_COST_FIXED},
+    {"optional.of", "A:?A", fn_optional, 0, CEL_COST_FIXED},
+    {"optional.ofNonZeroValue", "A:?A", fn_optional, 1, CEL_COST_FIXED},
+    {"hasValue", ".?A:b", fn_has_value, 0, CEL_COST_FIXED},
+    {"value", ".?A:A", fn_value, 0, CEL_COST_FIXED},
+    {"orValue", ".?AA:A", fn_value, 0, CEL_COST_LAZY},
+    {"or", ".?A?A:?A", fn_or, 0, CEL_COST_LAZY},
+    {.name = NULL},
 };
-
-const struct cel_function *cel_function(struct tt_str name, bool is_method, size_t count,
-                                        bool *ret_known)
-{
-    const struct {
-        const struct cel_function *items; /* static */
-        size_t count;
-    } tables[] = {{functions, sizeof functions / sizeof functions[0]},
-                  {cel_text_functions, cel_text_function_count}};
-    *ret_known = false;
-    for (size_t t = 0; t < 2; t++) {
-        for (size_t i = 0; i < tables[t].count; i++) {
-            const struct cel_function *function = &tables[t].items[i];
-            if (!tt_str_eq_c(name, function->name)) {
-                continue;
-            }
-            *ret_known = true;
-            if (function->is_method == is_method && count >= function->count_min &&
-                count <= function->count_max) {
-                return function;
-            }
-        }
-    }
-    return NULL;
-}
-
-bool cel_is_unsupported(struct tt_str name)
-{
-    static const char *const names[] = {
-        /* times, including the google.protobuf.Timestamp and Duration types */
-        "google", "duration", "timestamp", "getDate", "getDayOfMonth", "getDayOfWeek",
-        "getDayOfYear", "getFullYear", "getHours", "getMilliseconds", "getMinutes", "getMonth",
-        "getSeconds",
-        /* URLs and addresses */
-        "url", "isURL", "getEscapedPath", "getHost", "getHostname", "getPort", "getQuery",
-        "getScheme", "ip", "isIP", "cidr", "isCIDR", "containsCIDR", "containsIP", "family",
-        "isGlobalUnicast", "isLinkLocalMulticast", "isLinkLocalUnicast", "isLoopback",
-        "isUnspecified", "masked", "prefixLength",
-        /* quantities and versions */
-        "quantity", "isQuantity", "add", "asApproximateFloat", "asInteger", "compareTo",
-        "isGreaterThan", "isInteger", "isLessThan", "sign", "sub", "semver", "isSemver", "major",
-        "minor", "patch",
-        /* lists */
-        "distinct", "first", "flatten", "last", "lists", "reverse", "slice", "sort", "sortBy",
-        /* other */
-        "authorizer", "bytes", "cel", "find", "findAll", "format", "optional.ofNonZeroValue",
-        "optional.unwrap", "quote", "sets", "strings", "unwrapOpt", "validate"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (tt_str_eq_c(name, names[i])) {
-            return true;
-        }
-    }
-    return false;
-}

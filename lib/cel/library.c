@@ -329,7 +329,7 @@ int cel_library_call(struct cel_run *run, const struct cel_library_function *fun
                         &converted[position]);
     }
     if (r == TT_OK) {
-        const struct cel_call call = {run, converted, args->count, function->variant};
+        const struct cel_call call = {run, converted, args->count, function->variant, NULL};
         position = 0;
         r = function->call(&call, ret);
     }

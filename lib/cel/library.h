@@ -11,16 +11,10 @@
 #ifndef LIB_CEL_LIBRARY_H
 #define LIB_CEL_LIBRARY_H
 
-#include "lib/cel/node.h"
+#include "lib/cel/function.h"
 
 enum { CEL_BYTES_PER_STEP = 16 };
 
-struct cel_call {
-    struct cel_run *run;
-    const struct tt_cel_value *args; /* converted; lists and maps use `items` */
-    size_t count;                    /* number of arguments */
-    int variant;                     /* from the function's table row */
-};
 struct cel_library_function {
     const char *name;  /* static; NULL ends a table */
     const char *usage; /* parameter names, for error messages */

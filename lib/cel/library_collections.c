@@ -33,17 +33,6 @@ static int expand_arguments(const struct cel_call *call, struct tt_cel_value *re
     return TT_OK;
 }
 
-/* Stores the first index of `item` in `list`, or -1, in *ret_index. */
-static int find_item(struct cel_run *run, struct tt_cel_value list, struct tt_cel_value item,
-                     int64_t *ret_index)
-{
-    const struct tt_cel_value args[] = {list, item};
-    struct tt_cel_value index;
-    int r = cel_find_item(run, args, false, &index);
-    *ret_index = index.i;
-    return r;
-}
-
 /* ---- maps ---- */
 
 static int fn_merge(const struct cel_call *call, struct tt_cel_value *ret)
@@ -144,7 +133,7 @@ static int fn_one(const struct cel_call *call, struct tt_cel_value *ret)
 static int fn_contains(const struct cel_call *call, struct tt_cel_value *ret)
 {
     int64_t index = -1;
-    int r = find_item(call->run, call->args[0], call->args[1], &index);
+    int r = cel_find_item(call->run, &call->args[0], &call->args[1], false, &index);
     *ret = call->variant ? cel_int(index) : cel_bool(index >= 0);
     return r == TT_OK && call->variant && index < 0
                ? cel_fail(call->run, "the list does not contain the value")
@@ -244,8 +233,8 @@ static int fn_distinct(const struct cel_call *call, struct tt_cel_value *ret)
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < call->args[0].count; i++) {
         int64_t index = -1;
-        r = find_item(call->run, cel_list_value(&list, TT_CEL_LIST), call->args[0].items[i],
-                      &index);
+        const struct tt_cel_value seen = cel_list_value(&list, TT_CEL_LIST);
+        r = cel_find_item(call->run, &seen, &call->args[0].items[i], false, &index);
         r = r || index >= 0 ? r : cel_list_add(call->run, &list, call->args[0].items[i]);
     }
     *ret = cel_list_value(&list, TT_CEL_LIST);
@@ -373,13 +362,14 @@ static int fn_setsubtract(const struct cel_call *call, struct tt_cel_value *ret)
         bool is_kept = true;
         for (size_t other = 1; r == TT_OK && is_kept && other < call->count; other++) {
             int64_t index = -1;
-            r = find_item(call->run, call->args[other], call->args[0].items[i], &index);
+            r = cel_find_item(call->run, &call->args[other], &call->args[0].items[i], false,
+                              &index);
             is_kept = (index >= 0) == (call->variant == 1);
         }
         r = r || !is_kept ? r : cel_list_add(call->run, &list, call->args[0].items[i]);
     }
     const struct tt_cel_value kept = cel_list_value(&list, TT_CEL_LIST);
-    return r ? r : fn_setunion(&(struct cel_call){call->run, &kept, 1, 0}, ret);
+    return r ? r : fn_setunion(&(struct cel_call){call->run, &kept, 1, 0, NULL}, ret);
 }
 
 static int fn_setproduct(const struct cel_call *call, struct tt_cel_value *ret)

@@ -257,7 +257,7 @@ static int fn_formatlist(const struct cel_call *call, struct tt_cel_value *ret)
             const struct tt_cel_value *arg = &args.items[i];
             r = cel_list_add(call->run, &row, arg->type == TT_CEL_LIST ? arg->items[index] : *arg);
         }
-        r = r ? r : fn_format(&(struct cel_call){call->run, row.items, row.count, 0}, &text);
+        r = r ? r : fn_format(&(struct cel_call){call->run, row.items, row.count, 0, NULL}, &text);
         r = r ? r : cel_list_add(call->run, &list, text);
     }
     *ret = cel_list_value(&list, TT_CEL_LIST);

@@ -8,8 +8,12 @@
 
 #include "lib/cel/cel.h"
 
+struct cel_function;
+struct tt_regex;
+
 enum { CEL_DEPTH_MAX = 128 }; /* tree depth; bounds the evaluator's recursion */
 
+/* The type checker depends on the order. */
 enum cel_op {
     CEL_LITERAL,
     CEL_NAME,
@@ -20,6 +24,7 @@ enum cel_op {
     CEL_OPT_INDEX,  /* of[?key] */
     CEL_LIST,
     CEL_MAP,
+    CEL_OPT_ENTRY, /* the optional value of [?value] or {?key: value} */
     CEL_NOT,
     CEL_NEGATE,
     CEL_AND,
@@ -50,17 +55,31 @@ enum cel_op {
     CEL_MAPPED,        /* e.map(x, value), e.map(x, predicate, value), e.transformList(k, v, ...) */
     CEL_TRANSFORM_MAP, /* e.transformMap(k, v, [predicate,] value) */
     CEL_TRANSFORM_MAP_ENTRY, /* e.transformMapEntry(k, v, [predicate,] map) */
+    CEL_SORT_BY,             /* e.sortBy(x, key) */
+    CEL_BIND,                /* cel.bind(x, value, result) */
     /* These bind the content of an optional value to `slot`. */
     CEL_OPT_MAP,      /* e.optMap(x, value) */
     CEL_OPT_FLAT_MAP, /* e.optFlatMap(x, optional value) */
     CEL_OPS
 };
+enum { CEL_ARGUMENTS_MAX = 4 }; /* of a struct cel_function, including the receiver */
+
+/* An overload that a call may resolve to. */
+struct cel_overload {
+    const struct cel_overload *next;
+    const struct cel_function *function;
+    uint8_t types[CEL_ARGUMENTS_MAX]; /* enum tt_cel_type; TT_CEL_FAILED accepts any */
+};
 struct cel_node {
-    enum cel_op op;                      /* determines which members are used */
-    unsigned depth;                      /* height of this subtree */
-    size_t slot;                         /* NAME, comprehensions: the variable's slot */
-    struct tt_cel_value literal;         /* LITERAL: the value; selections: the field name */
-    const struct cel_function *function; /* CALL */
+    enum cel_op op;              /* determines which members are used */
+    unsigned depth;              /* height of this subtree */
+    size_t slot;                 /* NAME, comprehensions: the variable's slot */
+    struct tt_cel_value literal; /* LITERAL: the value; selections: the field name */
+    uint32_t at;                 /* byte offset in the expression, for errors */
+    /* Set by tt_cel_check: the type to which a JSON value is converted, or TT_CEL_NULL. */
+    enum tt_cel_type conversion;
+    const struct cel_overload *overloads; /* CALL */
+    const struct tt_regex *pattern;       /* CALL: its literal pattern, compiled; may be NULL */
     const struct cel_library_function *library_function; /* LIBRARY_CALL */
     bool has_two_variables;                              /* comprehensions */
     struct cel_node *first, *last;                       /* children; NULL: none */
@@ -68,10 +87,18 @@ struct cel_node {
     size_t count;                                        /* number of children */
 };
 struct tt_cel {
-    const struct cel_node *root;
+    struct cel_node *root;
+    struct tt_str text;    /* source */
     size_t slot_count;     /* variable slots per run, declared variables first */
     size_t declared_count; /* number of declared variables */
 };
+
+/* Reports an error at byte `at` of `text` in Kubernetes' format: "ERROR: <input>:1:4: ...". */
+int cel_fail_at(struct tt_str text, size_t at, const char *reason, struct tt_err *err);
+/* Compiles like tt_cel_compile, and also allows the functions in the table `functions`. */
+int cel_compile_with(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
+                     const struct cel_function *functions, struct tt_cel **ret_cel,
+                     struct tt_err *err) TT_MUST_USE;
 
 /* ---- evaluation ---- */
 
@@ -80,6 +107,7 @@ struct cel_run {
     uint64_t *budget;
     struct tt_cel_value *slots; /* variable values */
     struct tt_err err;          /* the most recent error */
+    unsigned depth;             /* of the containers being compared */
     size_t failed_use_count;    /* number of times that a TT_CEL_FAILED value was used */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
@@ -90,8 +118,17 @@ int cel_raise(struct cel_run *run, const struct tt_cel_value *failed);
 int cel_no_overload(struct cel_run *run);
 /* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. */
 int cel_out_of_memory(struct cel_run *run);
+/* Empties the budget, records that in `run` and returns TT_ETOOLARGE. */
+int cel_out_of_budget(struct cel_run *run);
 /* Charges `steps` to the run's budget. Returns TT_ETOOLARGE if that exhausts the budget. */
-int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
+TT_MUST_USE static inline int cel_spend(struct cel_run *run, uint64_t steps)
+{
+    if (*run->budget <= steps) {
+        return cel_out_of_budget(run);
+    }
+    *run->budget -= steps;
+    return TT_OK;
+}
 
 /* ---- values (value.c) ---- */
 
@@ -116,7 +153,7 @@ int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt
              struct tt_cel_value *ret_value, bool *ret_found) TT_MUST_USE;
 int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
               bool *ret_equal) TT_MUST_USE;
-/* Orders two numbers of any numeric types, or two strings, bytes values or booleans, and sets
+/* Orders two numbers of any numeric types, or two values of another ordered type, and sets
  * *ret_order to a negative, zero or positive value. Returns false for other types and for NaN. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
 bool cel_is_number(const struct tt_cel_value *value);
@@ -133,36 +170,5 @@ static inline struct tt_cel_value cel_int(int64_t i)
 {
     return (struct tt_cel_value){.type = TT_CEL_INT, .i = i};
 }
-
-/* ---- functions (functions.c, text.c) ---- */
-
-struct cel_function {
-    const char *name;            /* static */
-    bool is_method;              /* x.name(...): x is the first argument */
-    size_t count_min, count_max; /* number of arguments, including x */
-    bool has_fixed_type;         /* the result always has the type `returns` */
-    enum tt_cel_type returns;    /* valid if has_fixed_type */
-    /* Receives `count` arguments, allocated in the run's arena. NULL marks a Kubernetes overload
-     * that is not supported. */
-    int (*call)(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                struct tt_cel_value *ret_value);
-};
-/* Returns the built-in function, or with `is_method` the method, called `name` that takes `count`
- * arguments (including a method's receiver), or NULL. Sets *ret_known to whether any function or
- * method has this name. */
-const struct cel_function *cel_function(struct tt_str name, bool is_method, size_t count,
-                                        bool *ret_known);
-/* Reports whether `name` is in the fixed list of Kubernetes CEL functions and namespaces that tutti
- * does not implement, such as "duration" and "authorizer". */
-bool cel_is_unsupported(struct tt_str name);
-/* Searches the list args[0] for the item args[1] and stores its first index, or with `is_last` its
- * last, in *ret (-1 if it is absent). Implements CEL's indexOf and lastIndexOf. */
-int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
-                  struct tt_cel_value *ret) TT_MUST_USE;
-/* Formats a double as Go does ("0.1", "1e+06"), with the fewest digits that round-trip. Returns
- * NULL if the arena is exhausted. */
-const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent);
-extern const struct cel_function cel_text_functions[];
-extern const size_t cel_text_function_count;
 
 #endif

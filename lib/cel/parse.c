@@ -6,57 +6,13 @@
  *   primary := literal | name | name '(' ... ')' | '(' expr ')' | '[' ... ']' | '{' ... '}'
  * Names are resolved during parsing: variables to slots, and functions to table entries.
  * Failure modes: an unknown name is rejected with an error that names it. */
-#include <stdio.h>
-
-#include "lib/cel/library.h"
-#include "lib/cel/token.h"
-
-enum { TEXT_SIZE_MAX = 64 << 10, ARGUMENTS_MAX = 16 };
-
-/* The variable of a comprehension that is being parsed. */
-struct scope {
-    const struct scope *outer; /* NULL: the outermost loop */
-    struct tt_str name;        /* shadows outer and declared variables */
-    size_t slot;
-};
-struct parser {
-    struct cel_reader reader;         /* positioned after `token` */
-    struct cel_token token;           /* lookahead token */
-    struct tt_arena *arena;           /* holds the nodes */
-    const struct tt_cel_names *names; /* declared variables */
-    const struct scope *scope;        /* NULL: outside any loop */
-    size_t loops;                     /* number of loop variables in scope */
-    bool has_library;                 /* the functions of library.h are available */
-    size_t slot_count;                /* maximum number of slots in use at once */
-    unsigned depth;                   /* recursion depth */
-    struct tt_err *err;               /* may be NULL */
-};
+#include "lib/cel/parser.h"
 
 static int read_expr(struct parser *p, struct cel_node **ret);
-static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *ret_field);
-
-/* Reports an error with its position in Kubernetes' format: "ERROR: <input>:1:4: ...". */
-static int fail_as(struct parser *p, int code, size_t at, const char *reason, struct tt_str what)
-{
-    size_t line = 1, column = 1;
-    for (size_t i = 0; i < at && i < p->reader.text.len; i++) {
-        bool is_end = p->reader.text.ptr[i] == '\n';
-        line += is_end ? 1 : 0;
-        column = is_end ? 1 : column + 1;
-    }
-    what = tt_str_head(what, 64);
-    return TT_FAIL(p->err, code, "ERROR: <input>:%zu:%zu: %s%s%.*s%s", line, column, reason,
-                   what.len > 0 ? " '" : "", TT_STR_ARG(what), what.len > 0 ? "'" : "");
-}
-
-static int fail_at(struct parser *p, size_t at, const char *reason, struct tt_str what)
-{
-    return fail_as(p, TT_EINVALID, at, reason, what);
-}
 
 static int fail(struct parser *p, const char *reason, struct tt_str what)
 {
-    return fail_at(p, p->token.at, reason, what);
+    return parser_fail_at(p, p->token.at, reason, what);
 }
 
 static int unexpected(struct parser *p)
@@ -88,9 +44,9 @@ static int node_new(struct parser *p, enum cel_op op, struct cel_node **ret)
 {
     *ret = tt_arena_alloc(p->arena, sizeof **ret);
     if (*ret == NULL) {
-        return TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+        return parser_too_large(p);
     }
-    **ret = (struct cel_node){.op = op, .depth = 1};
+    **ret = (struct cel_node){.op = op, .depth = 1, .at = (uint32_t)p->token.at};
     return TT_OK;
 }
 
@@ -122,11 +78,16 @@ static int wrap(struct parser *p, enum cel_op op, struct cel_node **node)
 static int read_child(struct parser *p, struct cel_node *parent)
 {
     struct cel_node *child = NULL;
-    if (is_punct(p, "?") && (parent->op == CEL_LIST || parent->op == CEL_MAP)) {
-        return fail_as(p, TT_ENOTFOUND, p->token.at, "optional entries are not supported",
-                       TT_STR(""));
-    }
     int r = read_expr(p, &child);
+    return r ? r : add(p, parent, child);
+}
+
+/* Parses an item of a list, or the value of an entry or a field. */
+static int read_value(struct parser *p, struct cel_node *parent, bool is_optional)
+{
+    struct cel_node *child = NULL;
+    int r = read_expr(p, &child);
+    r = r || !is_optional ? r : wrap(p, CEL_OPT_ENTRY, &child);
     return r ? r : add(p, parent, child);
 }
 
@@ -136,87 +97,14 @@ static int read_children(struct parser *p, struct cel_node *parent, const char *
     int r = TT_OK;
     bool has_more = !is_punct(p, end);
     while (r == TT_OK && has_more) {
-        r = read_child(p, parent);
+        bool is_optional = parent->op == CEL_LIST && is_punct(p, "?");
+        r = is_optional ? next(p) : TT_OK;
+        r = r ? r : read_value(p, parent, is_optional);
         has_more = r == TT_OK && is_punct(p, ",");
         r = has_more ? next(p) : r;
         has_more = has_more && !is_punct(p, end);
     }
     return r ? r : expect(p, end);
-}
-
-/* ---- names ---- */
-
-static bool find_variable(const struct parser *p, struct tt_str name, size_t *ret_slot)
-{
-    for (const struct scope *scope = p->scope; scope != NULL; scope = scope->outer) {
-        if (tt_str_eq(scope->name, name)) {
-            *ret_slot = scope->slot;
-            return true;
-        }
-    }
-    for (size_t i = 0; i < p->names->count; i++) {
-        if (tt_str_eq(p->names->items[i], name)) {
-            *ret_slot = i;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Reports whether `name` is a type name, as in type(x) == string. */
-static bool is_type_name(struct tt_str name)
-{
-    for (int type = TT_CEL_NULL; type <= TT_CEL_TYPE; type++) {
-        if (tt_str_eq_c(name, cel_type_name((enum tt_cel_type)type))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int unknown(struct parser *p, size_t at, struct tt_str name)
-{
-    char text[128];
-    (void)snprintf(text, sizeof text, "undeclared reference to '%.*s' (in container '')",
-                   TT_STR_ARG(tt_str_head(name, 64)));
-    return fail_as(p, cel_is_unsupported(name) ? TT_ENOTFOUND : TT_EINVALID, at, text, TT_STR(""));
-}
-
-/* Resolves the function of `call`, whose arguments have already been parsed. */
-static int resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,
-                   struct cel_node *call)
-{
-    bool is_known = false;
-    if (call->count > ARGUMENTS_MAX) {
-        return fail_at(p, at, "too many arguments", TT_STR(""));
-    }
-    call->function = cel_function(name, is_method, call->count, &is_known);
-    if (!is_known) {
-        return unknown(p, at, name);
-    }
-    if (call->function == NULL) {
-        return fail_at(p, at, "found no matching overload for", name);
-    }
-    return call->function->call != NULL
-               ? TT_OK
-               : fail_as(p, TT_ENOTFOUND, at, "this overload is not supported:", name);
-}
-
-/* Resolves `call` to a library function, after its arguments have been parsed. */
-static int resolve_in_library(struct parser *p, size_t at,
-                              const struct cel_library_function *function, struct cel_node *call)
-{
-    char text[128];
-    call->library_function = function;
-    call->op = function->call != NULL               ? CEL_LIBRARY_CALL
-               : strcmp(function->name, "try") == 0 ? CEL_TRY
-                                                    : CEL_CAN;
-    if (cel_library_accepts(function, call->count)) {
-        return TT_OK;
-    }
-    (void)snprintf(text, sizeof text, "wrong number of arguments: use %s(%s)", function->name,
-                   function->usage);
-    return fail_at(p, at, text, TT_STR(""));
 }
 
 /* ---- macros ---- */
@@ -227,7 +115,7 @@ static int read_has(struct parser *p, struct cel_node **ret)
     int r = next(p);
     r = r ? r : read_expr(p, ret);
     if (r == TT_OK && (*ret)->op != CEL_SELECT) {
-        return fail_at(p, at, "invalid argument to has() macro", TT_STR(""));
+        return parser_fail_at(p, at, "invalid argument to has() macro", TT_STR(""));
     }
     if (r == TT_OK) {
         (*ret)->op = CEL_HAS;
@@ -250,6 +138,7 @@ static const struct macro *find_loop(struct tt_str name)
         {"exists_one", CEL_EXISTS_ONE, 1, 2, false},
         {"existsOne", CEL_EXISTS_ONE, 1, 2, false},
         {"filter", CEL_FILTER, 1, 1, false},
+        {"sortBy", CEL_SORT_BY, 1, 1, false},
         {"optMap", CEL_OPT_MAP, 1, 1, false},
         {"optFlatMap", CEL_OPT_FLAT_MAP, 1, 1, false},
         {"map", CEL_MAPPED, 1, 1, true},
@@ -319,9 +208,33 @@ static int read_loop(struct parser *p, const struct macro *macro, struct cel_nod
     p->loops -= count;
     p->scope = scopes[0].outer;
     if (r == TT_OK && (*node)->count != 2 && !(macro->allows_predicate && (*node)->count == 3)) {
-        return fail_at(p, at, "found no matching overload for this macro", TT_STR(""));
+        return parser_fail_at(p, at, "found no matching overload for this macro", TT_STR(""));
     }
     return r;
+}
+
+/* Parses the arguments of cel.bind(NAME, value, result). The current token is '('. */
+static int read_bind(struct parser *p, struct cel_node **ret)
+{
+    static const struct macro macro = {"bind", CEL_BIND, 1, 1, false};
+    struct scope scopes[2] = {0};
+    size_t count;
+    int r = next(p);
+    r = r ? r : read_variables(p, &macro, scopes, &count);
+    r = r ? r : read_expr(p, ret);
+    r = r ? r : expect(p, ",");
+    r = r ? r : wrap(p, CEL_BIND, ret);
+    if (r) {
+        return r;
+    }
+    (*ret)->slot = scopes[0].slot;
+    p->scope = &scopes[0];
+    p->loops++;
+    p->slot_count = p->scope->slot >= p->slot_count ? p->scope->slot + 1 : p->slot_count;
+    r = read_child(p, *ret);
+    p->loops--;
+    p->scope = scopes[0].outer;
+    return r ? r : expect(p, ")");
 }
 
 /* ---- primary ---- */
@@ -345,19 +258,53 @@ static int read_int(struct parser *p, bool is_negative, struct cel_node **ret)
     return read_literal(p, cel_int(value), ret);
 }
 
+/* Parses the name of a field in `Object{name: value}` as a string literal. */
+static int read_field(struct parser *p, struct cel_node *object)
+{
+    struct cel_node *key = NULL;
+    struct tt_str field;
+    int r = parser_field_name(p, &p->token, &field);
+    r = r ? r : read_literal(p, tt_cel_text(field), &key);
+    return r ? r : add(p, object, key);
+}
+
+/* Parses the entries of a map or the fields of an object, and the closing brace. */
 static int read_map(struct parser *p, struct cel_node *map)
 {
     int r = TT_OK;
     bool has_more = !is_punct(p, "}");
     while (r == TT_OK && has_more) {
-        r = read_child(p, map);
+        bool is_optional = is_punct(p, "?");
+        r = is_optional ? next(p) : TT_OK;
+        r = r ? r : map->literal.text.len > 0 ? read_field(p, map) : read_child(p, map);
         r = r ? r : expect(p, ":");
-        r = r ? r : read_child(p, map);
+        r = r ? r : read_value(p, map, is_optional);
         has_more = r == TT_OK && is_punct(p, ",");
         r = has_more ? next(p) : r;
         has_more = has_more && !is_punct(p, "}");
     }
     return r ? r : expect(p, "}");
+}
+
+/* Replaces a list of literals with one literal, which is not rebuilt on each evaluation. */
+static int fold_list(struct parser *p, struct cel_node *list)
+{
+    size_t count = 0;
+    for (const struct cel_node *item = list->first; item != NULL; item = item->next) {
+        if (item->op != CEL_LITERAL) {
+            return TT_OK;
+        }
+    }
+    struct tt_cel_value *items = tt_arena_alloc(p->arena, (list->count + 1) * sizeof *items);
+    if (items == NULL) {
+        return parser_too_large(p);
+    }
+    for (const struct cel_node *item = list->first; item != NULL; item = item->next) {
+        items[count++] = item->literal;
+    }
+    list->op = CEL_LITERAL;
+    list->literal = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = count};
+    return TT_OK;
 }
 
 /* Parses the next part of a qualified name such as optional.of. The prefix has been consumed, and
@@ -367,8 +314,11 @@ static int read_prefixed(struct parser *p, struct tt_str prefix, struct tt_str *
     int r = next(p);
     const char *name = tt_arena_printf(p->arena, "%.*s.%.*s", TT_STR_ARG(prefix),
                                        TT_STR_ARG(tt_str_head(p->token.text, 64)));
-    *ret_name = tt_str_c(name ? name : "");
-    return r ? r : next(p);
+    *ret_name = tt_str_c(name);
+    return r                                 ? r
+           : name == NULL                    ? parser_too_large(p)
+           : p->token.kind != CEL_TOKEN_NAME ? unexpected(p)
+                                             : next(p);
 }
 
 /* Parses a function call whose name has been consumed. */
@@ -377,23 +327,26 @@ static int read_call(struct parser *p, struct tt_str name, size_t at, struct cel
     if (tt_str_eq_c(name, "has")) {
         return read_has(p, ret);
     }
+    if (tt_str_eq_c(name, "cel.bind")) {
+        return read_bind(p, ret);
+    }
     int r = next(p);
     r = r ? r : node_new(p, CEL_CALL, ret);
     r = r ? r : read_children(p, *ret, ")");
     const struct cel_library_function *function = p->has_library ? cel_library_find(name) : NULL;
     if (r == TT_OK && function != NULL) {
-        return resolve_in_library(p, at, function, *ret);
+        return parser_resolve_in_library(p, at, function, *ret);
     }
-    return r ? r : resolve(p, at, name, false, *ret);
+    return r ? r : parser_resolve(p, at, name, false, *ret);
 }
 
 /* Resolves a consumed name as a variable or a type name. */
 static int read_plain_name(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
 {
     size_t slot = 0;
-    bool is_variable = find_variable(p, name, &slot);
-    if (!is_variable && !is_type_name(name)) {
-        return unknown(p, at, name);
+    bool is_variable = parser_find_variable(p, name, &slot);
+    if (!is_variable && !parser_is_type_name(name)) {
+        return parser_undeclared(p, at, name);
     }
     int r = node_new(p, is_variable ? CEL_NAME : CEL_LITERAL, ret);
     if (r == TT_OK) {
@@ -403,50 +356,28 @@ static int read_plain_name(struct parser *p, struct tt_str name, size_t at, stru
     return r;
 }
 
-static int read_field(struct parser *p, struct cel_node *object)
+/* Parses the fields of `Object.a.b{field: value}` or `JSONPatch{...}`. The result is a map whose
+ * `text` is the name of the type. */
+static int read_object(struct parser *p, struct tt_str name, size_t at, struct cel_node **ret)
 {
-    struct cel_node *key = NULL;
-    struct tt_str field;
-    int r =
-        p->token.kind == CEL_TOKEN_NAME ? read_field_name(p, p->token.text, &field) : unexpected(p);
-    r = r ? r : read_literal(p, tt_cel_text(field), &key);
-    r = r ? r : add(p, object, key);
-    r = r ? r : expect(p, ":");
-    return r ? r : read_child(p, object);
-}
-
-/* Parses `Object.a.b{field: value}` or `JSONPatch{...}`, whose first name has been consumed. The
- * result is a map whose `text` is the type's name. */
-static int read_object(struct parser *p, struct tt_str name, struct cel_node **ret)
-{
-    int r = TT_OK;
-    while (r == TT_OK && is_punct(p, ".")) {
-        r = read_prefixed(p, name, &name);
+    if (!tt_str_eq_c(name, "JSONPatch") && !tt_str_eq_c(name, "Object") &&
+        !tt_str_starts(name, TT_STR("Object."))) {
+        return parser_undeclared(p, at, name);
     }
-    r = r ? r : expect(p, "{");
+    int r = next(p);
     r = r ? r : node_new(p, CEL_MAP, ret);
-    bool has_more = r == TT_OK && !is_punct(p, "}");
-    while (r == TT_OK && has_more) {
-        r = read_field(p, *ret);
-        has_more = r == TT_OK && is_punct(p, ",");
-        r = has_more ? next(p) : r;
-        has_more = has_more && !is_punct(p, "}");
+    if (r) {
+        return r;
     }
-    if (r == TT_OK) {
-        (*ret)->literal.text = name;
-    }
-    return r ? r : expect(p, "}");
-}
-
-static bool is_one_of(struct tt_str name, const char *a, const char *b)
-{
-    return tt_str_eq_c(name, a) || tt_str_eq_c(name, b);
+    (*ret)->literal.text = name;
+    return read_map(p, *ret);
 }
 
 static int read_name(struct parser *p, struct cel_node **ret)
 {
+    enum { PARTS_MAX = 32 };
     struct tt_str name = p->token.text;
-    size_t at = p->token.at, slot;
+    size_t at = p->token.at;
     if (tt_str_eq_c(name, "true") || tt_str_eq_c(name, "false")) {
         return read_literal(p, cel_bool(name.len == 4), ret);
     }
@@ -454,14 +385,13 @@ static int read_name(struct parser *p, struct cel_node **ret)
         return read_literal(p, tt_cel_json(NULL), ret);
     }
     int r = next(p);
-    bool is_free = r == TT_OK && !find_variable(p, name, &slot);
-    if (is_free && is_one_of(name, "Object", "JSONPatch")) {
-        return read_object(p, name, ret);
+    for (int left = parser_is_namespace(p, name) ? PARTS_MAX : 0;
+         r == TT_OK && left > 0 && is_punct(p, "."); left--) {
+        r = read_prefixed(p, name, &name);
     }
-    bool has_prefix = is_free && is_one_of(name, "optional", "jsonpatch") && is_punct(p, ".");
-    r = has_prefix ? read_prefixed(p, name, &name) : r;
     return r                  ? r
            : is_punct(p, "(") ? read_call(p, name, at, ret)
+           : is_punct(p, "{") ? read_object(p, name, at, ret)
                               : read_plain_name(p, name, at, ret);
 }
 
@@ -474,7 +404,8 @@ static int read_brackets(struct parser *p, struct cel_node **ret)
     int r = next(p);
     if (is_list || is_map) {
         r = r ? r : node_new(p, is_list ? CEL_LIST : CEL_MAP, ret);
-        return r ? r : is_list ? read_children(p, *ret, "]") : read_map(p, *ret);
+        r = r ? r : is_list ? read_children(p, *ret, "]") : read_map(p, *ret);
+        return r || is_map ? r : fold_list(p, *ret);
     }
     r = r ? r : read_expr(p, ret);
     return r ? r : expect(p, ")");
@@ -502,6 +433,7 @@ static int read_primary(struct parser *p, struct cel_node **ret)
         return read_literal(p, value, ret);
     case CEL_TOKEN_PUNCT:
         return read_brackets(p, ret);
+    case CEL_TOKEN_QUOTED_NAME:
     case CEL_TOKEN_END:
         break;
     }
@@ -517,61 +449,9 @@ static int read_method(struct parser *p, struct tt_str name, size_t at, struct c
     if (r == TT_OK && loop != NULL) {
         return read_loop(p, loop, node);
     }
-    /* Reject early: its arguments may bind variables. */
-    if (r == TT_OK && cel_is_unsupported(name)) {
-        return unknown(p, at, name);
-    }
     r = r ? r : wrap(p, CEL_CALL, node);
     r = r ? r : read_children(p, *node, ")");
-    return r ? r : resolve(p, at, name, true, *node);
-}
-
-/* Returns the reserved word in an escaped name "__word__", or "" if `name` is not one. */
-static struct tt_str reserved_word(struct tt_str name)
-{
-    static const char *const words[] = {
-        "true",     "false",   "null",      "in",       "as",  "break",  "const",
-        "continue", "else",    "for",       "function", "if",  "import", "let",
-        "loop",     "package", "namespace", "return",   "var", "void",   "while"};
-    struct tt_str word =
-        name.len > 4 ? tt_str_head(tt_str_skip(name, 2), name.len - 4) : TT_STR("");
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (tt_str_eq_c(word, words[i]) && tt_str_starts(name, TT_STR("__")) &&
-            tt_str_ends(name, TT_STR("__"))) {
-            return word;
-        }
-    }
-    return TT_STR("");
-}
-
-/* Decodes the escapes that Kubernetes uses for field names that are not CEL identifiers. */
-static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *ret_field)
-{
-    static const struct {
-        const char *text; /* escape sequence */
-        const char *as;   /* replacement */
-    } escapes[] = {
-        {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
-    struct tt_str word = reserved_word(name);
-    TT_AUTO_BUF struct tt_buf field;
-    tt_buf_init(&field, TEXT_SIZE_MAX);
-    *ret_field = word.len > 0 ? word : name;
-    if (word.len > 0 || tt_str_find_str(name, TT_STR("__")) < 0) {
-        return TT_OK;
-    }
-    while (name.len > 0) {
-        size_t i = 0, count = sizeof escapes / sizeof escapes[0];
-        while (i < count && !tt_str_starts(name, tt_str_c(escapes[i].text))) {
-            i++;
-        }
-        tt_buf_str(&field, i < count ? tt_str_c(escapes[i].as) : tt_str_head(name, 1));
-        name = tt_str_skip(name, i < count ? strlen(escapes[i].text) : 1);
-    }
-    const char *copy = tt_arena_strndup(p->arena, field.ptr, field.len);
-    *ret_field = tt_str(copy, field.len);
-    return copy != NULL
-               ? TT_OK
-               : TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+    return r ? r : parser_resolve(p, at, name, true, *node);
 }
 
 /* Parses a field selection or method call after the '.'. */
@@ -581,17 +461,16 @@ static int read_select(struct parser *p, struct cel_node **node)
     int r = is_optional ? next(p) : TT_OK;
     struct tt_str name = p->token.text;
     size_t at = p->token.at;
-    if (r == TT_OK && p->token.kind != CEL_TOKEN_NAME) {
-        return unexpected(p);
-    }
+    struct tt_str field = name;
+    r = r ? r : parser_field_name(p, &p->token, &field);
     r = r ? r : next(p);
     if (r == TT_OK && !is_optional && is_punct(p, "(")) {
         return read_method(p, name, at, node);
     }
-    r = r ? r : read_field_name(p, name, &name);
     r = r ? r : wrap(p, is_optional ? CEL_OPT_SELECT : CEL_SELECT, node);
     if (r == TT_OK) {
-        (*node)->literal = tt_cel_text(name);
+        (*node)->literal = tt_cel_text(field);
+        (*node)->at = (uint32_t)at - 1;
     }
     return r;
 }
@@ -671,8 +550,8 @@ static int read_binary(struct parser *p, unsigned level, struct cel_node **ret)
     int r = read_unary(p, ret);
     while (r == TT_OK && (found = find_operator(p, level)) != NULL) {
         struct cel_node *right = NULL;
-        r = next(p);
-        r = r ? r : wrap(p, found->op, ret);
+        r = wrap(p, found->op, ret);
+        r = r ? r : next(p);
         r = r ? r : read_binary(p, found->level + 1, &right);
         r = r ? r : add(p, *ret, right);
     }
@@ -698,42 +577,46 @@ static int read_expr(struct parser *p, struct cel_node **ret)
     return r;
 }
 
-static int compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
-                   bool has_library, struct tt_cel **ret_cel, struct tt_err *err)
+static int compile(struct parser *p, struct tt_str text, struct tt_cel **ret_cel)
 {
-    struct parser p = {.reader = {.arena = arena, .text = text},
-                       .arena = arena,
-                       .names = names,
-                       .slot_count = names->count,
-                       .has_library = has_library,
-                       .err = err};
-    struct tt_cel *cel = tt_arena_alloc(arena, sizeof *cel);
+    struct tt_cel *cel = tt_arena_alloc(p->arena, sizeof *cel);
     struct cel_node *root = NULL;
     if (text.len > TEXT_SIZE_MAX || cel == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+        return parser_too_large(p);
     }
-    int r = next(&p);
-    r = r ? r : read_expr(&p, &root);
-    if (r == TT_OK && p.token.kind != CEL_TOKEN_END) {
-        return unexpected(&p);
+    p->reader = (struct cel_reader){.arena = p->arena, .text = text};
+    p->slot_count = p->names->count;
+    int r = next(p);
+    r = r ? r : read_expr(p, &root);
+    if (r == TT_OK && p->token.kind != CEL_TOKEN_END) {
+        return unexpected(p);
     }
-    *cel =
-        (struct tt_cel){.root = root, .slot_count = p.slot_count, .declared_count = names->count};
+    *cel = (struct tt_cel){
+        .root = root, .text = text, .slot_count = p->slot_count, .declared_count = p->names->count};
     *ret_cel = cel;
     return r;
+}
+
+int cel_compile_with(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
+                     const struct cel_function *functions, struct tt_cel **ret_cel,
+                     struct tt_err *err)
+{
+    struct parser p = {.arena = arena, .names = names, .functions = functions, .err = err};
+    return compile(&p, text, ret_cel);
 }
 
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err)
 {
-    return compile(arena, text, names, false, ret_cel, err);
+    return cel_compile_with(arena, text, names, NULL, ret_cel, err);
 }
 
 int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
                                 const struct tt_cel_names *names, struct tt_cel **ret_cel,
                                 struct tt_err *err)
 {
-    return compile(arena, text, names, true, ret_cel, err);
+    struct parser p = {.arena = arena, .names = names, .has_library = true, .err = err};
+    return compile(&p, text, ret_cel);
 }
 
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)
@@ -745,8 +628,11 @@ bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)
     if (is_boolean) {
         return type == TT_CEL_BOOL;
     }
-    if (root->op == CEL_CALL && root->function->has_fixed_type) {
-        return root->function->returns == type;
+    for (const struct cel_overload *o = root->overloads; o != NULL; o = o->next) {
+        enum tt_cel_type result = cel_type_of_letter(strchr(o->function->signature, ':')[1]);
+        if (result == type || result == TT_CEL_FAILED || o->next == NULL) {
+            return result == type || result == TT_CEL_FAILED;
+        }
     }
     return root->op != CEL_LITERAL || root->literal.type == type;
 }

@@ -291,7 +291,14 @@ int cel_token_read(struct cel_reader *reader, struct cel_token *ret_token)
     if (prefix.len > 0) {
         return read_text(reader, &quote, prefix.len, ret_token);
     }
-    if (is_digit(rest.ptr[0])) {
+    if (rest.ptr[0] == '`') {
+        ptrdiff_t end = tt_str_find(tt_str_skip(rest, 1), '`');
+        ret_token->kind = CEL_TOKEN_QUOTED_NAME;
+        ret_token->text = tt_str_head(tt_str_skip(rest, 1), end > 0 ? (size_t)end : 0);
+        reader->at += ret_token->text.len + 2;
+        return end > 0 ? TT_OK : reject(reader, "Syntax error: unterminated field name");
+    }
+    if (is_digit(rest.ptr[0]) || (rest.ptr[0] == '.' && count_fraction(rest) > 0)) {
         return read_number(reader, ret_token);
     }
     size_t size = 0;

@@ -13,6 +13,7 @@
 enum cel_token_kind {
     CEL_TOKEN_END,
     CEL_TOKEN_NAME,
+    CEL_TOKEN_QUOTED_NAME, /* `a-b`, a field name */
     CEL_TOKEN_INT,
     CEL_TOKEN_UINT,
     CEL_TOKEN_DOUBLE,

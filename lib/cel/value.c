@@ -1,18 +1,73 @@
 /* Operations on CEL values, whether backed by JSON or created by an expression. */
 #include <math.h>
 
-#include "lib/cel/node.h"
+#include "lib/cel/library.h"
+
+static const struct {
+    char letter; /* in signatures */
+    const char *name;
+} types[] = {
+    [TT_CEL_NULL] = {'0', "null_type"},
+    [TT_CEL_BOOL] = {'b', "bool"},
+    [TT_CEL_INT] = {'i', "int"},
+    [TT_CEL_UINT] = {'u', "uint"},
+    [TT_CEL_DOUBLE] = {'d', "double"},
+    [TT_CEL_STRING] = {'s', "string"},
+    [TT_CEL_BYTES] = {'y', "bytes"},
+    [TT_CEL_LIST] = {'[', "list"},
+    [TT_CEL_MAP] = {'{', "map"},
+    [TT_CEL_OPTIONAL] = {'?', "optional_type"},
+    [TT_CEL_TYPE] = {'T', "type"},
+    [TT_CEL_TIMESTAMP] = {'t', "google.protobuf.Timestamp"},
+    [TT_CEL_DURATION] = {'r', "google.protobuf.Duration"},
+    [TT_CEL_URL] = {'U', "kubernetes.URL"},
+    [TT_CEL_IP] = {'I', "net.IP"},
+    [TT_CEL_CIDR] = {'C', "net.CIDR"},
+    [TT_CEL_QUANTITY] = {'Q', "kubernetes.Quantity"},
+    [TT_CEL_SEMVER] = {'V', "kubernetes.Semver"},
+    [TT_CEL_FORMAT] = {'F', "kubernetes.NamedFormat"},
+    [TT_CEL_AUTHORIZER] = {'Z', "kubernetes.authorization.Authorizer"},
+    [TT_CEL_PATH_CHECK] = {'P', "kubernetes.authorization.PathCheck"},
+    [TT_CEL_GROUP_CHECK] = {'G', "kubernetes.authorization.GroupCheck"},
+    [TT_CEL_RESOURCE_CHECK] = {'R', "kubernetes.authorization.ResourceCheck"},
+    [TT_CEL_DECISION] = {'D', "kubernetes.authorization.Decision"},
+    [TT_CEL_FAILED] = {'*', "error"},
+};
 
 const char *cel_type_name(enum tt_cel_type type)
 {
-    static const char *const names[] = {
-        [TT_CEL_NULL] = "null_type", [TT_CEL_BOOL] = "bool",
-        [TT_CEL_INT] = "int",        [TT_CEL_UINT] = "uint",
-        [TT_CEL_DOUBLE] = "double",  [TT_CEL_STRING] = "string",
-        [TT_CEL_BYTES] = "bytes",    [TT_CEL_LIST] = "list",
-        [TT_CEL_MAP] = "map",        [TT_CEL_OPTIONAL] = "optional_type",
-        [TT_CEL_TYPE] = "type",      [TT_CEL_FAILED] = "error"};
-    return names[type];
+    return types[type].name;
+}
+
+enum tt_cel_type cel_type_of_letter(char letter)
+{
+    int type = TT_CEL_NULL;
+    while (type < TT_CEL_FAILED && types[type].letter != letter) {
+        type++;
+    }
+    return (enum tt_cel_type)type;
+}
+
+const char *cel_skip_type(const char *type)
+{
+    if (*type == '{') {
+        return cel_skip_type(cel_skip_type(type + 1));
+    }
+    return *type == '[' || *type == '?' ? cel_skip_type(type + 1) : type + 1;
+}
+
+int cel_optional(struct cel_run *run, const struct tt_cel_value *value, struct tt_cel_value *ret)
+{
+    struct tt_cel_value *copy = NULL;
+    if (value != NULL) {
+        copy = tt_arena_alloc(run->arena, sizeof *copy);
+        if (copy == NULL) {
+            return cel_out_of_memory(run);
+        }
+        *copy = *value;
+    }
+    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = copy, .count = copy != NULL};
+    return TT_OK;
 }
 
 struct tt_cel_value tt_cel_text(struct tt_str text)
@@ -94,6 +149,8 @@ static int find_in_list(struct cel_run *run, const struct tt_cel_value *of,
                         const struct tt_cel_value *key, struct tt_cel_value *ret_value,
                         bool *ret_found)
 {
+    const struct tt_cel_value whole = key->type == TT_CEL_DOUBLE ? cel_number(key->d) : *key;
+    key = &whole;
     bool is_index = key->type == TT_CEL_INT || (key->type == TT_CEL_UINT && key->u <= INT64_MAX);
     size_t index = key->i >= 0 ? (size_t)key->i : SIZE_MAX;
     if (!is_index) {
@@ -181,6 +238,10 @@ bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int
         *ret_order = tt_str_cmp(a->text, b->text);
         return true;
     }
+    if (a->type == TT_CEL_TIMESTAMP || a->type == TT_CEL_DURATION) {
+        *ret_order = a->i != b->i ? sign(a->i < b->i, true) : a->nanos - b->nanos;
+        return true;
+    }
     *ret_order = sign(!a->truth && b->truth, a->truth && !b->truth);
     return a->type == TT_CEL_BOOL;
 }
@@ -218,10 +279,18 @@ static int equal_maps(struct cel_run *run, const struct tt_cel_value *a,
     return r;
 }
 
+static bool equal_scalars(const struct tt_cel_value *a, const struct tt_cel_value *b)
+{
+    int order = 1;
+    if (a->type == TT_CEL_NULL || cel_compare(a, b, &order)) {
+        return a->type == TT_CEL_NULL || order == 0;
+    }
+    return a->type >= TT_CEL_TYPE && a->u == b->u && tt_str_eq(a->text, b->text);
+}
+
 static int equal_values(struct cel_run *run, const struct tt_cel_value *a,
                         const struct tt_cel_value *b, bool *ret_equal)
 {
-    int order = 1;
     int r = cel_spend(run, 1 + a->text.len / 64);
     *ret_equal = false;
     if (r || (cel_is_number(a) != cel_is_number(b)) || (!cel_is_number(a) && a->type != b->type)) {
@@ -238,9 +307,7 @@ static int equal_values(struct cel_run *run, const struct tt_cel_value *a,
         return a->count == 1 && b->count == 1 ? cel_equal(run, a->items, b->items, ret_equal)
                                               : TT_OK;
     }
-    *ret_equal = a->type == TT_CEL_NULL ||
-                 (a->type == TT_CEL_TYPE && tt_str_eq(a->text, b->text)) ||
-                 (cel_compare(a, b, &order) && order == 0);
+    *ret_equal = equal_scalars(a, b);
     return TT_OK;
 }
 
@@ -251,5 +318,13 @@ int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt
         *ret_equal = false;
         return cel_raise(run, a->type == TT_CEL_FAILED ? a : b);
     }
-    return equal_values(run, a, b, ret_equal);
+    if (a->type == TT_CEL_STRING && b->type == TT_CEL_STRING) { /* the most frequent case */
+        *ret_equal = tt_str_eq(a->text, b->text);
+        return cel_spend(run, 1 + a->text.len / 64);
+    }
+    *ret_equal = false;
+    int r = ++run->depth <= 2 * TT_JSON_DEPTH_MAX ? equal_values(run, a, b, ret_equal)
+                                                  : cel_fail(run, "the value is nested too deeply");
+    run->depth--;
+    return r;
 }

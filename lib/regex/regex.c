@@ -15,7 +15,7 @@ enum {
 
 enum step_kind {
     STEP_SET,    /* consumes a character and continues with the next step */
-    STEP_SPLIT,  /* continues at both a and b */
+    STEP_SPLIT,  /* continues at both a and b, preferring a */
     STEP_JUMP,   /* continues at a */
     STEP_ASSERT, /* continues with the next step if the assertion holds */
     STEP_MATCH,
@@ -51,23 +51,11 @@ static uint32_t write_step(struct writer *w, enum step_kind kind)
 
 static void write_node(struct writer *w, const struct regex_node *node);
 
-/* Emits a program that matches `node` zero or one times. */
-static void write_optional(struct writer *w, const struct regex_node *node)
+/* Points the split at the step that follows it and at the end of the program. */
+static void close_split(struct writer *w, uint32_t split, bool is_lazy)
 {
-    uint32_t split = write_step(w, STEP_SPLIT);
-    write_node(w, node);
-    w->steps[split].a = (uint16_t)(split + 1);
-    w->steps[split].b = (uint16_t)w->count;
-}
-
-static void write_star(struct writer *w, const struct regex_node *node)
-{
-    uint32_t split = write_step(w, STEP_SPLIT);
-    write_node(w, node);
-    uint32_t jump = write_step(w, STEP_JUMP);
-    w->steps[jump].a = (uint16_t)split;
-    w->steps[split].a = (uint16_t)(split + 1);
-    w->steps[split].b = (uint16_t)w->count;
+    w->steps[split].a = (uint16_t)(is_lazy ? w->count : split + 1);
+    w->steps[split].b = (uint16_t)(is_lazy ? split + 1 : w->count);
 }
 
 static void write_repeat(struct writer *w, const struct regex_node *node)
@@ -76,10 +64,15 @@ static void write_repeat(struct writer *w, const struct regex_node *node)
         write_node(w, node->left);
     }
     if (node->max == REGEX_UNBOUNDED) {
-        write_star(w, node->left);
+        uint32_t split = write_step(w, STEP_SPLIT);
+        write_node(w, node->left);
+        w->steps[write_step(w, STEP_JUMP)].a = (uint16_t)split;
+        close_split(w, split, node->is_lazy);
     }
     for (int i = node->min; i < node->max && !w->is_full; i++) {
-        write_optional(w, node->left);
+        uint32_t split = write_step(w, STEP_SPLIT);
+        write_node(w, node->left);
+        close_split(w, split, node->is_lazy);
     }
 }
 
@@ -134,7 +127,7 @@ int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **r
     if (r != TT_OK) {
         return r;
     }
-    TT_AUTO_FREE struct step *steps = tt_xcalloc(STEPS_MAX, sizeof *steps);
+    TT_AUTO_FREE struct step *steps = tt_xmalloc(STEPS_MAX * sizeof *steps);
     struct writer w = {.steps = steps};
     write_node(&w, root);
     (void)write_step(&w, STEP_MATCH); /* is_full reports failure */
@@ -293,4 +286,95 @@ bool tt_regex_matches(const struct tt_regex *pattern, struct tt_str text, uint64
     }
     *work = match.work;
     return match.is_found;
+}
+
+/* ---- finding ---- */
+
+/* The active steps in order of preference, and where the match of each one started. */
+struct threads {
+    struct sparse_set set;
+    size_t *starts; /* by step */
+};
+
+/* Adds `first` and the steps that it reaches without input, depth first. `stack` has room for two
+ * entries per step. */
+static void add_thread(struct match *match, struct threads *threads, uint16_t *stack,
+                       uint32_t first, size_t start)
+{
+    size_t depth = 0;
+    stack[depth++] = (uint16_t)first;
+    for (; depth > 0 && match->work > 0; match->work--) {
+        uint16_t at = stack[--depth];
+        const struct step *step = &match->pattern->steps[at];
+        if (sparse_has(&threads->set, at)) {
+            continue;
+        }
+        sparse_add(&threads->set, at);
+        threads->starts[at] = start;
+        if (step->kind == STEP_SPLIT) {
+            stack[depth++] = step->b;
+        }
+        if (step->kind == STEP_SPLIT || step->kind == STEP_JUMP) {
+            stack[depth++] = step->a;
+        } else if (step->kind == STEP_ASSERT && assertion_holds(match, step->assertion)) {
+            stack[depth++] = (uint16_t)(at + 1);
+        }
+    }
+}
+
+/* Advances the threads over match->before, up to the first one that has matched. Returns the start
+ * of that match, or SIZE_MAX. */
+static size_t advance_threads(struct match *match, const struct threads *from, struct threads *to,
+                              uint16_t *stack)
+{
+    to->set.count = 0;
+    for (uint32_t i = 0; i < from->set.count && match->work > 0; i++) {
+        uint32_t at = from->set.members[i];
+        const struct step *step = &match->pattern->steps[at];
+        if (step->kind == STEP_MATCH) {
+            return from->starts[at];
+        }
+        match->work -= match->work > step->set.count ? step->set.count : match->work;
+        if (step->kind == STEP_SET && match->before != NO_CHARACTER &&
+            set_has(&step->set, (uint32_t)match->before)) {
+            add_thread(match, to, stack, at + 1, from->starts[at]);
+        }
+    }
+    return SIZE_MAX;
+}
+
+bool tt_regex_find(const struct tt_regex *pattern, struct tt_str text, size_t from, uint64_t *work,
+                   struct tt_str *ret_match)
+{
+    size_t count = pattern->count, at = from, end = from;
+    TT_AUTO_FREE uint16_t *storage = tt_xcalloc(6 * count + 1, sizeof *storage);
+    TT_AUTO_FREE size_t *starts = tt_xmalloc(2 * count * sizeof *starts);
+    struct threads here = {{storage, storage + count, 0}, starts};
+    struct threads next = {{storage + 2 * count, storage + 3 * count, 0}, starts + count};
+    uint16_t *stack = storage + 4 * count;
+    /* Assertions only distinguish ASCII characters, so the previous byte suffices. */
+    struct match match = {.pattern = pattern,
+                          .before = from > 0 ? (uint8_t)text.ptr[from - 1] : NO_CHARACTER,
+                          .work = *work > count / 32 ? *work - count / 32 : 0};
+    match.after = next_character(text, &end);
+    do {
+        size_t following = end;
+        if (!match.is_found) {
+            add_thread(&match, &here, stack, 0, at);
+        }
+        match.before = match.after;
+        match.after = next_character(text, &end);
+        size_t start = advance_threads(&match, &here, &next, stack);
+        if (start != SIZE_MAX) {
+            match.is_found = true;
+            *ret_match = tt_str_skip(tt_str_head(text, at), start);
+        }
+        struct threads other = here;
+        here = next;
+        next = other;
+        at = following;
+    } while (match.work > 0 && match.before != NO_CHARACTER &&
+             (!match.is_found || here.set.count > 0));
+    *work = match.work;
+    return match.is_found && match.work > 0;
 }

@@ -24,5 +24,10 @@ uint64_t tt_regex_cost(const struct tt_regex *pattern);
  * steps taken from the budget *work. If it returns false and *work is 0, the budget ran out and the
  * result is unknown. */
 bool tt_regex_matches(const struct tt_regex *pattern, struct tt_str text, uint64_t *work);
+/* Finds the leftmost match that starts at or after the byte offset `from`, preferring alternatives
+ * and repetitions as Go does, and sets *ret_match to that part of `text`. Uses the budget like
+ * tt_regex_matches. */
+bool tt_regex_find(const struct tt_regex *pattern, struct tt_str text, size_t from, uint64_t *work,
+                   struct tt_str *ret_match);
 
 #endif

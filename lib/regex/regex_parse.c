@@ -4,7 +4,6 @@
  *   repeat      := atom ('*' | '+' | '?' | '{n}' | '{n,}' | '{n,m}') '?'?
  *   atom        := '(' flags? alternation ')' | '[' set ']' | '.' | '^' | '$'
  *                | '\' escape | character
- * Lazy repetitions match the same strings as greedy ones.
  * Failure modes: unsupported RE2 syntax is reported as an error, never misinterpreted. */
 #include <stdio.h>
 
@@ -473,7 +472,7 @@ static int read_repeat(struct reader *r, const struct regex_node **ret)
     } else if (!take(r, "*") && !read_count(r, &min, &max)) {
         return TT_OK;
     }
-    (void)take(r, "?"); /* lazy; does not change what matches */
+    bool is_lazy = take(r, "?");
     if (r->rest.len > 0 && strchr("*+?", r->rest.ptr[0]) != NULL) {
         return reject(r, "invalid nested repetition operator");
     }
@@ -485,6 +484,7 @@ static int read_repeat(struct reader *r, const struct regex_node **ret)
         return fail_memory(r);
     }
     node->left = *ret;
+    node->is_lazy = is_lazy;
     node->min = min;
     node->max = max;
     *ret = node;

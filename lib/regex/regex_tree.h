@@ -40,6 +40,7 @@ struct regex_node {
     const struct regex_node *left, *right; /* children */
     struct regex_set set;                  /* SET */
     int min, max;                          /* REPEAT; max may be REGEX_UNBOUNDED */
+    bool is_lazy;                          /* REPEAT: prefers fewer repetitions */
     enum regex_assertion assertion;        /* ASSERT */
 };
 int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,

@@ -6,10 +6,16 @@
 #include <stdlib.h>
 
 #include "base/elided.h"
+#include "model/schema/cel.h"
 
 #define RULES "x-kubernetes-validations"
+#define ADVICE                                                                                     \
+    "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, "    \
+    "maps, and strings are declared"
 
 enum { SELF, OLD_SELF, VARIABLES, SCRATCH_SIZE_MAX = 16 << 20, SHOWN_SIZE_MAX = 256 };
+/* Kubernetes' limits on the estimated cost of one expression and of a whole schema. */
+enum { RULE_COST_MAX = 10000000, SCHEMA_COST_MAX = 100000000 };
 
 static yyjson_mut_val *keyword(yyjson_mut_val *schema, const char *name)
 {
@@ -24,7 +30,18 @@ static int compile(struct tt_arena *arena, struct tt_str text, struct tt_cel **r
         [OLD_SELF] = {"oldSelf", 7},
     };
     const struct tt_cel_names known = {names, VARIABLES};
-    return tt_cel_compile(arena, text, &known, ret_cel, err);
+    return tt_schema_cel_compile(arena, text, &known, ret_cel, err);
+}
+
+/* Sets the types of `self` and `oldSelf` for the rule `source` of `schema`. */
+static void declare(struct tt_arena *arena, yyjson_mut_val *schema, bool is_root,
+                    yyjson_mut_val *source, const struct tt_cel_decl *types[VARIABLES])
+{
+    types[SELF] = types[OLD_SELF] = tt_schema_cel_type(arena, schema, is_root);
+    if (yyjson_mut_get_bool(keyword(source, "optionalOldSelf"))) {
+        types[OLD_SELF] = tt_cel_decl_new(
+            arena, (struct tt_cel_decl){.type = TT_CEL_OPTIONAL, .item = types[SELF]});
+    }
 }
 
 static bool never(void *ctx, const struct tt_str *names, size_t count)
@@ -109,25 +126,41 @@ static void count_rule_sets(void *ctx, yyjson_mut_val *schema)
 }
 
 struct compiler {
-    struct tt_arena *arena;     /* borrowed */
+    struct tt_arena *arena; /* borrowed */
+    yyjson_mut_val *root;
     struct schema_rules *rules; /* output */
     bool is_full;               /* the arena is full */
 };
 
-/* Compiles one rule. A rule that does not compile is left unenforced: it was stored before rules
- * were validated, or it uses an unsupported function. */
-static void compile_rule(struct tt_arena *arena, yyjson_mut_val *source,
-                         struct schema_rule *ret_rule)
+/* Compiles an expression so that it reads values as their schema declares them, such as a
+ * date-time as a timestamp. An expression with a type error reads plain JSON values. Returns NULL
+ * if the expression does not compile. */
+static struct tt_cel *compile_typed(const struct compiler *compiler, yyjson_mut_val *schema,
+                                    yyjson_mut_val *source, const char *member)
 {
-    struct tt_str message = tt_json_mut_get_text(source, "messageExpression");
-    *ret_rule = (struct schema_rule){.source = source};
-    if (compile(arena, tt_json_mut_get_text(source, "rule"), &ret_rule->rule, NULL) != TT_OK) {
-        ret_rule->rule = NULL;
-        return;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
+    struct tt_str text = tt_json_mut_get_text(source, member);
+    const struct tt_cel_decl *types[VARIABLES];
+    struct tt_cel_checked checked;
+    struct tt_cel *cel = NULL;
+    declare(scratch, schema, schema == compiler->root, source, types);
+    int r = compile(compiler->arena, text, &cel, NULL);
+    if (r == TT_OK && tt_cel_check(scratch, cel, types, &checked, NULL) != TT_OK) {
+        r = compile(compiler->arena, text, &cel, NULL);
     }
-    ret_rule->is_transition = uses_old(ret_rule->rule);
-    if (message.len > 0 && compile(arena, message, &ret_rule->message, NULL) != TT_OK) {
-        ret_rule->message = NULL;
+    return r == TT_OK ? cel : NULL;
+}
+
+/* Compiles one rule. A rule that does not compile was stored before rules were validated, and is
+ * left unenforced. */
+static void compile_rule(const struct compiler *compiler, yyjson_mut_val *schema,
+                         yyjson_mut_val *source, struct schema_rule *ret_rule)
+{
+    *ret_rule = (struct schema_rule){.source = source,
+                                     .rule = compile_typed(compiler, schema, source, "rule")};
+    ret_rule->is_transition = ret_rule->rule != NULL && uses_old(ret_rule->rule);
+    if (keyword(source, "messageExpression") != NULL) {
+        ret_rule->message = compile_typed(compiler, schema, source, "messageExpression");
     }
 }
 
@@ -144,7 +177,7 @@ static void compile_rule_sets(void *ctx, yyjson_mut_val *schema)
         yyjson_mut_arr_foreach(list, i, n, source)
         {
             if (set->items != NULL) {
-                compile_rule(compiler->arena, source, &set->items[set->count++]);
+                compile_rule(compiler, schema, source, &set->items[set->count++]);
             }
         }
     }
@@ -161,7 +194,7 @@ static int by_schema(const void *left, const void *right)
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                           struct schema_rules *ret_rules)
 {
-    struct compiler compiler = {.arena = arena, .rules = ret_rules};
+    struct compiler compiler = {.arena = arena, .root = schema, .rules = ret_rules};
     size_t count = 0;
     count_rule_sets(&count, schema);
     *ret_rules = (struct schema_rules){.count = 0};
@@ -460,8 +493,8 @@ static bool check_field_defined(void *ctx, const struct tt_str *names, size_t co
     return true;
 }
 
-/* Compiles and type-checks an expression. Returns an error message in the arena, or "" if it is
- * valid. An unsupported function is not an error; schema_rules_unenforced reports it. */
+/* Compiles an expression and checks its fields. Returns an error message in the arena, or "" if it
+ * is valid. */
 static const char *check_expression(struct tt_arena *arena, struct field_check *field_check,
                                     struct tt_str text, enum tt_cel_type expected,
                                     struct tt_cel **ret_cel)
@@ -471,9 +504,7 @@ static const char *check_expression(struct tt_arena *arena, struct field_check *
     tt_err_init(&err);
     *ret_cel = NULL;
     int r = compile(arena, text, ret_cel, &err);
-    if (r == TT_ENOTFOUND) {
-        *ret_cel = NULL;
-    } else if (r != TT_OK) {
+    if (r != TT_OK) {
         *ret_cel = NULL;
         error = tt_arena_printf(arena, "compilation failed: %s", tt_err_cause(&err));
     } else if (!tt_cel_may_be(*ret_cel, expected)) {
@@ -563,26 +594,91 @@ void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_
     }
 }
 
-struct tt_str schema_rules_unenforced(yyjson_mut_val *val)
+/* ---- types and estimated costs ---- */
+
+struct estimate {
+    struct rule_check *ctx;
+    struct tt_arena *arena; /* reset for each expression */
+    yyjson_mut_val *root;
+    uint64_t total;
+};
+
+/* `count` is how many values of `schema` an object can hold, or 0 if that is unbounded. */
+static void estimate_expression(struct estimate *estimate, yyjson_mut_val *schema,
+                                yyjson_mut_val *source, const char *member, uint64_t count,
+                                const struct tt_field_path *path)
 {
-    struct tt_str found = TT_STR("");
-    size_t i, n;
+    bool is_rule = strcmp(member, "rule") == 0;
+    const struct tt_cel_decl *types[VARIABLES];
+    struct tt_cel_checked checked;
+    struct tt_cel *cel;
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_arena_reset(estimate->arena);
+    if (compile(estimate->arena, tt_json_mut_get_text(source, member), &cel, NULL) != TT_OK) {
+        return; /* absent, or reported by schema_rules_check */
+    }
+    declare(estimate->arena, schema, schema == estimate->root, source, types);
+    int r = tt_cel_check(estimate->arena, cel, types, &checked, &err);
+    uint64_t cost = tt_cel_cost_times(checked.cost, !is_rule    ? 1
+                                                    : count > 0 ? count
+                                                                : tt_schema_cel_fit(schema));
+    estimate->total = tt_cel_cost_add(estimate->total, cost);
+    if (r != TT_OK || !tt_cel_decl_may_be(checked.type, is_rule ? TT_CEL_BOOL : TT_CEL_STRING)) {
+        rule_cause(estimate->ctx, TT_ISSUE_INVALID, path, member, "Invalid value: %s: %s%s",
+                   rule_format_value(estimate->ctx, keyword(source, member)),
+                   r != TT_OK ? "compilation failed: " : "must evaluate to a ",
+                   r != TT_OK ? tt_err_cause(&err)
+                   : is_rule  ? "bool"
+                              : "string");
+    } else if (cost > RULE_COST_MAX) {
+        rule_cause(estimate->ctx, TT_ISSUE_FORBIDDEN, path, member,
+                   "Forbidden: estimated %s cost exceeds budget by factor of %.1fx (" ADVICE ")",
+                   member, (double)cost / RULE_COST_MAX);
+    }
+}
+
+static void estimate_schema(struct estimate *estimate, yyjson_mut_val *schema, uint64_t count,
+                            const struct tt_field_path *path)
+{
+    static const char *const parts[][2] = {{"items", "maxItems"},
+                                           {"additionalProperties", "maxProperties"}};
+    struct tt_field_path list = {.parent = path, .name = TT_STR(RULES)}, here = {.parent = &list};
     yyjson_mut_val *key, *item;
-    yyjson_mut_arr_foreach(keyword(val, RULES), i, n, item)
+    size_t i, n;
+    yyjson_mut_arr_foreach(keyword(schema, RULES), here.index, n, item)
     {
-        TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
-        struct tt_cel *unused;
-        bool is_unchecked =
-            compile(arena, tt_json_mut_get_text(item, "rule"), &unused, NULL) != TT_OK;
-        found = is_unchecked && found.len == 0 ? tt_json_mut_get_text(item, "rule") : found;
+        estimate_expression(estimate, schema, item, "rule", count, &here);
+        estimate_expression(estimate, schema, item, "messageExpression", count, &here);
     }
-    yyjson_mut_obj_foreach(val, i, n, key, item)
+    list.name = TT_STR("properties");
+    yyjson_mut_obj_foreach(keyword(schema, "properties"), i, n, key, item)
     {
-        found = found.len > 0 ? found : schema_rules_unenforced(item);
+        here = (struct tt_field_path){
+            .parent = &list, .name = tt_json_mut_str_of(key), .is_key = true};
+        estimate_schema(estimate, item, count, &here);
     }
-    yyjson_mut_arr_foreach(val, i, n, item)
-    {
-        found = found.len > 0 ? found : schema_rules_unenforced(item);
+    for (i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        int64_t limit = tt_json_mut_get_i64(schema, parts[i][1], 0);
+        list.name = tt_str_c(parts[i][0]);
+        if (yyjson_mut_is_obj(keyword(schema, parts[i][0]))) {
+            estimate_schema(estimate, keyword(schema, parts[i][0]),
+                            tt_cel_cost_times(count, limit > 0 ? (uint64_t)limit : 0), &list);
+        }
     }
-    return found;
+}
+
+void schema_rules_estimate(struct rule_check *ctx, yyjson_mut_val *schema,
+                           const struct tt_field_path *path)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
+    struct estimate estimate = {.ctx = ctx, .arena = arena, .root = schema};
+    estimate_schema(&estimate, schema, 1, path);
+    if (estimate.total > SCHEMA_COST_MAX && tt_issues_total(ctx->causes) == 0) {
+        rule_cause(
+            ctx, TT_ISSUE_FORBIDDEN, path, "",
+            "Forbidden: x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 "
+            "schema exceeds budget by factor of %.1fx (" ADVICE ")",
+            (double)estimate.total / SCHEMA_COST_MAX);
+    }
 }

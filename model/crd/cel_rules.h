@@ -15,7 +15,7 @@
 
 struct schema_rule {
     yyjson_mut_val *source; /* the rule as written in the schema */
-    struct tt_cel *rule;    /* NULL: uses an unsupported function; not enforced */
+    struct tt_cel *rule;    /* NULL: does not compile; not enforced */
     struct tt_cel *message; /* messageExpression; NULL: use `source` */
     bool is_transition;     /* uses oldSelf */
 };
@@ -60,9 +60,9 @@ void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *
  * which oldSelf requires. */
 void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_correlatable,
                         const struct tt_field_path *path);
-/* Returns the text of the first CEL rule in `versions`, a CRD's spec.versions, that is not enforced
- * because it does not compile, for example because it uses an unsupported function. Returns "" if
- * there is none. */
-struct tt_str schema_rules_unenforced(yyjson_mut_val *versions);
+/* Checks the types of all CEL rules in a valid CRD schema, and that their estimated costs are
+ * within Kubernetes' limits. Adds errors to ctx->causes. */
+void schema_rules_estimate(struct rule_check *ctx, yyjson_mut_val *schema,
+                           const struct tt_field_path *path);
 
 #endif

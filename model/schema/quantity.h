@@ -9,6 +9,7 @@
 #ifndef MODEL_SCHEMA_QUANTITY_H
 #define MODEL_SCHEMA_QUANTITY_H
 
+#include "base/duration.h"
 #include "base/intmath.h"
 #include "base/str.h"
 
@@ -33,7 +34,6 @@ bool tt_quantity_milli(const struct tt_quantity *quantity, int64_t *ret_milli);
 /* Converts a quantity to whole units, rounding up. Returns false if the result is out of range. */
 bool tt_quantity_value(const struct tt_quantity *quantity, int64_t *ret_value);
 
-bool tt_duration_parse(struct tt_str text, int64_t *ret_ns);
 enum { TT_DURATION_TEXT_SIZE = 40 };
 /* Writes `ns` nanoseconds to `out` as a Go duration, such as "1h30m0s", and returns the length.
  * Durations below a second are written in seconds too ("0.5s"). */

@@ -130,10 +130,6 @@ static bool read_definition(struct reader *reader, yyjson_mut_val *schema, struc
     }
     convert(reader, schema, &path);
     schema_check_field(reader->issues, schema, &path, &reader->work);
-    if (tt_issues_total(reader->issues) == before && schema_rules_unenforced(schema).len > 0) {
-        add_issue(reader, TT_ISSUE_INVALID, &path,
-                  "a validation rule uses a function that is not available in rules");
-    }
     return tt_issues_total(reader->issues) == before;
 }
 

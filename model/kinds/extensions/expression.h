@@ -14,6 +14,7 @@ enum tt_expression_variable {
     TT_EXPRESSION_OBJECT,                            /* null on delete */
     TT_EXPRESSION_OLD_OBJECT,                        /* null on create */
     TT_EXPRESSION_REQUEST,                           /* as sent to webhooks, without the objects */
+    TT_EXPRESSION_AUTHORIZER,                        /* checks permissions (lib/cel/authorizer.h) */
     TT_EXPRESSION_OF_WEBHOOK,                        /* scope: matchConditions of a webhook */
     TT_EXPRESSION_PARAMS = TT_EXPRESSION_OF_WEBHOOK, /* the binding's parameters, or null */
     TT_EXPRESSION_OF_POLICY,                         /* scope: matchConditions of a policy */

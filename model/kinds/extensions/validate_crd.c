@@ -132,6 +132,20 @@ static void check_paths(struct rule_check *ctx, yyjson_mut_val *version,
     }
 }
 
+/* Reports whether the stored definition has `schema`, which may predate the cost limits. */
+static bool is_stored(const struct rule_check *ctx, yyjson_mut_val *schema)
+{
+    yyjson_mut_val *version;
+    size_t i, n;
+    yyjson_mut_arr_foreach(tt_json_mut_get(ctx->old, "spec.versions"), i, n, version)
+    {
+        if (tt_json_equal(tt_json_mut_get(version, "schema.openAPIV3Schema"), schema)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_version(struct rule_check *ctx, yyjson_mut_val *version,
                           const struct tt_field_path *path)
 {
@@ -144,6 +158,9 @@ static void check_version(struct rule_check *ctx, yyjson_mut_val *version,
         rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "", "Required value: schemas are required");
     } else {
         schema_check(ctx->causes, schema, &here);
+    }
+    if (tt_issues_total(ctx->causes) == 0 && !is_stored(ctx, schema)) {
+        schema_rules_estimate(ctx, schema, &here);
     }
 }
 
@@ -270,13 +287,6 @@ static struct tt_str find_unknown_format(yyjson_mut_val *val)
 void kinds_warn_crd(struct tt_issues *issues, yyjson_mut_val *root)
 {
     yyjson_mut_val *versions = tt_json_mut_get(root, "spec.versions");
-    struct tt_str rule = schema_rules_unenforced(versions);
-    if (rule.len > 0) {
-        tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
-                      "spec.versions: x-kubernetes-validations: this rule uses an unsupported "
-                      "function and is not enforced: %.*s",
-                      TT_STR_ARG(tt_str_head(rule, NAME_SIZE_MAX)));
-    }
     if (has_member(versions, "deprecationWarning")) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
                       "spec.versions: deprecationWarning: not supported yet: clients that use the "

@@ -145,7 +145,7 @@ static void invalid_expressions_are_rejected(void **state)
         {"1 +", "<input>:1:4: Syntax error: unexpected end"},
         {"1\n2", "<input>:2:1: Syntax error: unexpected input '2'"},
         {"subject == 1", "undeclared reference to 'subject'"},
-        {"timestamp('x') == 1", "undeclared reference to 'timestamp'"},
+        {"timestamp('x') == 1", "cannot convert the string to a timestamp"},
         {"[1, 1].transformMapEntry(i, v, {v: i})", "insert failed: key already exists"},
         {"[1].all(i, j == 1)", "undeclared reference to 'j'"},
         {"size(1, 2)", "found no matching overload for 'size'"},
@@ -219,36 +219,17 @@ static void result_type_is_inferred(void **state)
     }
 }
 
-/* Functions that Kubernetes has but tutti lacks are distinguished from unknown functions. */
-static void unsupported_and_unknown_functions_differ(void **state)
+static void unknown_functions_are_rejected(void **state)
 {
-    struct fixture *f = *state;
-    static const struct {
-        const char *text;
-        int code; /* result of compilation */
-    } cases[] = {
-        {"duration('1h') == 1", TT_ENOTFOUND},
-        {"sets.contains([1], [1])", TT_ENOTFOUND},
-        {"bytes('a') == b'a'", TT_ENOTFOUND},
-        {"optional.ofNonZeroValue('').hasValue()", TT_ENOTFOUND},
-        {"'abca'.indexOf('a', 1) == 3 && 'abca'.lastIndexOf('a', 2) == 0", TT_ENOTFOUND},
-        {"[2, 1].sort() == [1, 2]", TT_ENOTFOUND},
-        {"[2, 1].sortBy(i, -i) == [2, 1]", TT_ENOTFOUND},
-        {"{'a': 1}.all(k, k, true)", TT_EINVALID},
-        {"{'a': 1}.transformList(k, 1) == [1]", TT_EINVALID},
-        {"merge({}, {}) == {}", TT_EINVALID},
-        {"[?optional.none()].size() == 0", TT_ENOTFOUND},
-        {"duratoin('1h') == 1", TT_EINVALID},
-        {"optional.ofNothing('')", TT_EINVALID},
-        {"'abca'.indexOf('a', 1, 2) == 3", TT_EINVALID},
-        {"[1].filter(i, i, true)", TT_EINVALID},
+    static const char *const cases[][2] = {
+        {"{'a': 1}.all(k, k, true)", "duplicate variable name"},
+        {"{'a': 1}.transformList(k, 1) == [1]", "simple name"},
+        {"merge({}, {}) == {}", "undeclared reference to 'merge'"},
+        {"optional.ofNothing('')", "undeclared reference to 'optional.ofNothing'"},
+        {"'abca'.indexOf('a', 1, 2) == 3", "no matching overload for 'indexOf'"},
+        {"Pod{a: 1}", "undeclared reference to 'Pod'"},
     };
-    struct tt_cel_value value;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        if (eval(f, cases[i].text, &value) != cases[i].code) {
-            fail_msg("%s: %s", cases[i].text, tt_err_cause(&f->err));
-        }
-    }
+    assert_all_fail(*state, cases, sizeof cases / sizeof cases[0]);
 }
 
 static bool write_path(void *ctx, const struct tt_str *names_of_path, size_t count)
@@ -285,7 +266,7 @@ int main(void)
         cmocka_unit_test(invalid_expressions_are_rejected),
         cmocka_unit_test(evaluation_errors_are_reported),
         cmocka_unit_test(cost_and_recursion_are_limited),
-        cmocka_unit_test(unsupported_and_unknown_functions_differ),
+        cmocka_unit_test(unknown_functions_are_rejected),
         cmocka_unit_test(referenced_fields_are_listed),
         cmocka_unit_test(result_type_is_inferred),
     };

@@ -91,8 +91,7 @@ static void rules_hold_for_values_and_changes(void **state)
          "\"port\":4}]}",
          "spec.hosts[2].port: Invalid value: \"integer\": it stays"},
         {"", NULL, "{\"tags\":{\"a\":\"12\",\"b\":\"123\"}}", "spec.tags[b]: Invalid value: "},
-        /* Unsupported: skipped, with an earlier warning. */
-        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""},
+        {"{\"rule\":\"quantity(string(self.n)).sign() < 0\"}", NULL, "{\"n\":3}", "failed rule"},
     };
     struct tt_arena *arena = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -140,7 +139,6 @@ static void invalid_rules_are_rejected(void **state)
         const char *rules, *cause; /* for .spec; cause is "" if accepted */
     } cases[] = {
         {"{\"rule\":\"self.n == 1 && has(self.hosts)\"}", ""},
-        {"{\"rule\":\"duration(self.n) == 1\"}", ""},
         {"{\"rule\":\"self.n = 1\"}", "spec].x-kubernetes-validations[0].rule: Invalid value: "
                                       "\"self.n = 1\": compilation failed: ERROR: <input>:1:"},
         {"{\"rule\":\"self.m == 1\"}", "compilation failed: ERROR: undefined field 'm'"},

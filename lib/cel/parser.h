@@ -1,0 +1,52 @@
+/* The state of the parser (parse.c), and the resolution of names during parsing (resolve.c).
+ *
+ * Ownership: nodes live in the parser's arena.
+ * Thread: one.
+ * Errors: written to `err` with their position, in Kubernetes' wording. */
+#ifndef LIB_CEL_PARSER_H
+#define LIB_CEL_PARSER_H
+
+#include "lib/cel/library.h"
+#include "lib/cel/token.h"
+
+enum { TEXT_SIZE_MAX = 64 << 10 };
+
+/* The variable of a comprehension that is being parsed. */
+struct scope {
+    const struct scope *outer; /* NULL: the outermost loop */
+    struct tt_str name;        /* shadows outer and declared variables */
+    size_t slot;
+};
+struct parser {
+    struct cel_reader reader;             /* positioned after `token` */
+    struct cel_token token;               /* lookahead token */
+    struct tt_arena *arena;               /* holds the nodes */
+    const struct tt_cel_names *names;     /* declared variables */
+    const struct scope *scope;            /* NULL: outside any loop */
+    size_t loops;                         /* number of loop variables in scope */
+    bool has_library;                     /* the functions of library.h are available */
+    const struct cel_function *functions; /* additional functions; may be NULL */
+    uint64_t pattern_work;                /* spent on compiling patterns */
+    size_t slot_count;                    /* maximum number of slots in use at once */
+    unsigned depth;                       /* recursion depth */
+    struct tt_err *err;                   /* may be NULL */
+};
+
+int parser_fail_at(struct parser *p, size_t at, const char *reason, struct tt_str what);
+int parser_too_large(struct parser *p);
+bool parser_find_variable(const struct parser *p, struct tt_str name, size_t *ret_slot);
+/* Reports whether `name` is a type name, as in type(x) == string. */
+bool parser_is_type_name(struct tt_str name);
+int parser_undeclared(struct parser *p, size_t at, struct tt_str name);
+/* Resolves the overloads of `call`, whose arguments have already been parsed. */
+int parser_resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,
+                   struct cel_node *call);
+/* Resolves `call` to a library function, after its arguments have been parsed. */
+int parser_resolve_in_library(struct parser *p, size_t at,
+                              const struct cel_library_function *function, struct cel_node *call);
+/* Reports whether `name` is the first part of the qualified name of a function or a type. */
+bool parser_is_namespace(const struct parser *p, struct tt_str name);
+/* Decodes the escapes that Kubernetes uses for field names that are not CEL identifiers. */
+int parser_field_name(struct parser *p, const struct cel_token *token, struct tt_str *ret_field);
+
+#endif
