@@ -25,7 +25,19 @@ struct tt_store {
     struct tt_str marks[TT_MARK_COUNT];   /* static strings; "": changes are not scanned */
     struct tt_list listeners;             /* struct tt_store_listener */
     struct tt_store_reclaimer *reclaimer; /* borrowed; NULL: large versions are freed inline */
+    struct tt_audit_sink *audit_sink;     /* borrowed; may be NULL */
+    uint8_t audit_record[TT_AUDIT_RECORD_SIZE_MAX]; /* the one being encoded */
 };
+
+/* The effect of one operation of a transaction. */
+struct store_op_result {
+    uint64_t revision; /* 0: the operation changed nothing */
+    bool is_create;
+};
+/* Derives the audit records of `txn`, which was just applied, and advances the chains. `changes`
+ * has one entry per operation. */
+void store_audit_txn(struct tt_store *store, const struct tt_txn *txn,
+                     const struct store_op_result *changes);
 
 /* Sets the value of `key` and consumes the next revision. */
 void store_apply_put(struct tt_store *store, struct tt_str key, const struct tt_value *value);

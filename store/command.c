@@ -197,6 +197,7 @@ static void convert_txn(const Tt__Txn *txn, struct store_command *command)
         .impersonator = store_str(txn->impersonator),
         .verb = store_str(txn->verb),
         .request_id = store_str(txn->request_id),
+        .audit = store_str(txn->audit),
     };
 }
 
@@ -235,15 +236,12 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
     return 0;
 }
 
-/* Reports whether a command with edits declares the feature level for them, so that a member
- * without edit support cannot misinterpret it. */
+/* Reports whether a command declares the feature level that it needs, so that a member without
+ * support for it cannot misinterpret it. */
 static bool declares_feature_level(const struct store_command *command)
 {
-    bool has_edits = false;
-    for (size_t i = 0; command->body == STORE_BODY_TXN && i < command->txn.op_count; i++) {
-        has_edits |= command->txn.ops[i].kind == TT_OP_EDIT;
-    }
-    return !has_edits || command->feature_level >= STORE_FEATURE_LEVEL_EDITS;
+    return command->body != STORE_BODY_TXN ||
+           command->feature_level >= store_command_level(&command->txn);
 }
 
 int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uint32_t feature_level,
@@ -259,9 +257,10 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
         }
     }
     if (!declares_feature_level(ret_command)) {
-        return TT_FAIL(err, TT_ECORRUPT,
-                       "command contains an edit but declares feature level %" PRIu32,
-                       ret_command->feature_level);
+        return TT_FAIL(
+            err, TT_ECORRUPT,
+            "command contains an edit or audit events but declares feature level %" PRIu32,
+            ret_command->feature_level);
     }
     if (ret_command->feature_level > feature_level) {
         return TT_FAIL(err, TT_ECORRUPT, "command needs feature level %" PRIu32 ", have %" PRIu32,

@@ -27,6 +27,7 @@ enum {
     TXN_IMPERSONATOR = TT_WIRE_TAG(4, TT_WIRE_BYTES),
     TXN_VERB = TT_WIRE_TAG(5, TT_WIRE_BYTES),
     TXN_REQUEST_ID = TT_WIRE_TAG(6, TT_WIRE_BYTES),
+    TXN_AUDIT = TT_WIRE_TAG(7, TT_WIRE_BYTES),
     COMPACT_REVISION = TT_WIRE_TAG(1, TT_WIRE_VARINT),
     RAISE_LEVEL = TT_WIRE_TAG(1, TT_WIRE_VARINT),
     COMMAND_TIME = TT_WIRE_TAG(1, TT_WIRE_FIXED64),
@@ -141,7 +142,7 @@ static bool read_txn(struct tt_str bytes, struct store_command *command)
                                &txn->impersonator) &&
            tt_wire_maybe_bytes(&in, TXN_VERB, STORE_VERB_SIZE_MAX, &txn->verb) &&
            tt_wire_maybe_bytes(&in, TXN_REQUEST_ID, STORE_REQUEST_ID_SIZE_MAX, &txn->request_id) &&
-           tt_wire_done(&in);
+           tt_wire_maybe_bytes(&in, TXN_AUDIT, SIZE_MAX, &txn->audit) && tt_wire_done(&in);
 }
 
 /* Parses a message that has a single varint field. */
@@ -223,7 +224,7 @@ static size_t op_size(const struct tt_txn_op *op)
 static size_t txn_size(const struct tt_txn *txn)
 {
     size_t size = text_size(txn->actor) + text_size(txn->impersonator) + text_size(txn->verb) +
-                  text_size(txn->request_id);
+                  text_size(txn->request_id) + text_size(txn->audit);
     for (size_t i = 0; i < txn->compare_count; i++) {
         size += tt_wire_field_size(compare_size(&txn->compares[i]));
     }
@@ -233,10 +234,9 @@ static size_t txn_size(const struct tt_txn *txn)
     return size;
 }
 
-/* Returns the feature level that `txn` needs, or 0 if a new store's level suffices. */
-static uint32_t level_of(const struct tt_txn *txn)
+uint32_t store_command_level(const struct tt_txn *txn)
 {
-    uint32_t level = 0;
+    uint32_t level = txn->audit.len > 0 ? STORE_FEATURE_LEVEL_AUDIT : 0;
     for (size_t i = 0; i < txn->op_count && level == 0; i++) {
         level = txn->ops[i].kind == TT_OP_EDIT ? STORE_FEATURE_LEVEL_EDITS : 0;
     }
@@ -245,7 +245,7 @@ static uint32_t level_of(const struct tt_txn *txn)
 
 size_t store_command_size(const struct tt_txn *txn)
 {
-    return STAMP_SIZE + number_size(level_of(txn)) + tt_wire_field_size(txn_size(txn));
+    return STAMP_SIZE + number_size(store_command_level(txn)) + tt_wire_field_size(txn_size(txn));
 }
 
 static uint8_t *put_text(uint8_t *out, uint8_t tag, struct tt_str text)
@@ -282,7 +282,7 @@ void store_command_write(const struct tt_txn *txn, uint8_t *out, size_t size)
     const uint8_t *end = out + size;
     *out = COMMAND_TIME;
     tt_le64_put(out + 1, 0);
-    out = put_number(out + STAMP_SIZE, COMMAND_FEATURE_LEVEL, level_of(txn));
+    out = put_number(out + STAMP_SIZE, COMMAND_FEATURE_LEVEL, store_command_level(txn));
     out = tt_wire_put_number(out, COMMAND_TXN, txn_size(txn));
     for (size_t i = 0; i < txn->compare_count; i++) {
         const struct tt_compare *compare = &txn->compares[i];
@@ -298,5 +298,6 @@ void store_command_write(const struct tt_txn *txn, uint8_t *out, size_t size)
     out = put_text(out, TXN_IMPERSONATOR, txn->impersonator);
     out = put_text(out, TXN_VERB, txn->verb);
     out = put_text(out, TXN_REQUEST_ID, txn->request_id);
+    out = put_text(out, TXN_AUDIT, txn->audit);
     TT_ASSERT(out == end);
 }

@@ -35,6 +35,8 @@ bool store_command_read(struct tt_str bytes, struct store_command *ret_command) 
 /* Reports whether the value that `edit` produces (the kept head, the new bytes and the kept tail)
  * stays within TT_VALUE_SIZE_MAX. Does not read the stored value. */
 bool store_edit_fits(const struct tt_txn_op *edit);
+/* Returns the feature level that `txn` needs, or 0 if a new store's level suffices. */
+uint32_t store_command_level(const struct tt_txn *txn);
 /* Returns the encoded size of the command for `txn`, which must respect the limits of txn.h. */
 size_t store_command_size(const struct tt_txn *txn);
 /* Encodes `txn` into `out` as a protobuf Command with a zero timestamp. `size` must equal

@@ -17,6 +17,7 @@
 #include <pthread.h>
 
 #include "base/queue.h"
+#include "store/audit.h"
 #include "store/history.h"
 #include "store/store.h"
 
@@ -44,6 +45,7 @@ struct store_state {
     /* Revision of the newest change per marked prefix; not replicated. */
     uint64_t marked[TT_MARK_COUNT];
     uint32_t feature_level; /* highest level that commands may use; only increases */
+    struct tt_audit_head audit[TT_AUDIT_CHAIN_COUNT];
 };
 
 struct tt_version {

@@ -18,5 +18,6 @@ enum {
     STORE_RECORD_SIZE_TARGET = 64 << 10, /* a record is closed at this many bytes */
     STORE_RECORD_COUNT_MAX = 256         /* maximum rows per record */
 };
+enum { STORE_AUDIT_HEAD_SIZE = sizeof(uint64_t) + TT_AUDIT_HASH_SIZE };
 
 #endif

@@ -75,6 +75,16 @@ static int load_header(struct tt_snapshot_reader *reader, const Tt__SnapshotHead
                        "invalid compaction revision %" PRIu64 " for revision %" PRIu64,
                        head->compacted, head->revision);
     }
+    size_t chain_count =
+        head->feature_level >= STORE_FEATURE_LEVEL_AUDIT ? TT_AUDIT_CHAIN_COUNT : 0;
+    if (head->audit_heads.len != chain_count * STORE_AUDIT_HEAD_SIZE) {
+        return TT_FAIL(err, TT_ECORRUPT, "invalid audit chain heads");
+    }
+    for (size_t i = 0; i < chain_count; i++) {
+        const uint8_t *at = head->audit_heads.data + i * STORE_AUDIT_HEAD_SIZE;
+        reader->store->state.audit[i].count = tt_le64_get(at);
+        memcpy(reader->store->state.audit[i].hash, at + sizeof(uint64_t), TT_AUDIT_HASH_SIZE);
+    }
     reader->index = head->index;
     reader->revision = head->revision;
     reader->time_ms = head->time_ms;

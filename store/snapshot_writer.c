@@ -101,6 +101,13 @@ static int emit_header(struct tt_snapshot_writer *writer, struct tt_buf *out, st
     head.chain_hash = state->chain_hash;
     head.has_once_sequence = true;
     head.once_sequence = state->once_sequence;
+    uint8_t heads[TT_AUDIT_CHAIN_COUNT][STORE_AUDIT_HEAD_SIZE];
+    for (size_t i = 0; i < TT_AUDIT_CHAIN_COUNT; i++) {
+        tt_le64_put(heads[i], state->audit[i].count);
+        memcpy(heads[i] + sizeof(uint64_t), state->audit[i].hash, TT_AUDIT_HASH_SIZE);
+    }
+    head.has_audit_heads = state->feature_level >= STORE_FEATURE_LEVEL_AUDIT;
+    head.audit_heads = (ProtobufCBinaryData){sizeof heads, (uint8_t *)heads};
     record.head = &head;
     writer->phase = PHASE_ROWS;
     if (state->history.compacted > 0) { /* revision 0 has no rows */

@@ -251,8 +251,10 @@ static void apply_ops(struct tt_store *store, const struct tt_txn *txn, struct p
                       struct tt_apply_result *ret)
 {
     uint64_t before = store->state.history.revision;
+    struct store_op_result changes[TT_TXN_OPS_MAX];
     for (size_t i = 0; i < txn->op_count; i++) {
         const struct tt_txn_op *op = &txn->ops[i];
+        uint64_t revision = store->state.history.revision, row_count = store->state.rows.count;
         if (op->kind == TT_OP_DELETE) {
             (void)store_apply_delete(store, op->key); /* a missing key is a no-op */
         } else if (op->kind == TT_OP_EDIT) {
@@ -262,6 +264,11 @@ static void apply_ops(struct tt_store *store, const struct tt_txn *txn, struct p
         } else {
             store_apply_put(store, op->key, &op->value);
         }
+        changes[i].revision = store->state.history.revision > revision ? revision + 1 : 0;
+        changes[i].is_create = store->state.rows.count > row_count;
+    }
+    if (store->state.feature_level >= STORE_FEATURE_LEVEL_AUDIT) {
+        store_audit_txn(store, txn, changes);
     }
     if (store->state.history.revision > before) {
         ret->revision_first = before + 1;
@@ -444,6 +451,11 @@ uint64_t store_state_hash(const struct store_state *state)
     h = store_fold(h, state->history.compacted);
     h = store_fold(h, state->time_ms);
     h = store_fold(h, state->once_sequence);
+    for (size_t i = 0; i < TT_AUDIT_CHAIN_COUNT; i++) {
+        if (state->audit[i].count > 0) { /* builds without the chains must get the same hash */
+            h = store_fold(h, tt_le64_get(state->audit[i].hash));
+        }
+    }
     return store_fold(h, state->feature_level);
 }
 

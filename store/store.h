@@ -85,7 +85,7 @@ void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listene
 uint64_t tt_store_hash(const struct tt_store *store);
 /* Formats that older binaries cannot read are written only after the feature level has been raised
  * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
-enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
+enum { TT_FEATURE_LEVEL_MAX = 3 /* highest level that this build supports */ };
 uint32_t tt_store_feature_level(const struct tt_store *store);
 /* Encodes a store command that discards the change history up to and including `revision`. Applying
  * it has no effect if that revision is already compacted or in the future. */

@@ -47,6 +47,7 @@ struct tt_txn {
     struct tt_str impersonator;  /* empty unless impersonating */
     struct tt_str verb;          /* create, update, patch, delete, ...; for audit */
     struct tt_str request_id;    /* unique per actor; empty: no exactly-once retry */
+    struct tt_str audit;         /* encoded audit events (store/audit.h); may be empty */
 };
 /* Converts a put, in place, into an edit that carries only the changed bytes (borrowed from the
  * put's value), which shrinks the log and replication traffic. The transaction must contain

@@ -28,6 +28,7 @@
 struct api_dialect;
 struct api_feature;
 struct tt_api;
+struct tt_audit_log;
 struct tt_metric_store;
 struct tt_webhook_caller;
 struct tt_api_worker;
@@ -59,6 +60,7 @@ struct tt_api_config {
     const struct api_feature *const *features; /* NULL-terminated */
     const struct api_dialect *dialect;    /* protocol of the signed-request listeners; or NULL */
     struct tt_metric_store *metric_store; /* usage of pods and nodes; may be NULL */
+    struct tt_audit_log *audit_log;       /* for audit/reader.h; may be NULL */
     /* Appends the metrics of other components to /metrics. Runs on any worker. May be NULL. */
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
     void *metrics_ctx;

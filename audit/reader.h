@@ -1,0 +1,66 @@
+/* Searches and verifies this server's copy of the audit log (audit/log.h).
+ * Record IDs are equal on all members, so a search can continue on another server.
+ *
+ * Ownership: a visited record is valid only during the callback.
+ * Thread: any thread that may block, such as the pool's; calls may run concurrently.
+ * Errors: TT_ECORRUPT if a search meets a damaged segment; the errno of a failed read. */
+#ifndef AUDIT_READER_H
+#define AUDIT_READER_H
+
+#include "store/audit.h"
+
+struct tt_audit_log;
+enum { TT_AUDIT_PAGE_MAX = 5000, TT_AUDIT_PAGE_SIZE_MAX = 8 << 20, TT_AUDIT_PROBLEMS_MAX = 16 };
+
+/* A record matches if it meets every condition that is not empty or zero. */
+struct tt_audit_query {
+    struct tt_str user; /* the user, the impersonator or on_behalf_of */
+    struct tt_str verb;
+    struct tt_str group; /* as in keys: "core" for the core group */
+    struct tt_str resource;
+    struct tt_str ns;
+    struct tt_str name;
+    bool only_failed;   /* code >= 400 */
+    bool only_users;    /* not is_system */
+    uint64_t since_ms;  /* inclusive */
+    uint64_t until_ms;  /* exclusive */
+    uint64_t after_id;  /* exclusive */
+    uint64_t before_id; /* exclusive */
+    bool newest_first;
+    size_t limit; /* 0 or more than TT_AUDIT_PAGE_MAX: TT_AUDIT_PAGE_MAX */
+};
+struct tt_audit_page {
+    size_t count;  /* records visited; at most TT_AUDIT_PAGE_SIZE_MAX bytes of them */
+    bool has_more; /* the page is full, and further records may match */
+    /* The next page's before_id if newest_first, otherwise its after_id. To follow the log, repeat
+     * an oldest-first search with it; that reads no file if there is no new record. */
+    uint64_t next_id;
+    uint64_t last_id;   /* of the newest record in the log, matching or not */
+    bool is_incomplete; /* this server lacks records that it has yet to fetch from its peers */
+};
+/* Calls `visit` for one page of matching records, in order. Sees every record that the store had
+ * published before the call. */
+int tt_audit_search(struct tt_audit_log *log, const struct tt_audit_query *query,
+                    void (*visit)(void *ctx, const struct tt_audit_record *record), void *ctx,
+                    struct tt_audit_page *ret_page, struct tt_err *err) TT_MUST_USE;
+
+struct tt_audit_chain_report {
+    uint64_t first;            /* position of the oldest retained record; head.count + 1: none */
+    uint64_t verified_count;   /* records that were read and hashed */
+    struct tt_audit_head head; /* from the replicated state */
+};
+struct tt_audit_report {
+    struct tt_audit_chain_report chains[TT_AUDIT_CHAIN_COUNT];
+    size_t problem_count;                      /* 0: the log is intact */
+    char problems[TT_AUDIT_PROBLEMS_MAX][256]; /* the first ones; each names a file or records */
+};
+/* Returns "users", "system" or "overflow". */
+const char *tt_audit_chain_name(enum tt_audit_chain chain);
+/* Hashes every retained record and compares the chains with their heads in the replicated state.
+ * `expected` is NULL, or one head per chain from an old report (count 0: none), which the chains
+ * must still contain. An edited, truncated or reordered log is a problem in the report, not an
+ * error. Returns TT_EBUSY while another verification runs. */
+int tt_audit_verify(struct tt_audit_log *log, const struct tt_audit_head *expected,
+                    struct tt_audit_report *ret_report, struct tt_err *err) TT_MUST_USE;
+
+#endif
