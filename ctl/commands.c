@@ -56,6 +56,7 @@ struct table {
     X(NULL, ctl_pki_commands)                                                                      \
     X(NULL, ctl_identity_commands)                                                                 \
     X(NULL, ctl_join_commands)                                                                     \
+    X(NULL, ctl_rotate_commands)                                                                   \
     X(NULL, ctl_access_key_commands)                                                               \
     X("Client configuration", ctl_kubeconfig_commands)                                             \
     X(NULL, ctl_completion_commands)

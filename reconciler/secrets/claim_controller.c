@@ -23,6 +23,7 @@ struct claim_pass {
     struct tt_view current;  /* the lease in status.leaseName; item NULL: none */
     uint64_t revision;       /* pods created before it may use a previous credential */
     const char *awaited;     /* the first consumer that is not healthy yet; NULL: none */
+    bool is_revoking;        /* a previous lease still exists */
 };
 
 static int get(struct claim_pass *rec, const char *group, const char *plural, struct tt_str name,
@@ -56,7 +57,15 @@ static int report_failure(struct claim_pass *rec, const char *reason, struct tt_
     return write_status(rec, &ready, err);
 }
 
-/* Reports a write that admission rejected with `code`, and tries again later. */
+static bool set_rotated(struct claim_pass *rec, const char *reason, struct tt_str message)
+{
+    const struct tt_condition rotated = {
+        "Rotated", strcmp(reason, "Complete") == 0 ? "True" : "False", reason, message};
+    return tt_object_set_condition(&rec->object, &rotated, rec->pass->now_ms, false);
+}
+
+/* Reports a write that admission rejected with `code`, and tries again later. The claim stays Ready
+ * if only its next credential is affected. */
 static int report_rejection(struct claim_pass *rec, int code, struct tt_err *cause,
                             struct tt_err *err)
 {
@@ -64,14 +73,12 @@ static int report_rejection(struct claim_pass *rec, int code, struct tt_err *cau
         return TT_FAIL(err, code, "%s", tt_err_cause(cause));
     }
     tt_pass_requeue_after(rec->pass, BLOCKED_POLL_MS);
-    return report_failure(rec, "WriteFailed", tt_str_c(tt_err_cause(cause)), err);
-}
-
-static bool set_rotated(struct claim_pass *rec, const char *reason, struct tt_str message)
-{
-    const struct tt_condition rotated = {
-        "Rotated", strcmp(reason, "Complete") == 0 ? "True" : "False", reason, message};
-    return tt_object_set_condition(&rec->object, &rotated, rec->pass->now_ms, false);
+    struct tt_str message = tt_str_c(tt_err_cause(cause));
+    if (rec->current.item == NULL || rec->secret.item == NULL) {
+        return report_failure(rec, "WriteFailed", message, err);
+    }
+    return set_rotated(rec, "WriteFailed", message) ? write_status(rec, NULL, err)
+                                                    : TT_TOO_LARGE(err, "the claim status");
 }
 
 /* ---- leases ---- */
@@ -111,14 +118,17 @@ static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err
 static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_err *err)
 {
     struct claim_pass *rec = ctx;
-    return is_live_lease(rec, lease) && lease->item != rec->current.item
-               ? tt_pass_delete(rec->pass, lease, -1, err)
-               : TT_OK;
+    if (!credential_is_owned(lease, &rec->view) || lease->item == rec->current.item) {
+        return TT_OK;
+    }
+    rec->is_revoking = true;
+    return tt_view_is_deleting(lease) ? TT_OK : tt_pass_delete(rec->pass, lease, -1, err);
 }
 
 static struct tt_str rotation_of(const struct tt_view *view)
 {
-    return tt_json_str_of(yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), ROTATE));
+    yyjson_val *value = yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), ROTATE);
+    return value != NULL ? tt_json_str_of(value) : TT_STR("");
 }
 
 static bool is_issued(const struct tt_view *lease)
@@ -209,6 +219,7 @@ static int publish(struct claim_pass *rec, yyjson_val *data, struct tt_err *err)
     }
     bool ok =
         tt_json_set_str(object->doc, object->root, "status.leaseName", rec->newest.ref.name) &&
+        tt_json_set_str(object->doc, object->root, "status.rotation", rotation_of(&rec->newest)) &&
         credential_set_time(object, "status.rotateTime", rotate_ms(&rec->newest));
     (void)tt_json_remove_path(object->root, "status.secretRevision"); /* may be absent */
     if (ok && tt_view_str(&rec->view, "status.leaseName").len > 0) {
@@ -309,10 +320,12 @@ static int complete_rotation(struct claim_pass *rec, struct tt_err *err)
     }
     return tt_json_set(object->doc, object->root, "status.secretRevision",
                        yyjson_mut_uint(object->doc, rec->revision)) &&
-                   set_rotated(rec, rec->awaited != NULL ? "WaitingForConsumers" : "Complete",
-                               tt_str_c(rec->awaited != NULL
-                                            ? rec->awaited
-                                            : "all consumers use the current credential"))
+                   (rec->awaited != NULL
+                        ? set_rotated(rec, "WaitingForConsumers", tt_str_c(rec->awaited))
+                    : rec->is_revoking
+                        ? set_rotated(rec, "Revoking", TT_STR("revoking the previous leases"))
+                        : set_rotated(rec, "Complete",
+                                      TT_STR("all consumers use the current credential")))
                ? TT_OK
                : TT_TOO_LARGE(err, "the claim status");
 }

@@ -4,6 +4,7 @@
 There are no nodes: the test starts a pod by reading its Secret and reporting the pod as ready.
 """
 import base64
+import concurrent.futures
 import datetime
 import subprocess
 import sys
@@ -11,14 +12,16 @@ import tempfile
 import unittest
 
 from aws import Aws
-from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
+from cluster import HANG_S, SKIP, Cluster, Settings, run_tests, wait_for
 from postgres import ISSUER, Postgres, Proxy, skip_reason
 
 API = "/apis/secrets.tutti.dev/v1"
 SOURCES = f"{API}/credentialsources"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 PREFIXES = {"credentialclaims": API, "credentialleases": API, "deployments": "/apis/apps/v1",
-            "statefulsets": "/apis/apps/v1", "jobs": "/apis/batch/v1"}  # fmt: skip
+            "statefulsets": "/apis/apps/v1", "jobs": "/apis/batch/v1",
+            "stacks": "/apis/infra.tutti.dev/v1"}  # fmt: skip
+EPOCH = "1970-01-02T00:00:00.000000Z"
 
 
 def condition(found, kind="Ready"):
@@ -296,15 +299,56 @@ class Credentials(Base):
             (403,))["message"])
 
     def test_foreign_secrets_are_kept_and_leases_are_limited(self):
+        reasons = {"issuer": "SecretExists", "a": "Issued", "b": "TooManyLeases"}
+        self.create("secrets", "issuer", stringData={**ISSUER, "ca.crt": self.db.ca})
+        for name in reasons:  # before the source exists, so admission does not know the limit
+            self.request("credentialleases", name)
         self.database(maxLeasesPerNamespace=2)
+        self.create("credentialleases", "c", codes=(403,), spec={"sourceName": self.ns})
         self.request("credentialclaims", "issuer")
         self.wait_reason("credentialclaims", "issuer", "SecretExists")
-        for name, reason in (("issuer", "SecretExists"), ("a", "Issued"), ("b", "TooManyLeases")):
-            self.request("credentialleases", name)
+        for name, reason in reasons.items():
             self.wait_reason("credentialleases", name, reason)
         self.assertEqual(self.secret("issuer")["password"], ISSUER["password"])
         self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}", codes=(200, 202))
         self.wait_revoked()
+
+    def test_many_leases_expire_together(self):
+        count = 20 * Settings.rounds
+        self.database(self.db.port, maxLeasesPerNamespace=count)
+        for i in range(count):
+            self.request("credentialleases", f"l{i}")
+        wait_for("the users", lambda: len(self.db.users(self.ns)) == count, HANG_S, 0.5)
+        self.patch("credentialsources", self.ns, {"spec": {"ttl": "3s"}})
+        for i in range(count):
+            self.patch("credentialleases", f"l{i}", {"spec": {"renewTime": EPOCH}})
+        self.wait_revoked()
+
+    def test_stack_keeps_the_restart_and_rotate_waits_for_it(self):
+        self.database()
+        labels = {"app": "web"}
+        main = {"name": "main", "image": "none",
+                "envFrom": [{"secretRef": {"name": "${db.spec.secretName}"}}]}  # fmt: skip
+        self.create("stacks", "shop", spec={"resources": [
+            {"name": "db", "object": {
+                "apiVersion": "secrets.tutti.dev/v1", "kind": "CredentialClaim", "spec": {
+                    "sourceName": self.ns, "consumerRef": {"kind": "Deployment", "name": "web"}}}},
+            {"name": "web", "object": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {
+                "selector": {"matchLabels": labels},
+                "template": {"metadata": {"labels": labels}, "spec": {"containers": [main]}}}}}]})
+        wait_for("the Stack", lambda: self.start_pods() or condition(
+            self.get("stacks", "shop")).get("status") == "True")
+        old = self.secret("db")
+        self.cluster.ctl("rotate", "credentialclaim/db", "-n", self.ns, "--timeout=1s", code=7)
+        self.assertTrue(self.db.accepts(old))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            old = self.finish_rotation(old)
+            command = pool.submit(self.cluster.ctl, "rotate", "credentialclaim/db", "-n", self.ns)
+            wait_for("the command", lambda: self.start_pods() or command.done())
+            self.assertIn("rotated", command.result())
+        self.assertFalse(self.db.accepts(old))
+        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 3)
+        self.cluster.ctl("drift", "-n", self.ns)
 
     def test_source_reports_what_is_wrong(self):
         self.source(ISSUER, postgres={"host": "127.0.0.1", "port": self.db.port, "database": "shop",

@@ -1,7 +1,40 @@
-/* Rejects a CredentialClaim or CredentialLease whose source is not granted to its namespace. The
- * lease controller enforces the grant too, because a source can be created or changed later. */
+/* Rejects a CredentialClaim or CredentialLease whose source is not granted to its namespace, and a
+ * lease beyond the namespace's limit. The lease controller enforces both too, because a source can
+ * be created or changed later. */
 #include "model/kinds/secrets/credential.h"
 #include "api/admission/plugin.h"
+
+struct lease_count {
+    struct tt_str needle; /* the stored form of spec.sourceName */
+    int64_t room;
+};
+
+static int count_lease(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct lease_count *count = ctx;
+    (void)err; /* cannot fail */
+    count->room -= tt_str_find_str(item->value.bytes, count->needle) >= 0;
+    return TT_OK;
+}
+
+static int check_limit(struct tt_admission *admission, const struct tt_object *lease,
+                       yyjson_val *source, struct tt_err *err)
+{
+    const struct tt_object_ref prefix = {lease->kind->group, lease->kind->plural,
+                                         tt_object_namespace(lease), TT_STR("")};
+    struct tt_str name = tt_json_get_str(source, "metadata.name");
+    struct lease_count count = {
+        tt_str_c(tt_arena_printf(admission->arena, "\"sourceName\":\"%.*s\"", TT_STR_ARG(name))),
+        tt_json_get_i64(source, "spec.maxLeasesPerNamespace", 1)};
+    int r = admission_each(admission, &prefix, count_lease, &count, err);
+    if (r != TT_OK || count.room > 0) {
+        return r;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: the namespace has reached maxLeasesPerNamespace of "
+                   "CredentialSource %.*s; delete unused leases or raise the limit",
+                   admission_title(lease, admission->arena), TT_STR_ARG(name));
+}
 
 static int request_update(struct tt_admission *admission, struct tt_object *object,
                           const struct tt_object *old, struct tt_err *err)
@@ -16,8 +49,12 @@ static int request_update(struct tt_admission *admission, struct tt_object *obje
         return TT_OK;
     }
     int r = admission_find(admission, &ref, &source, err);
-    if (r != TT_OK || source == NULL || tt_credential_source_grants(source, ns)) {
+    if (r != TT_OK || source == NULL) {
         return r;
+    }
+    if (tt_credential_source_grants(source, ns)) {
+        bool is_lease = tt_str_eq_c(object->kind->plural, "credentialleases");
+        return is_lease ? check_limit(admission, object, source, err) : TT_OK;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: CredentialSource %.*s is not granted to namespace %.*s; add "

@@ -28,15 +28,17 @@ REQUESTS = 1000
 class Surge:
     """Starts the servers and the nodes. Call lan.enter() first."""
 
-    def __init__(self, servers=3, nodes=2):
+    def __init__(self, servers=3, nodes=2, options=()):
         self.stack = contextlib.ExitStack()
         self.counts = servers, nodes
+        self.options = options
         self.cluster = self.nodes = self.ctl = None
 
     def __enter__(self):
         with self.stack:
             net = self.stack.enter_context(lan.Lan())
-            self.cluster = self.stack.enter_context(Cluster(self.counts[0], address=lan.HUB))
+            self.cluster = self.stack.enter_context(
+                Cluster(self.counts[0], address=lan.HUB, options=self.options))
             self.ctl = Ctl(self.cluster, list(self.cluster.servers.values()))
             self.nodes = self.stack.enter_context(Nodes(self.cluster, self.counts[1], net))
             for name, node in self.nodes.items():
