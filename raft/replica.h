@@ -44,7 +44,10 @@ struct tt_replica_config {
     uint64_t known_index; /* index of the configuration that `known` is from */
     /* Called once, on any thread; must exit the process. */
     void (*fatal)(void *ctx, const struct tt_err *err);
-    void *ctx; /* passed to `fatal` */
+    /* Called on a pool thread before a snapshot replaces log entries, to make everything that was
+     * derived from them durable. An error fails the snapshot, which is retried. May be NULL. */
+    int (*before_snapshot)(void *ctx, struct tt_err *err);
+    void *ctx; /* passed to the callbacks */
 };
 
 struct tt_replica;

@@ -190,7 +190,12 @@ static void take_work(struct tt_work *work)
         tt_version_unref(job->version);
         job->version = tt_store_version(job->replica->store);
     }
-    job->code = write_file(job);
+    const struct tt_replica_config *config = &job->replica->config;
+    job->code =
+        config->before_snapshot != NULL ? config->before_snapshot(config->ctx, &job->err) : TT_OK;
+    if (job->code == TT_OK) {
+        job->code = write_file(job);
+    }
 }
 
 static void take_done(struct tt_work *work)

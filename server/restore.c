@@ -22,16 +22,17 @@
 #include "raft/node/node_store.h"
 #include "raft/storage/datadir.h"
 #include "raft/storage/snapshot_file.h"
+#include "server/audit.h"
 #include "server/offline.h"
 #include "store/pause.h"
 #include "store/store.h"
 #include "store/txn.h"
 
-enum { OPTION_COUNT = 6, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
+enum { OPTION_COUNT = 7, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
 
 struct restore {
     /* Options, borrowed from argv. */
-    const char *from, *data_dir, *name, *peer_address;
+    const char *from, *data_dir, *name, *peer_address, *audit_dir;
     uint64_t member_id; /* never 0 */
     bool help;
     uint64_t term;                       /* term of the new cluster's first snapshot */
@@ -53,6 +54,9 @@ static int parse(struct restore *restore, int argc, char **argv, struct tt_err *
          "Address at which other servers reach this server (required)"},
         {"member-id", 0, TT_OPTION_U64, &restore->member_id, "ID",
          "Member ID of the server (default: 1)"},
+        {"audit-dir", 0, TT_OPTION_STRING, &restore->audit_dir, "DIR",
+         "Copy of an old server's " SERVER_AUDIT_DIR " directory, from which the audit log is "
+         "restored (default: the log starts at the backup)"},
         {"help", 'h', TT_OPTION_FLAG, &restore->help, NULL, "Show this help"},
     };
     const struct tt_option_set set = {options, OPTION_COUNT};
@@ -177,7 +181,56 @@ static int load_store(struct restore *restore, struct tt_err *err)
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(restore->store);
     int r = feed_stream(reader, file, err);
     (void)fclose(file); /* opened read-only */
-    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : mark_restored(restore, err);
+    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : TT_OK;
+}
+
+/* ---- the audit log ---- */
+
+static void audit_failed(void *ctx, const struct tt_err *err)
+{
+    (void)ctx;
+    (void)fprintf(stderr, "%s\n", tt_err_cause(err));
+    _exit(tt_err_exit_code(err->code));
+}
+
+/* Imports the records up to the backup from --audit-dir. Without that option, starts the chains
+ * after them, so that they do not count as missing. */
+static int import_records(struct restore *restore, struct tt_audit_log *log, struct tt_err *err)
+{
+    struct tt_audit_gap gaps[TT_AUDIT_CHAIN_COUNT];
+    uint64_t starts[TT_AUDIT_CHAIN_COUNT] = {0};
+    size_t count = tt_audit_log_gaps(log, gaps, TT_AUDIT_CHAIN_COUNT);
+    for (size_t i = 0; restore->audit_dir != NULL && i < count; i++) {
+        int r = tt_audit_log_import_dir(log, &gaps[i], restore->audit_dir, err);
+        if (r == TT_ENOTFOUND && tt_path_exists(restore->audit_dir)) { /* expired since then */
+            (void)fprintf(stderr, "warning: %s, so the chain starts after it\n", tt_err_cause(err));
+            tt_err_init(err);
+        } else if (r != TT_OK) {
+            return TT_WRAP(err, r, "--audit-dir (try another server's copy, or omit the option)");
+        }
+    }
+    count = tt_audit_log_gaps(log, gaps, TT_AUDIT_CHAIN_COUNT);
+    for (size_t i = 0; i < count; i++) {
+        starts[gaps[i].chain] = gaps[i].end.count + 1;
+    }
+    return count > 0 ? apply(restore, tt_audit_start_command(starts), err) : TT_OK;
+}
+
+/* Creates the audit log, which also records the restore itself. */
+static int restore_with_audit(struct restore *restore, struct tt_err *err)
+{
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s/" SERVER_AUDIT_DIR, restore->staging_dir);
+    const struct tt_audit_config config = {
+        .dir = dir, .store = restore->store, .size_max = UINT64_MAX, .fatal = audit_failed};
+    TT_AUTO(tt_audit_log) log = NULL;
+    int r = tt_audit_log_new(&config, &log, err);
+    if (r == TT_OK) {
+        r = import_records(restore, log, err);
+    }
+    if (r == TT_OK) {
+        r = mark_restored(restore, err);
+    }
+    return r == TT_OK ? tt_audit_log_sync(log, err) : r;
 }
 
 /* ---- the member ---- */
@@ -264,6 +317,9 @@ static int build(struct restore *restore, struct tt_err *err)
     int r = tt_datadir_open(tt_disk_system(), restore->staging_dir, true, &datadir, err);
     if (r == TT_OK) {
         r = tt_datadir_bootstrap(datadir, &bootstrap, err);
+    }
+    if (r == TT_OK) {
+        r = restore_with_audit(restore, err);
     }
     if (r == TT_OK) {
         r = write_snapshot(restore, datadir, &handle, err);

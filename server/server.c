@@ -26,6 +26,7 @@
 #include "lib/tls/stream.h"
 #include "model/metrics/store.h"
 #include "raft/replica.h"
+#include "server/audit.h"
 #include "server/backup/schedule.h"
 #include "server/ca.h"
 #include "server/clock_skew.h"
@@ -83,6 +84,7 @@ struct server {
     struct server_crashes *crashes;             /* owned */
     struct server_state_metrics *state_metrics; /* owned */
     struct tt_metric_store *metric_store;       /* owned */
+    struct server_audit *audit;                 /* owned */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
@@ -195,6 +197,11 @@ static bool is_new_joiner(const struct server_options *o)
            !tt_path_exists(member);
 }
 
+static int sync_audit_log(void *ctx, struct tt_err *err)
+{
+    return tt_audit_log_sync(server_audit_log(((struct server *)ctx)->audit), err);
+}
+
 static int open_replica(struct server *server, struct tt_err *err)
 {
     const struct server_options *o = &server->options;
@@ -227,8 +234,11 @@ static int open_replica(struct server *server, struct tt_err *err)
                                              .known_count = join.member_count,
                                              .known_index = join.config_index,
                                              .fatal = fatal,
+                                             .before_snapshot = sync_audit_log,
                                              .ctx = server};
-    return tt_replica_new(&config, &server->replica, err);
+    int r = tt_replica_new(&config, &server->replica, err);
+    const struct server_audit_config audit = {o, server->replica, fatal};
+    return r != TT_OK ? r : server_audit_new(&audit, &server->audit, err);
 }
 
 /* Adds an API thread that listens on `ip`, or on the listen addresses if `ip` is NULL. */
@@ -295,6 +305,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
                   server->reconcilers.disabled_count);
     server_limits_write_metrics(tt_replica_store(server->replica), buf);
+    server_audit_write_metrics(server->audit, buf);
     server_backups_write_metrics(server->backups, buf);
     server_skew_write_metrics(server->skew, buf);
     uint64_t end_s = 0;
@@ -374,6 +385,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .features = tt_api_features,
         .dialect = &tt_states_dialect,
         .metric_store = server->metric_store,
+        .audit_log = server_audit_log(server->audit),
         .write_metrics = write_metrics,
         .metrics_ctx = server};
     int r = check_ports(&server->options, err);
@@ -556,6 +568,7 @@ static void tick_fired(struct tt_timer *timer)
     rediscover_members(server);
     server_skew_tick(server->skew);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
+    server_audit_tick(server->audit, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
     server_state_metrics_tick(server->state_metrics);
     tt_metric_store_tick(server->metric_store);
@@ -734,6 +747,7 @@ void server_free(struct server *server)
     tt_api_free(server->api);
     server_state_metrics_free(server->state_metrics);
     tt_webhook_caller_free(server->webhooks);
+    server_audit_free(server->audit);
     tt_replica_free(server->replica);
     tt_cell_free(server->ca_bundle);
     tt_metric_store_free(server->metric_store);

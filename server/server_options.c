@@ -6,8 +6,9 @@
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 44, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 47, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 enum { BACKUP_OPTION_COUNT = 8, PROVIDER_OPTION_COUNT = 7 }; /* included in OPTION_COUNT */
+enum { AUDIT_OPTION_COUNT = 3, AUDIT_DAYS_MAX = 36500 };
 
 /* Inserts the backup options before the command-only ones, which must remain last. */
 static void insert_backup_rows(struct backup_options *o, struct tt_option table[OPTION_COUNT])
@@ -61,6 +62,24 @@ static void insert_provider_rows(struct server_options *o, struct tt_option tabl
     struct tt_option *rows =
         table + OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT - COMMAND_ONLY;
     memmove(rows + PROVIDER_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
+    memcpy(rows, options, sizeof options);
+}
+
+/* Inserts the audit options before the command-only ones. */
+static void insert_audit_rows(struct server_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[AUDIT_OPTION_COUNT] = {
+        {"audit-retention", 0, TT_OPTION_U64, &o->audit_retention_days, "DAYS",
+         "Days to keep the audit records of users (default: 400)"},
+        {"audit-system-retention", 0, TT_OPTION_U64, &o->audit_system_retention_days, "DAYS",
+         "Days to keep the audit records of servers, nodes and sites (default: 7)"},
+        {"audit-max-size", 0, TT_OPTION_STRING, &o->audit_max_size, "SIZE",
+         "Disk space for the audit log; see docs/ops/audit-log.md (default: a quarter of the "
+         "data directory's file system, at most 16Gi)"},
+    };
+    struct tt_option *rows = table + OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
+                             AUDIT_OPTION_COUNT - COMMAND_ONLY;
+    memmove(rows + AUDIT_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
     memcpy(rows, options, sizeof options);
 }
 
@@ -123,10 +142,12 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Configuration file with \"name = value\" lines; command-line options take precedence"},
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
-    _Static_assert(sizeof options ==
-                       (OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT) * sizeof *table,
+    _Static_assert(sizeof options == (OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
+                                      AUDIT_OPTION_COUNT) *
+                                         sizeof *table,
                    "count");
     memcpy(table, options, sizeof options);
+    insert_audit_rows(o, table);
     insert_provider_rows(o, table);
     insert_backup_rows(&o->backup, table);
 }
@@ -165,6 +186,21 @@ static int parse_sandbox(struct server_options *o, struct tt_err *err)
                : TT_FAIL(err, TT_EBADREQUEST, "--provider-sandbox must be required or best-effort");
 }
 
+static int parse_audit(struct server_options *o, struct tt_err *err)
+{
+    if (!parse_size(o->audit_max_size, &o->audit_size_max)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--audit-max-size must be a size of at least 1Mi, such as 50Gi");
+    }
+    return o->audit_retention_days > 0 && o->audit_retention_days <= AUDIT_DAYS_MAX &&
+                   o->audit_system_retention_days > 0 &&
+                   o->audit_system_retention_days <= AUDIT_DAYS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST,
+                         "--audit-retention and --audit-system-retention must be 1 to %d days",
+                         AUDIT_DAYS_MAX);
+}
+
 static int parse_values(struct server_options *o, struct tt_err *err)
 {
     if (!parse_size(o->store_limit, &o->store_limits.total) ||
@@ -183,6 +219,9 @@ static int parse_values(struct server_options *o, struct tt_err *err)
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     int r = parse_sandbox(o, err);
+    if (r == TT_OK) {
+        r = parse_audit(o, err);
+    }
     if (r == TT_OK) {
         r = tt_install_options_check(&o->install, err);
     }
@@ -279,6 +318,8 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
                                .provider_sandbox = "required",
                                .controllers = "*",
                                .backup.retention = 28,
+                               .audit_retention_days = 400,
+                               .audit_system_retention_days = 7,
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -36,13 +36,15 @@ struct server_options {
     const char *controllers;           /* comma-separated: *, none, NAME or -NAME */
     const char *store_limit;           /* a size, or NULL; parsed into `store_limits` */
     const char *namespace_store_limit; /* likewise */
-    const char *log_level;             /* parsed into `level` */
-    uint64_t api_threads;              /* 0: one per core */
-    uint64_t member_id;                /* from --bootstrap; assigned by the cluster on join */
-    const char *join;                  /* https URLs of a running cluster to join */
-    struct backup_options backup;      /* --backup-* */
-    struct tt_option_file config;      /* its text is freed by server_options_fini */
-    bool help;                         /* --help; no other field is valid */
+    const char *audit_max_size;        /* a size, or NULL; parsed into `audit_size_max` */
+    uint64_t audit_retention_days, audit_system_retention_days;
+    const char *log_level;        /* parsed into `level` */
+    uint64_t api_threads;         /* 0: one per core */
+    uint64_t member_id;           /* from --bootstrap; assigned by the cluster on join */
+    const char *join;             /* https URLs of a running cluster to join */
+    struct backup_options backup; /* --backup-* */
+    struct tt_option_file config; /* its text is freed by server_options_fini */
+    bool help;                    /* --help; no other field is valid */
     /* Derived from the options above. */
     char api_host[TT_ADDRESS_SIZE], peer_host[TT_ADDRESS_SIZE], workflow_host[TT_ADDRESS_SIZE];
     uint16_t api_port, peer_port, workflow_port; /* parsed from the listen addresses */
@@ -50,6 +52,7 @@ struct server_options {
     size_t initial_count;                        /* 0 without --bootstrap */
     struct tt_cidr pods;                         /* IP range for pods */
     struct tt_store_limits store_limits;         /* 0: derived from the memory */
+    uint64_t audit_size_max;                     /* 0: derived from the disk */
     struct tt_sandbox sandbox;                   /* confines providers */
     struct tt_install_options install;           /* of Terraform providers */
     enum tt_log_level level;

@@ -12,6 +12,12 @@
 #include "store/lineage.h"
 #include "store/once.h"
 
+/* The effect of one operation of a transaction. */
+struct store_op_result {
+    uint64_t revision; /* 0: the operation changed nothing */
+    bool is_create;
+};
+
 struct tt_store {
     struct store_slot slot; /* the published version; the only member that other threads access */
     struct store_lineage *lineage;   /* shared with the versions; freed with the last one */
@@ -20,8 +26,9 @@ struct tt_store {
     struct store_once *once;         /* owned; index over state.onces */
     struct store_usage *usage;       /* owned; the pointer never changes */
     struct store_decoder decoder;
-    struct store_command command;         /* the one being applied */
-    bool dirty;                           /* changed since the last publish */
+    struct store_command command;                      /* the one being applied */
+    struct store_op_result op_results[TT_TXN_OPS_MAX]; /* of `command` */
+    bool dirty;                                        /* changed since the last publish */
     struct tt_str marks[TT_MARK_COUNT];   /* static strings; "": changes are not scanned */
     struct tt_list listeners;             /* struct tt_store_listener */
     struct tt_store_reclaimer *reclaimer; /* borrowed; NULL: large versions are freed inline */
@@ -29,11 +36,6 @@ struct tt_store {
     uint8_t audit_record[TT_AUDIT_RECORD_SIZE_MAX]; /* the one being encoded */
 };
 
-/* The effect of one operation of a transaction. */
-struct store_op_result {
-    uint64_t revision; /* 0: the operation changed nothing */
-    bool is_create;
-};
 /* Derives the audit records of `txn`, which was just applied, and advances the chains. `changes`
  * has one entry per operation. */
 void store_audit_txn(struct tt_store *store, const struct tt_txn *txn,

@@ -251,7 +251,7 @@ static void apply_ops(struct tt_store *store, const struct tt_txn *txn, struct p
                       struct tt_apply_result *ret)
 {
     uint64_t before = store->state.history.revision;
-    struct store_op_result changes[TT_TXN_OPS_MAX];
+    struct store_op_result *changes = store->op_results;
     for (size_t i = 0; i < txn->op_count; i++) {
         const struct tt_txn_op *op = &txn->ops[i];
         uint64_t revision = store->state.history.revision, row_count = store->state.rows.count;

@@ -23,7 +23,7 @@ dev_bench() {
     need build run test bench
     source tools/build.sh
     dev_build
-    build_targets release bench_load bench_agents
+    build_targets release bench_load bench_agents bench_audit_bench
     mkdir -p build/bench
     exec python3 "tests/bench/bench_$name.py" "$@"
 }

@@ -9,6 +9,7 @@ function(tt_bench name)
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/bench)
 endfunction()
 
+tt_bench(audit_bench DEPS audit store base)
 tt_bench(http_bench DEPS lib/http)
 tt_bench(json_bench DEPS model lib/json base)
 tt_bench(rbac_bench DEPS api/auth model store base)

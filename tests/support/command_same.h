@@ -20,7 +20,8 @@ static inline bool same_txn(const struct tt_txn *a, const struct tt_txn *b)
 {
     bool same = a->compare_count == b->compare_count && a->op_count == b->op_count &&
                 tt_str_eq(a->actor, b->actor) && tt_str_eq(a->impersonator, b->impersonator) &&
-                tt_str_eq(a->verb, b->verb) && tt_str_eq(a->request_id, b->request_id);
+                tt_str_eq(a->verb, b->verb) && tt_str_eq(a->request_id, b->request_id) &&
+                tt_str_eq(a->audit, b->audit);
     for (size_t i = 0; same && i < a->compare_count; i++) {
         same = tt_str_eq(a->compares[i].key, b->compares[i].key) &&
                a->compares[i].mod_revision == b->compares[i].mod_revision;

@@ -146,6 +146,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} rejects new objects: its disk is nearly full."
+      - alert: TuttiAuditLogOverflow
+        expr: max by (job) (increase(tutti_audit_records_total{chain="overflow"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A tenant of {{ $labels.job }} exceeds its share of the audit log."
+      - alert: TuttiAuditRecordsMissing
+        expr: tutti_audit_missing_records > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks audit records and cannot fetch them."
       - alert: TuttiStoreFilling
         expr: max by (job) (tutti_store_usage_bytes / tutti_store_limit_bytes) > 0.8
         for: 5m

@@ -72,6 +72,8 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/cluster/pause", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/cluster/effects", TT_HTTP_GET, "A"},
     {"/tutti/v1/cluster/resume", TT_HTTP_POST, "A"},
+    {"/tutti/v1/cluster/audit-segments/*", TT_HTTP_GET,
+     "rAs"}, /* the handler admits only servers */
     {"/tutti/v1/cluster/backup", TT_HTTP_GET, "A"},
 };
 
