@@ -54,26 +54,96 @@ static int add_key(struct writer *writer, struct tt_str key, yyjson_val *value, 
                : TT_FAIL(err, TT_EINVALID, "the data is too large");
 }
 
+/* Returns the value that a string holds as JSON, or NULL. Returns any other value unchanged. */
+static yyjson_val *parsed(const struct writer *writer, yyjson_val *value)
+{
+    yyjson_doc *doc = NULL;
+    if (!yyjson_is_str(value)) {
+        return value;
+    }
+    int r = tt_json_read_strict(writer->res->pass->arena, tt_json_str_of(value), &doc, NULL);
+    return r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+}
+
+/* Returns the value at `path`, which may continue into a string that holds JSON, or NULL. */
+static yyjson_val *value_at(const struct writer *writer, yyjson_val *value, struct tt_str path)
+{
+    while (value != NULL && path.len > 0) {
+        struct tt_str member;
+        uint64_t index = 0;
+        if (!tt_path_next(&path, &member)) {
+            return NULL;
+        }
+        value = parsed(writer, value);
+        value = yyjson_is_arr(value) && tt_str_to_u64(member, &index)
+                    ? yyjson_arr_get(value, (size_t)index)
+                    : yyjson_obj_getn(value, member.ptr, member.len);
+    }
+    return yyjson_is_null(value) ? NULL : value;
+}
+
+static int find(const struct writer *writer, struct tt_str path, yyjson_val **ret_value,
+                struct tt_err *err)
+{
+    yyjson_val *value = value_at(writer, writer->sensitive, path);
+    *ret_value = value != NULL ? value : value_at(writer, writer->visible, path);
+    if (*ret_value == NULL || path.len == 0) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "the attribute \"%.*s\" is unknown, unset or read from a Secret",
+                       TT_STR_ARG(tt_utf8_head(path, 100)));
+    }
+    return TT_OK;
+}
+
+static int add_members(struct writer *writer, yyjson_val *object, struct tt_err *err)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+    yyjson_obj_foreach(object, i, n, key, value)
+    {
+        int r = yyjson_is_null(value) ? TT_OK : add_key(writer, tt_json_str_of(key), value, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+static int extract(struct writer *writer, struct tt_str path, struct tt_err *err)
+{
+    yyjson_val *value = NULL;
+    int r = find(writer, path, &value, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    value = parsed(writer, value);
+    if (yyjson_obj_size(value) == 0) { /* a provider may report a deleted secret as empty */
+        return TT_FAIL(err, TT_EINVALID, "the attribute \"%.*s\" is empty or not a JSON object",
+                       TT_STR_ARG(tt_utf8_head(path, 100)));
+    }
+    return add_members(writer, value, err);
+}
+
 static int build_data(struct writer *writer, struct tt_err *err)
 {
-    yyjson_val *keys = tt_json_get(writer->res->view.root, REF ".keys"), *key, *item;
+    yyjson_val *keys = tt_json_get(writer->res->view.root, REF ".keys"), *key, *path, *value;
+    struct tt_str extracted = tt_view_str(&writer->res->view, REF ".extract");
     size_t i, n;
-    if (keys == NULL && writer->sensitive == NULL) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "the resource has no sensitive attributes; select others with " REF ".keys");
+    if (keys == NULL && extracted.len == 0) {
+        return writer->sensitive != NULL
+                   ? add_members(writer, writer->sensitive, err)
+                   : TT_FAIL(err, TT_EINVALID,
+                             "the resource has no sensitive attributes; select others with " REF
+                             ".keys");
     }
-    yyjson_obj_foreach(keys != NULL ? keys : writer->sensitive, i, n, key, item)
+    int r = extracted.len > 0 ? extract(writer, extracted, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_obj_foreach(keys, i, n, key, path)
     {
-        struct tt_str path = tt_json_str_of(keys != NULL ? item : key);
-        yyjson_val *value = tt_path_value(writer->sensitive, path);
-        value = value != NULL ? value : tt_path_value(writer->visible, path);
-        if (value == NULL || path.len == 0) {
-            return TT_FAIL(err, TT_EINVALID,
-                           "the attribute \"%.*s\" is unknown, unset or read from a Secret",
-                           TT_STR_ARG(tt_utf8_head(path, 100)));
-        }
-        int r = add_key(writer, tt_json_str_of(key), value, err);
-        if (r != TT_OK) {
+        if ((r = find(writer, tt_json_str_of(path), &value, err)) != TT_OK ||
+            (r = add_key(writer, tt_json_str_of(key), value, err)) != TT_OK) {
             return r;
         }
     }

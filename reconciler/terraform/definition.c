@@ -152,9 +152,11 @@ static const char connection_text[] =
     "{\"type\": \"object\", \"description\": \"Secret in the same namespace to which attributes "
     "are written. The object owns it.\", \"required\": [\"name\"], \"properties\": {\"name\": "
     "{\"type\": \"string\", \"minLength\": 1, \"maxLength\": 253, \"description\": \"Name of the "
+    "Secret.\"},\"extract\": {\"type\": \"string\", \"minLength\": 1, \"description\": \"Path of "
+    "an attribute that is an object, or a JSON object as text. Each member becomes a key of the "
     "Secret.\"},\"keys\": {\"type\": \"object\", \"maxProperties\": 64, \"description\": \"Path of "
-    "the attribute for each key of the Secret. Defaults to all sensitive attributes, under their "
-    "own names.\", \"additionalProperties\": {\"type\": \"string\"}}}}";
+    "the attribute for each key of the Secret. Without keys and extract, all sensitive attributes "
+    "are written under their own names.\", \"additionalProperties\": {\"type\": \"string\"}}}}";
 static const char managed_text[] =
     "{\"import\": {\"type\": \"string\", \"description\": \"ID of an existing resource to "
     "import, in the format given under Import in the provider's "

@@ -20,7 +20,7 @@ from cluster import ROOT
 
 VERSIONS = {"aws": "6.46.0", "azurerm": "4.74.0", "google": "7.33.0", "kubernetes": "3.1.0",
             "local": "2.9.0", "postgresql": "1.26.0", "random": "3.9.0",
-            "tls": "4.3.0"}  # fmt: skip
+            "tls": "4.3.0", "vault": "5.9.0"}  # fmt: skip
 CACHE = os.path.join(ROOT, ".cache", "terraform", "providers")
 INSTALL_S = 1800  # detects hangs only
 
