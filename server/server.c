@@ -16,6 +16,7 @@
 
 #include "api/routes/features.h"
 #include "api/stepfunctions/states.h"
+#include "api/vault/vault.h"
 #include "api/webhook/caller.h"
 #include "base/file.h"
 #include "base/intmath.h"
@@ -384,6 +385,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .cluster_name = server->cluster,
         .features = tt_api_features,
         .dialect = &tt_states_dialect,
+        .path_dialect = &tt_vault_dialect,
         .metric_store = server->metric_store,
         .audit_log = server_audit_log(server->audit),
         .write_metrics = write_metrics,

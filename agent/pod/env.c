@@ -4,6 +4,7 @@
 
 #include "agent/pod/expand.h"
 #include "agent/pod/resource_field.h"
+#include "model/kinds/core/secret_versions.h"
 #include "model/kinds/core/service_range.h"
 
 enum { API_PORT = 443 /* of the "kubernetes" Service */ };
@@ -163,6 +164,9 @@ static int add_all(struct resolver *resolver, yyjson_val *source, struct tt_err 
     }
     yyjson_obj_foreach(yyjson_obj_get(object, "data"), index, count, key, value)
     {
+        if (is_secret && yyjson_equals_str(key, TT_SECRET_VERSIONS_KEY)) {
+            continue;
+        }
         const char *name =
             tt_arena_printf(resolver->arena, "%.*s%s", TT_STR_ARG(prefix), yyjson_get_str(key));
         const char *text = decode(resolver, tt_json_str_of(value), is_secret);

@@ -4,6 +4,7 @@
 #include "agent/pod/resource_field.h"
 #include "base/buf.h"
 #include "lib/json/json.h"
+#include "model/kinds/core/secret_versions.h"
 
 enum { FILE_MODE = 0644, GROUP_READS = 0040 };
 
@@ -92,6 +93,9 @@ static int add_map(struct collector *collector, yyjson_val *map, bool is_base64,
     yyjson_obj_foreach(map, index, count, key, value)
     {
         struct tt_str bytes;
+        if (is_base64 && yyjson_equals_str(key, TT_SECRET_VERSIONS_KEY)) {
+            continue;
+        }
         int r = bytes_of(collector, tt_json_str_of(value), is_base64, &bytes, err);
         if (r == TT_OK) {
             r = add_file(collector, tt_json_str_of(key), bytes, collector->mode, err);

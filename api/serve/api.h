@@ -58,9 +58,10 @@ struct tt_api_config {
     const char *version;                /* of this build, for /version and metrics */
     const char *cluster_name;           /* the trust domain of identities */
     const struct api_feature *const *features; /* NULL-terminated */
-    const struct api_dialect *dialect;    /* protocol of the signed-request listeners; or NULL */
-    struct tt_metric_store *metric_store; /* usage of pods and nodes; may be NULL */
-    struct tt_audit_log *audit_log;       /* for audit/reader.h; may be NULL */
+    const struct api_dialect *dialect;      /* protocol of the signed-request listeners; or NULL */
+    const struct api_dialect *path_dialect; /* protocol below a path prefix; or NULL */
+    struct tt_metric_store *metric_store;   /* usage of pods and nodes; may be NULL */
+    struct tt_audit_log *audit_log;         /* for audit/reader.h; may be NULL */
     /* Appends the metrics of other components to /metrics. Runs on any worker. May be NULL. */
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
     void *metrics_ctx;

@@ -12,6 +12,7 @@
 
 #include <openssl/evp.h>
 
+#include "api/auth/login_token.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 
@@ -133,6 +134,9 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
     if (r == TT_OK) {
         r = tt_account_token_read(arena, keys, text, wall_ms, ret_token, err);
     }
+    if (r == TT_OK) {
+        r = tt_login_token_check(version, ret_token, &worker->key, err);
+    }
     const struct tt_token_source source = {version, config->sealer, objects, wall_ms};
     return r ? r : tt_token_check_cached(&source, worker->bearers.objects, ret_token, err);
 }
@@ -151,6 +155,10 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
     }
     if (wall_ms >= bearer->subject.expires_ms) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token has expired");
+    }
+    r = tt_login_token_check(version, &bearer->token, &worker->key, err);
+    if (r != TT_OK) {
+        return r;
     }
     uint64_t stamp =
         tt_u64_max(tt_token_stamp(version, &bearer->token), worker->bearers.keys_revision);

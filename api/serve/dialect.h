@@ -1,9 +1,10 @@
-/* A dialect is another protocol, served on its own listener to clients that sign their requests.
+/* A dialect is another protocol. It is served on its own listener to clients that sign their
+ * requests, or below a path prefix of the API's listener with the API's authentication.
  *
  * It translates each request into one or more resource requests, and translates their responses
  * back. Authorization, admission and retries therefore work the same for all clients.
  *
- *   signed request → begin → api_subrequest → on_response → ... → api_dialect_respond
+ *   request → begin → api_subrequest → on_response → ... → api_dialect_respond
  *
  * Ownership: dialects are constants. Per-request state is kept in rq->dialect_op.
  * Thread: the worker's.
@@ -20,6 +21,9 @@ struct api_dialect {
      * `begin`. It must send another subrequest or respond to the client. `body` is in the arena. */
     void (*on_response)(struct api_request *rq, int http_status, struct tt_str body);
     void (*free)(void *state); /* frees the worker's dialect_state */
+    const char *prefix;        /* of its paths; NULL if it has its own listener */
+    /* Reports whether the request ignores its token. Set it only with `prefix`. */
+    bool (*is_public)(const struct tt_http_request *http);
 };
 
 /* Serves `http` as an internal API request with the identity of `rq`, and passes the response or

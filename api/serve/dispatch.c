@@ -289,10 +289,12 @@ int api_serve(struct api_request *rq, struct tt_err *err)
 
 static int begin_admitted(struct api_request *rq, struct tt_err *err)
 {
+    if (!rq->dialect || rq->dialect->prefix) {
+        api_name_register(rq->worker, tt_http_peer(rq->ex));
+    }
     if (rq->dialect) {
         return rq->dialect->begin(rq, err);
     }
-    api_name_register(rq->worker, tt_http_peer(rq->ex));
     int r = api_impersonate(rq, err);
     return r ? r : api_serve(rq, err);
 }

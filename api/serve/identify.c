@@ -9,13 +9,14 @@
 
 int api_identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    if (rq->dialect) {
+    if (rq->dialect && !rq->dialect->prefix) {
         int r = api_signature_identify(rq, version, err);
         rq->uses_rbac = r == TT_OK;
         return r;
     }
     const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
-    bool has_token = rq->http->authorization.len > 0;
+    bool has_token =
+        rq->http->authorization.len > 0 && !(rq->dialect && rq->dialect->is_public(rq->http));
     if (!peer && has_token) {
         int r = api_bearer_identify(rq, version, err);
         rq->uses_rbac = r == TT_OK && tt_auth_uses_rbac(&rq->subject);

@@ -1,4 +1,5 @@
 /* Begins and ends a request, and defines the legal transitions between its states. */
+#include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 
 static bool request_invariant(const struct tt_sm *sm, uint32_t state)
@@ -36,6 +37,17 @@ static const struct tt_sm_state request_states[API_STATE_COUNT] = {
 static const struct tt_sm_def request_sm = {"api_request", request_states, API_STATE_COUNT,
                                             request_invariant};
 
+static const struct api_dialect *dialect_of(const struct tt_api_worker *worker,
+                                            struct tt_http_exchange *ex)
+{
+    const struct api_dialect *by_path = worker->api->config.path_dialect;
+    if (tt_http_exchange_server(ex) == worker->signed_server) {
+        return worker->api->config.dialect;
+    }
+    return by_path && tt_str_starts(tt_http_request(ex)->path, tt_str_c(by_path->prefix)) ? by_path
+                                                                                          : NULL;
+}
+
 struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex)
 {
     struct tt_arena *arena = tt_http_arena(ex);
@@ -51,8 +63,7 @@ struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_ht
     rq->worker = worker;
     rq->ex = ex;
     rq->http = tt_http_request(ex);
-    rq->dialect =
-        tt_http_exchange_server(ex) == worker->signed_server ? worker->api->config.dialect : NULL;
+    rq->dialect = dialect_of(worker, ex);
     rq->arena = arena;
     rq->kinds_held = api_kinds_get(worker);
     rq->kinds = rq->kinds_held->kinds;

@@ -240,7 +240,8 @@ static void free_state(void *state)
     states_work_free(state);
 }
 
-const struct api_dialect tt_states_dialect = {begin, on_response, free_state};
+const struct api_dialect tt_states_dialect = {
+    .begin = begin, .on_response = on_response, .free = free_state};
 
 /* ---- request and response fields ---- */
 

@@ -172,6 +172,11 @@ static void parse_failed(struct http1 *h1)
  * bytes. */
 static struct tt_str parse(struct http1 *h1, struct tt_str bytes)
 {
+    /* llhttp rejects LIST, which Vault clients send. Handlers see LINK as TT_HTTP_OTHER too. */
+    if (!h1->ex && tt_str_starts(bytes, TT_STR("LIST "))) {
+        (void)llhttp_execute(&h1->parser, "LINK", 4); /* an error is returned again below */
+        bytes = tt_str_skip(bytes, 4);
+    }
     llhttp_errno_t r = llhttp_execute(&h1->parser, bytes.ptr, bytes.len);
     if (r == HPE_OK) {
         return TT_STR_NONE;

@@ -136,6 +136,21 @@ struct tt_str tt_http_handshake(const struct tt_http_request *request, const cha
     return header ? header->header.value : TT_STR("");
 }
 
+/* Keeps the headers of Vault's API, which is below /v1/. Its token header is an alternative to
+ * Authorization, and takes that header's place so that the same limits apply. */
+static void header_vault(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
+{
+    if (ex->server->keeps_headers || !tt_str_starts(ex->request.path, TT_STR("/v1/"))) {
+        return;
+    }
+    if (!tt_str_eq(name, TT_STR("x-vault-token"))) {
+        append_header(ex, &ex->headers, name, value);
+    } else if (!ex->request.authorization.ptr && value.len > 0) {
+        ex->request.authorization =
+            tt_str_c(tt_arena_printf(ex->arena, "Bearer %.*s", TT_STR_ARG(value)));
+    }
+}
+
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
 {
     if (!count_header(ex, name.len, value.len)) {
@@ -157,6 +172,8 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
         header_content_length(ex, value);
     } else if (tt_str_eq(name, TT_STR("expect"))) {
         ex->expect_continue = tt_str_eq_nocase(value, TT_STR("100-continue"));
+    } else if (tt_str_starts(name, TT_STR("x-vault-"))) {
+        header_vault(ex, name, value);
     }
 }
 
