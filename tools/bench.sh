@@ -4,7 +4,7 @@ bench_names() {
     local path
     for path in tests/bench/bench_*.py; do
         path=${path#tests/bench/bench_}
-        printf ' %s' "${path%.py}"
+        [[ $path == *_* ]] || printf ' %s' "${path%.py}" # not the parts of a benchmark
     done
 }
 

@@ -6,8 +6,9 @@
  *        [--seconds S] [--count N] [--objects N] [--watchers N] [--watch-streams N]
  *        [--namespace NAME] [--prefix TEXT] [--windows]
  *
- * Modes: k8s-create, k8s-pod, k8s-update, k8s-get, k8s-list, k8s-watch, states, etcd-put,
- * etcd-update, etcd-range, etcd-watch. Connections are assigned to the endpoints round-robin.
+ * Modes: k8s-create, k8s-pod, k8s-update, k8s-get, k8s-list, k8s-watch, states, vault-get,
+ * etcd-put, etcd-update, etcd-range, etcd-watch. Connections are assigned to the endpoints
+ * round-robin.
  *
  * With --windows, a line on standard input ends the measurement window at the end of the current
  * second. The window's report is printed and the next window starts immediately. EOF on standard
@@ -30,6 +31,11 @@ const struct load_mode load_modes[] = {
      .method = "POST",
      .is_signed = true,
      .build = load_states_call,
+     .is_ok = load_k8s_is_ok},
+    {.name = "vault-get",
+     .method = "GET",
+     .has_token = true,
+     .build = load_vault_get,
      .is_ok = load_k8s_is_ok},
     {.name = "k8s-pod", .method = "POST", .build = load_k8s_pod, .is_ok = load_k8s_is_ok},
     {.name = "k8s-update",
@@ -223,7 +229,7 @@ static bool has_signature(const struct load_options *options)
 
 static bool has_objects(const struct load_options *options)
 {
-    return !options->mode->needs_objects || options->objects > 0;
+    return !(options->mode->needs_objects || options->mode->has_token) || options->objects > 0;
 }
 
 static int check_options(struct load_options *options, struct tt_err *err)

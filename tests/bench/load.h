@@ -84,6 +84,7 @@ struct load_mode {
     const char *method;
     bool is_grpc;
     bool is_signed;     /* sends the signature headers from the options */
+    bool has_token;     /* sends the authorization option, and no client certificate */
     bool needs_objects; /* the prepare phase writes `objects` keys first */
     bool is_watch;
     /* Fills in the path and body of an operation. */
@@ -104,6 +105,7 @@ void load_k8s_pod(struct load *load, struct load_op *op);
 void load_k8s_watch(struct load *load, struct load_op *op);
 bool load_k8s_is_ok(const struct load_op *op);
 void load_states_call(struct load *load, struct load_op *op);
+void load_vault_get(struct load *load, struct load_op *op);
 void load_etcd_put(struct load *load, struct load_op *op);
 void load_etcd_prepare(struct load *load, struct load_op *op);
 void load_etcd_update(struct load *load, struct load_op *op);

@@ -30,8 +30,9 @@ int load_tls_new(struct load *load, struct tt_err *err)
     SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
     bool ok = ctx && SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
               SSL_CTX_load_verify_locations(ctx, options->ca_path, NULL) == 1 &&
-              SSL_CTX_use_certificate_chain_file(ctx, options->cert_path) == 1 &&
-              SSL_CTX_use_PrivateKey_file(ctx, options->key_path, SSL_FILETYPE_PEM) == 1 &&
+              (options->mode->has_token ||
+               (SSL_CTX_use_certificate_chain_file(ctx, options->cert_path) == 1 &&
+                SSL_CTX_use_PrivateKey_file(ctx, options->key_path, SSL_FILETYPE_PEM) == 1)) &&
               SSL_CTX_set_alpn_protos(ctx, alpn, sizeof alpn) == 0;
     if (!ok) {
         SSL_CTX_free(ctx);
@@ -192,6 +193,8 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
     if (mode->is_signed) {
         count += put_header(&nv[count], TT_STR("x-amz-date"), tt_str_c(options->date));
         count += put_header(&nv[count], TT_STR("x-amz-target"), tt_str_c(options->target));
+    }
+    if (options->authorization) {
         count += put_header(&nv[count], TT_STR("authorization"), tt_str_c(options->authorization));
     }
     if (mode->is_grpc) {

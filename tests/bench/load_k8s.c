@@ -120,6 +120,12 @@ void load_states_call(struct load *load, struct load_op *op)
     tt_buf_c(&op->body, load->options.body);
 }
 
+void load_vault_get(struct load *load, struct load_op *op)
+{
+    tt_buf_c(&op->path, "/v1/secret/data/bench/");
+    load_number(&op->path, random_object(load));
+}
+
 bool load_k8s_is_ok(const struct load_op *op)
 {
     return op->status >= 200 && op->status < 300;
