@@ -356,6 +356,7 @@ int api_plan_reviewed(struct api_request *rq, const struct tt_plan_source *sourc
     struct reviewer reviewer = {.rq = rq, .version = source->version, .arena = arena};
     struct tt_plan_source reviewed = *source;
     reviewed.review = review;
+    reviewed.checks_policies = true;
     reviewed.reviewer = &reviewer;
     reviewed.needs_full_stacks = reviews_stacks(&rq->worker->webhooks.policies) ||
                                  reviews_stacks(&rq->worker->webhooks.mutating);

@@ -27,7 +27,8 @@ struct tracker {
     struct tt_buf sample;                /* output of `why`; a rollback may have overtaken it */
     struct tt_buf explanation;           /* the last sample that preceded the rollback */
     bool is_deleted;
-    bool has_failed; /* its rollback has begun */
+    bool awaits_approval; /* and this has been printed */
+    bool has_failed;      /* its rollback has begun */
 };
 
 /* Prints one progress line. `depth` is the length of the chain of resources that it waits for. */
@@ -138,10 +139,11 @@ static bool has_reason(yyjson_val *stack, const char *reason)
     return tt_str_eq_c(tt_json_get_str(ready_condition(stack), "reason"), reason);
 }
 
-/* Reports whether an output of the Stack's current spec, or of a nested Stack, has failed. */
-static bool has_failed_output(yyjson_val *stack)
+/* Reports whether a PlanPolicy denies the Stack's current spec, or an output of it or of a nested
+ * Stack has failed. */
+static bool cannot_become_ready(yyjson_val *stack)
 {
-    return has_reason(stack, "OutputFailed") &&
+    return (has_reason(stack, "OutputFailed") || has_reason(stack, "PlanDenied")) &&
            tt_json_get_i64(stack, "status.observedGeneration", 0) ==
                tt_json_get_i64(stack, "metadata.generation", -1);
 }
@@ -172,11 +174,17 @@ static bool check(void *ctx, yyjson_val *object)
         return true;
     }
     track_failure(tracker, object);
+    bool is_awaiting = has_reason(object, "AwaitingApproval");
+    if (is_awaiting && !tracker->awaits_approval) {
+        print_line(tracker, 0, tracker->label, TT_STR("waiting"),
+                   tt_json_get_str(ready_condition(object), "message"));
+    }
+    tracker->awaits_approval = is_awaiting;
     print_changes(tracker, object);
     tt_buf_reset(&tracker->missing);
     ctl_cause_readiness(object, &tracker->missing);
     return tt_object_is_ready(resource->group, resource->kind, object, missing) ||
-           has_failed_output(object) ||
+           cannot_become_ready(object) ||
            (tracker->has_failed &&
             (has_reason(object, "RolledBack") || has_reason(object, "RollbackFailed")));
 }
@@ -252,7 +260,7 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
     } else if (r == TT_OK && tracker.has_failed) {
         r = report_rollback(&tracker, err);
-    } else if (r == TT_OK && has_failed_output(last)) {
+    } else if (r == TT_OK && cannot_become_ready(last)) {
         r = TT_FAIL(err, TT_EINVALID, "%s failed: %.*s", label.ptr,
                     TT_STR_ARG(tt_json_get_str(ready_condition(last), "message")));
     } else if (r == TT_OK) {

@@ -268,6 +268,27 @@ static void show_cost(yyjson_val *cost, struct tt_buf *text)
     tt_buf_printf(text, unpriced_count > 0 ? ", without %zu unpriced\n" : "\n", unpriced_count);
 }
 
+/* Lists the violations of PlanPolicies. */
+static void show_violations(yyjson_val *violations, struct tt_buf *text)
+{
+    yyjson_val *violation;
+    size_t i, n;
+    yyjson_arr_foreach(violations, i, n, violation)
+    {
+        struct tt_str action = tt_json_get_str(violation, "action");
+        tt_buf_printf(text, "%s  %s: ", i == 0 ? "\nPlan policies\n" : "",
+                      tt_str_eq_c(action, "Deny")   ? "Denied"
+                      : tt_str_eq_c(action, "Warn") ? "Warning"
+                                                    : "Needs approval");
+        (void)ctl_write_printable(text, tt_json_get_str(violation, "policy"));
+        tt_buf_c(text, " (Stack ");
+        (void)ctl_write_printable(text, tt_json_get_str(violation, "stack"));
+        tt_buf_c(text, "): ");
+        (void)ctl_write_printable(text, tt_json_get_str(violation, "message"));
+        tt_buf_char(text, '\n');
+    }
+}
+
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
 {
     yyjson_val *change;
@@ -289,4 +310,5 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
     }
     show_destroyed(plan, text);
     show_cost(tt_json_get(plan, "cost"), text);
+    show_violations(tt_json_get(plan, "violations"), text);
 }

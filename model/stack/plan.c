@@ -11,6 +11,7 @@
 #include "model/object/ready.h"
 #include "model/stack/dependency_cache.h"
 #include "model/stack/plan_output.h"
+#include "model/stack/policy/plan_policy.h"
 #include "model/stack/provider/plan.h"
 #include "model/stack/settled.h"
 
@@ -334,7 +335,8 @@ static int skip_unrepaired_drift(const struct planner *planner, const struct tt_
                                  yyjson_val *stack, struct tt_stack_change *change,
                                  struct tt_err *err)
 {
-    if (!planner->is_input || !tt_stack_change_writes(change)) {
+    if (!(planner->is_input || planner->source->omits_kept_drift) ||
+        !tt_stack_change_writes(change)) {
         return TT_OK;
     }
     struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
@@ -712,6 +714,7 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
         return plan_deletion(planner, &(struct tt_stack_resource){.kind = object.kind, .ref = ref},
                              err);
     }
+    stack.root = source->revision != NULL ? source->revision : stack.root;
     r = r == TT_OK ? tt_json_mutable(planner->scratch, stack.root, &object.doc, err) : r;
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;
     r = r == TT_OK ? read_graph(planner, &stack, NULL, err) : r;
@@ -723,7 +726,9 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     }
     const struct tt_stack_resource resource = {.ref = ref};
     const struct tt_stack_change none = {.resource = &resource, .item = item, .stored = stack.root};
-    tt_settled_init(&stack.settled, source->version, &none, &stack.graph);
+    if (source->revision == NULL) {
+        tt_settled_init(&stack.settled, source->version, &none, &stack.graph);
+    }
     return plan_stack(planner, &stack, NULL, err);
 }
 
@@ -753,6 +758,7 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
     {
         struct tt_str name = tt_json_str_of(object);
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
+        r = r == TT_OK ? tt_plan_policies_report(&planner.output, object, err) : r;
     }
     /* Stored Stacks do not affect the input objects. */
     tt_planned_state_fini(&planner.planned_state);
@@ -763,6 +769,8 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         planner.output.object = i;
         r = r == TT_OK ? read_object(&planner, object, i, &resource, err) : r;
         r = r == TT_OK ? plan_object(&planner, &resource, err) : r;
+        clear_scratch(&planner);
+        r = r == TT_OK ? tt_plan_policies_report(&planner.output, object, err) : r;
         clear_scratch(&planner);
     }
     tt_planned_state_fini(&planner.planned_state);

@@ -10,7 +10,8 @@
  *    "object": 0 (index of the input object that causes the change),
  *    "fields": [see diff.h], "moreFields": 0 (unlisted fields), "moreHash" (their hash),
  *    "within": ["network"] (for a refusal: the resources that are the enclosing nested Stacks),
- *    "needs": [...]}]}
+ *    "needs": [...]}],
+ *    "violations": [{"policy", "stack", "action", "message"}] (of PlanPolicies; absent if none)}
  *
  * Ownership: the result is allocated in the given document.
  * Thread: the document's.
@@ -34,13 +35,16 @@ struct tt_plan_write {
     bool is_changing;                 /* false if nothing would be written */
 };
 struct tt_plan_source {
-    struct tt_version *version;     /* borrowed */
-    const struct tt_kinds *kinds;   /* borrowed */
-    struct tt_str ns;               /* the default namespace */
-    yyjson_val *objects;            /* array of desired objects; borrowed; may be NULL */
-    yyjson_val *stacks;             /* names of stored Stacks; borrowed; may be NULL */
-    bool is_full;                   /* also lists unchanged objects and dependencies */
-    bool is_destroy;                /* plans the deletion of the objects and Stacks */
+    struct tt_version *version;   /* borrowed */
+    const struct tt_kinds *kinds; /* borrowed */
+    struct tt_str ns;             /* the default namespace */
+    yyjson_val *objects;          /* array of desired objects; borrowed; may be NULL */
+    yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
+    bool is_full;                 /* also lists unchanged objects and dependencies */
+    bool is_destroy;              /* plans the deletion of the objects and Stacks */
+    bool checks_policies;         /* evaluates the PlanPolicies for each Stack */
+    bool omits_kept_drift;        /* of `stacks`: drift that their driftPolicy does not repair */
+    yyjson_val *revision; /* a StackRevision to plan in place of the spec of `stacks`, or NULL */
     const struct tt_prices *prices; /* for the cost (plan_cost.h); NULL: none is shown */
     uint64_t now_ms;                /* the wall time of the prices */
     /* As in tt_stack_world. */

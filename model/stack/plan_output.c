@@ -299,7 +299,9 @@ int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **
     yyjson_mut_val *plan = yyjson_mut_obj(output->doc), *summary = yyjson_mut_obj(output->doc);
     bool ok = tt_json_put(output->doc, plan, TT_STR("summary"), summary) &&
               tt_json_put(output->doc, plan, TT_STR("changes"), output->changes) &&
-              plan_cost_finish(output, plan);
+              plan_cost_finish(output, plan) &&
+              (output->violations == NULL ||
+               tt_json_put(output->doc, plan, TT_STR("violations"), output->violations));
     for (size_t i = 0; ok && i < TT_ACTION_COUNT; i++) {
         ok = tt_json_put_i64(output->doc, summary, tt_str_c(action_names[i]), output->counts[i]);
     }

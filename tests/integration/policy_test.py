@@ -122,7 +122,7 @@ class Mutations(Base):
         self.mutating("a", maps, put("/data/seen", "object.data.?late.orValue('nothing')"),
                       reinvocationPolicy="IfNeeded")  # fmt: skip
         self.mutating("b", maps, merge("Object{data: {'late': 'b'}}"),
-                      put("/data/next", "variables.late + '!'"),
+                      put("/data/next", "variables.late + '!'", "replace"),
                       patch("[JSONPatch{op: 'add', path: '/data/no', value: ''},"
                             " JSONPatch{op: 'test', path: '/data/late', value: 'other'}]"),
                       variables=[{"name": "late", "expression": "object.data.late"}])  # fmt: skip
@@ -146,7 +146,7 @@ class Mutations(Base):
                 name = f"{policy.lower()}{i}"
                 self.mutating(name, {**rule("configmaps"), "resourceNames": [name]}, mutation,
                               put("/data/last", "'y'"), failurePolicy=policy)  # fmt: skip
-            self.assertRegex(self.create(self.maps, f"fail{i}", 422, data={"k": "v"})["message"],
+            self.assertRegex(self.create(self.maps, f"fail{i}", 403, data={"k": "v"})["message"],
                              f"MutatingAdmissionPolicy 'fail{i}'.*{message}")  # fmt: skip
             self.assertEqual(self.create(self.maps, f"ignore{i}", data={"k": "v"})["data"],
                              {"k": "v", "last": "y"})  # fmt: skip
@@ -226,6 +226,134 @@ class Exceptions(Base):
         self.call("POST", self.stacks, stack("s", {"name": "own", "object": own}), "ann", 403)
 
 
+class Plans(Base):
+    def setUp(self):
+        super().setUp()
+        self.approvals = f"/apis/workflow.tutti.dev/v1/namespaces/{self.ns}/approvals"
+
+    def policy(self, name, expression, **spec):
+        selector = {"matchLabels": {"kubernetes.io/metadata.name": self.ns}}
+        self.install(f"{POLICY}/planpolicies", name, {
+            "namespaceSelector": selector,
+            "validations": [{"expression": expression, "message": "too much"}], **spec})
+
+    def names(self, path):
+        return {each["metadata"]["name"] for each in self.call("GET", path)["items"]}
+
+    def decide(self, stack_name, decision, user="admin", code=200):
+        name = self.await_stack(stack_name, "AwaitingApproval")["message"].split()[-3]
+        self.call("PATCH", f"{self.approvals}/{name}/status", {"status": {"decision": decision}},
+                  user, code)  # fmt: skip
+        return name
+
+    def test_denied_plan_changes_nothing(self):
+        self.policy("deletions", "plan.summary.delete <= 1")
+        self.policy("elsewhere", "false", namespaceSelector={"matchLabels": {"no": "such"}})
+        self.policy("noisy", "plan.cost.monthlyChange > 0.5", action="Warn")
+        maps = [config_map(name, {"k": "1"}) for name in "abcd"]
+        self.call("POST", self.stacks, stack("s", *maps), code=201)
+        self.await_stack("s")
+        shrunk = stack("s", config_map("a", {"k": "2"}), maps[1])
+        plan = self.plan(stack("other", config_map("x", {})), shrunk)
+        self.assertEqual([(v["policy"], v["stack"][-2:]) for v in plan["violations"]],
+                         [("noisy", "er"), ("deletions", "/s"), ("noisy", "/s")])  # fmt: skip
+        self.assertEqual(plan["summary"]["refuse"], 1)
+        self.edit(shrunk)
+        self.assertEqual(self.await_stack("s", "PlanDenied")["message"],
+                         "PlanPolicy 'deletions' denies the plan: too much")  # fmt: skip
+        self.assertLessEqual(set("abcd"), self.names(self.maps))
+        self.assertEqual(self.call("GET", f"{self.maps}/a")["data"], {"k": "1"})
+        self.edit(stack("s", *maps[:3]))
+        self.await_stack("s")
+        # Deleting the Stack is a plan too, and an exception lifts the policy.
+        self.assertEqual(self.plan(stacks=["s"], destroy=True)["summary"]["refuse"], 1)
+        self.call("DELETE", f"{self.stacks}/s")
+        self.await_stack("s", "PlanDenied")
+        self.assertLessEqual(set("abc"), self.names(self.maps))
+        self.exempt("teardown", "deletions", kinds=["Stack"], names=["s"])
+        wait_for("the deletion", lambda: not self.names(self.stacks))
+
+    def test_replacement_in_a_nested_stack_needs_one_approval(self):
+        self.policy("databases", "!plan.changes.exists(c, c.action == 'replace' && c.name == 'db')",
+                    action="RequireApproval", approvers=["ann"])  # fmt: skip
+        self.create(f"{RBAC}/namespaces/{self.ns}/rolebindings", "approvers",
+                    roleRef={"kind": "ClusterRole", "name": "tutti:approver"},
+                    subjects=[{"kind": "User", "name": name} for name in ("ann", "bob")])
+
+        def version(value):
+            database = config_map("db", {"v": value})
+            database["object"]["immutable"] = True
+            return stack("s", {"name": "inner", "object": stack("inner", database)})
+
+        def stored():
+            return self.call("GET", f"{self.maps}/db")["data"]["v"]
+
+        self.call("POST", self.stacks, version("1"), code=201)
+        self.await_stack("s")
+        self.assertEqual(self.plan(version("2"))["violations"][0]["action"], "RequireApproval")
+        self.edit(version("2"))
+        self.decide("s", "Approved", "bob", 403)
+        rejected = self.decide("s", "Rejected", "ann")
+        self.assertIn("ann rejected", self.await_stack("s", "PlanDenied")["message"])
+        self.assertEqual(stored(), "1")
+        self.edit(version("3"))
+        self.await_stack("s", "AwaitingApproval")
+        self.assertNotIn(rejected, self.names(self.approvals))
+        server = self.cluster.leader()
+        server.kill()
+        server.start()
+        self.decide("s", "Approved", "ann")
+        self.await_stack("s")
+        self.assertEqual((stored(), self.names(self.approvals)), ("3", set()))
+
+    def test_forged_approval_is_discarded(self):
+        self.policy("all", "false", action="RequireApproval", approvers=["ann"])
+        self.call("POST", self.stacks, stack("s", config_map("a", {})), code=201)
+        name = self.await_stack("s", "AwaitingApproval")["message"].split()[-3]
+        genuine = self.call("GET", f"{self.approvals}/{name}")["spec"]
+        self.install(f"{ADMISSION}/validatingadmissionpolicies", "hold", {
+            "matchConstraints": {"resourceRules": [rule("approvals", "CREATE")]},
+            "validations": [{"expression": "request.userInfo.username == 'admin'"}]})  # fmt: skip
+        self.create(f"{ADMISSION}/validatingadmissionpolicybindings", "hold",
+                    spec={"policyName": "hold", "validationActions": ["Deny"]})  # fmt: skip
+        self.call("DELETE", f"{self.approvals}/{name}")
+        self.assertIn("'hold'", self.await_stack("s", "PlanDenied")["message"])
+        self.create(self.approvals, name, spec={**genuine, "assignees": ["admin"]})
+        self.call("PATCH", f"{self.approvals}/{name}/status", {"status": {"decision": "Approved"}})
+        self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/hold")
+        self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": "up"}}})
+        wait_for("the genuine Approval", lambda: self.request(
+            "GET", f"{self.approvals}/{name}").json.get("spec") == genuine)  # fmt: skip
+        self.assertNotIn("a", self.names(self.maps))
+
+    def test_change_without_a_new_spec_is_checked_and_rollback_is_not(self):
+        self.create(self.maps, "source", data={"v": "1"})
+        copy = config_map("copy", {"v": "${ConfigMap/source:data.v}"})
+        copy["object"]["immutable"] = True
+        self.policy("keep", "plan.summary.replace + plan.summary.delete == 0")
+        self.call("POST", self.stacks, stack("s", copy), code=201)
+        self.await_stack("s")
+        invalid = config_map("bad", {"v": "x"}, dependsOn=["new"])
+        invalid["object"]["metadata"] = {"labels": {"a": "${new.data.v}"}}
+        self.edit(stack("s", copy, config_map("new", {"v": "not a label"}), invalid))
+        wait_for("the rollback", lambda: "failedGeneration" in self.call(
+            "GET", f"{self.stacks}/s")["status"] and "new" not in self.names(self.maps))
+        self.edit(stack("s", copy))
+        self.await_stack("s")
+        self.call("PATCH", f"{self.maps}/source", {"data": {"v": "2"}})
+        self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": "up"}}})
+        self.await_stack("s", "PlanDenied")
+        self.assertEqual(self.call("GET", f"{self.maps}/copy")["data"], {"v": "1"})
+
+    def test_broken_policy_stops_stacks_until_it_is_deleted(self):
+        self.create(f"{POLICY}/planpolicies", "p", 422, spec={"validations": [{"expression": "x"}]})
+        self.policy("broken", "plan.typo == 1")
+        self.call("POST", self.stacks, stack("s", config_map("a", {})), code=201)
+        self.assertIn("no such key", self.await_stack("s", "PlanDenied")["message"])
+        self.call("DELETE", f"{POLICY}/planpolicies/broken")
+        self.await_stack("s")
+
+
 class Lockout(Base):
     def test_policies_that_reject_everything_can_be_lifted(self):
         everything = rule("*/*", "*")
@@ -242,7 +370,7 @@ class Lockout(Base):
         server = self.cluster.leader()
         server.kill()
         server.start()
-        self.create(self.maps, "m", 422)
+        self.create(self.maps, "m", 403)
         self.call("DELETE", f"{self.apps}/deployments/web", code=422)
         self.call("POST", f"{accounts}/ci/token", {"spec": {}}, code=201)
         wait_for("the deletion",

@@ -22,7 +22,7 @@ NOT_CREATED = {
                               "endpoints endpointslices networkisolations activators tasks",
     "a server writes it when it crashes": "quarantines",
     "it limits the users of a namespace": "limitranges resourcequotas",
-    "it sets or lifts the rules of all namespaces": "policyexceptions",
+    "it sets or lifts the rules of all namespaces": "planpolicies policyexceptions",
     "it decides which clusters receive Secrets": "sites",
     "Kubernetes' roles omit it": "podtemplates",
 }  # fmt: skip
@@ -30,7 +30,7 @@ NOT_CREATED = {
 NOT_LISTED = {
     "it carries the Secrets of other namespaces": "deliveries",
     "it names objects of every namespace, for cluster administrators":
-        "quarantines policyexceptions",
+        "quarantines planpolicies policyexceptions",
     "Kubernetes' roles omit it": "csistoragecapacities podtemplates",
 }
 

@@ -14,6 +14,40 @@ from terraform import GROUP, SECRET, TOKEN, ProvidersTest, processes, run
 
 
 class Providers(ProvidersTest):
+    def test_replacement_by_a_provider_waits_for_approval(self):
+        policies = "/apis/policy.tutti.dev/v1/planpolicies"
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        approvals = "/apis/workflow.tutti.dev/v1/namespaces/default/approvals"
+        merge = {"Content-Type": "application/merge-patch+json"}
+        self.cluster.call("POST", policies, {"metadata": {"name": "keep"}, "spec": {
+            "action": "RequireApproval",
+            "validations": [{"expression": "plan.summary.replace == 0"}]}}, codes=(201,))
+        self.addCleanup(self.cluster.call, "DELETE", f"{policies}/keep")
+
+        def manifest(name):
+            spec = {"provider": "fixture", "replace": "WhenNeeded",
+                    "arguments": {"name": name, "content": "data"}}  # fmt: skip
+            file = {"apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile", "spec": spec}
+            return {"metadata": {"name": "gated"},
+                    "spec": {"resources": [{"name": "gated", "object": file}]}}  # fmt: skip
+
+        def is_ready():
+            found = self.cluster.call("GET", f"{stacks}/gated")
+            ready = found.get("status", {}).get("lastReadyGeneration")
+            return ready == found["metadata"]["generation"]
+
+        self.cluster.call("POST", stacks, manifest("gated-1"), codes=(201,))
+        wait_for("it is ready", is_ready)
+        self.cluster.call("PATCH", f"{stacks}/gated", manifest("gated-2"), merge)
+        approval, = wait_for("an Approval", lambda: self.cluster.call("GET", approvals)["items"])
+        self.assertEqual((self.read("gated-1"), self.read("gated-2")), ("data", None))
+        self.cluster.call("PATCH", f"{approvals}/{approval['metadata']['name']}/status",
+                          {"status": {"decision": "Approved"}}, merge)  # fmt: skip
+        wait_for("it is ready again", is_ready)
+        self.assertEqual((self.read("gated-1"), self.read("gated-2")), (None, "data"))
+        self.cluster.call("DELETE", f"{stacks}/gated")
+        wait_for("it is deleted", lambda: not self.cluster.call("GET", stacks)["items"])
+
     def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 

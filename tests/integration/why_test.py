@@ -20,7 +20,7 @@ NOT_READY = 3  # the exit code
 # versions of a StateMachineAlias from being deleted.
 DATA = """
 Activator ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
-NetworkIsolation NetworkPolicy PodTemplate PolicyException
+NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
 PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
 """.split()

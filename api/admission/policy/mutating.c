@@ -67,7 +67,7 @@ static int reject(const struct tt_mutating *mutating, const struct tt_policy_bin
         "%s is forbidden: MutatingAdmissionPolicy '%.*s' with binding '%.*s' denied request: %s",
         admission_title(mutating->object, arena), TT_STR_ARG(binding->policy->name),
         TT_STR_ARG(binding->name), tt_err_cause(why));
-    return admission_reject(mutating->admission, TT_EINVALID, text, err);
+    return admission_reject(mutating->admission, TT_EFORBIDDEN, text, err);
 }
 
 static int run_binding(struct tt_mutating *mutating, const struct tt_policy_binding *binding,

@@ -2,7 +2,7 @@
  *
  * Ownership: borrows; results live in the admission's arena.
  * Thread: any.
- * Errors: TT_EINVALID if a policy fails and its failurePolicy is Fail.
+ * Errors: TT_EFORBIDDEN if a policy fails and its failurePolicy is Fail.
  * Source: Kubernetes 1.34. */
 #ifndef API_ADMISSION_POLICY_MUTATING_H
 #define API_ADMISSION_POLICY_MUTATING_H

@@ -1,6 +1,8 @@
 /* The hooks and validation of the policy kinds; see model/kinds/area.h. */
 #include "model/kinds/area.h"
 #include "model/kinds/policy/exception.h"
+#include "model/kinds/policy/plan_expression.h"
+#include "model/object/selector.h"
 
 /* Rejects an empty selector, because a misspelled field would otherwise exempt every object. */
 static void check_exception(struct rule_check *ctx, yyjson_mut_val *spec,
@@ -23,12 +25,55 @@ static void check_exception(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+static void check_plan_policy(struct rule_check *ctx, yyjson_mut_val *spec,
+                              const struct tt_field_path *path)
+{
+    yyjson_mut_val *validations = yyjson_mut_obj_get(spec, "validations");
+    const struct tt_label_selector *selector;
+    struct tt_err why;
+    tt_err_init(&why);
+    if (validations != NULL && yyjson_mut_arr_size(validations) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "validations", "Required value");
+    }
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(spec, "approvers")) > 0 &&
+        !tt_str_eq_c(tt_json_mut_get_str(spec, "action"), "RequireApproval")) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "approvers",
+                   "Forbidden: requires action: RequireApproval");
+    }
+    if (tt_label_selector_from(ctx->arena, yyjson_mut_obj_get(spec, "namespaceSelector"), &selector,
+                               &why) != TT_OK) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "namespaceSelector", "Invalid value: %s",
+                   tt_err_cause(&why));
+    }
+}
+
+static void check_plan_validation(struct rule_check *ctx, yyjson_mut_val *validation,
+                                  const struct tt_field_path *path)
+{
+    static const char *const members[] = {"expression", "messageExpression"};
+    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+        struct tt_str text = tt_json_mut_get_str(validation, members[i]);
+        struct tt_cel *cel;
+        struct tt_err why;
+        tt_err_init(&why);
+        if (text.len > 0 &&
+            tt_plan_expression_compile(ctx->arena, text, i == 0 ? TT_CEL_BOOL : TT_CEL_STRING, &cel,
+                                       &why) != TT_OK) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, members[i], "Invalid value: \"%.*s\": %s",
+                       TT_STR_ARG(tt_utf8_head(text, 128)), tt_err_cause(&why));
+        }
+    }
+}
+
 static const struct tt_rule rules[] = {
+    {"planPolicy", NULL, check_plan_policy, NULL},
+    {"planValidation", NULL, check_plan_validation, NULL},
     {"policyException", NULL, check_exception, NULL},
     {.name = NULL},
 };
 
 static const struct tt_kind_hooks kinds[] = {
+    {TT_KIND(TT_POLICY_GROUP, "PlanPolicy", TT_PLAN_POLICIES), .readiness.has_no_condition = true},
     {TT_KIND(TT_POLICY_GROUP, "PolicyException", TT_POLICY_EXCEPTIONS),
      .readiness.has_no_condition = true},
 };

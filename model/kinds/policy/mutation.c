@@ -36,11 +36,32 @@ static int merge(struct tt_object *object, yyjson_mut_val *patch, struct tt_err 
     return ctx.is_full ? TT_TOO_LARGE(err, "the mutated object") : TT_OK;
 }
 
+/* Turns each `replace` of an object's member into `add`, because Kubernetes lets it create a
+ * missing member. */
+static void relax_replacements(yyjson_mut_val *patch)
+{
+    yyjson_mut_val *operation;
+    size_t i, n;
+    yyjson_mut_arr_foreach(patch, i, n, operation)
+    {
+        yyjson_mut_val *op = yyjson_mut_obj_get(operation, "op");
+        struct tt_str path = tt_json_mut_get_text(operation, "path");
+        while (path.len > 0 && strchr("0123456789-", path.ptr[path.len - 1]) != NULL) {
+            path.len--;
+        }
+        bool is_member = path.len > 0 && path.ptr[path.len - 1] != '/';
+        if (is_member && yyjson_mut_equals_str(op, "replace")) {
+            (void)yyjson_mut_set_str(op, "add"); /* fails only for NULL */
+        }
+    }
+}
+
 /* Applies a JSON Patch. Sets object->root to NULL if one of its tests fails. */
 static int patch_json(struct tt_object *object, yyjson_mut_val *patch, struct tt_err *err)
 {
     struct tt_err why;
     tt_err_init(&why);
+    relax_replacements(patch);
     int r = tt_json_patch(object->doc, object->root, patch, &object->root, &why);
     if (r == TT_EINVALID &&
         tt_str_ends(tt_str_c(tt_err_cause(&why)), TT_STR(TT_JSON_PATCH_TEST_FAILED))) {

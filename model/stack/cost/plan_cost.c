@@ -103,6 +103,14 @@ bool plan_cost_add(struct tt_plan_output *output, const struct tt_plan_line *lin
            yyjson_mut_arr_append(output->costs, change);
 }
 
+yyjson_mut_val *plan_cost_since(const struct tt_plan_output *output, int64_t before)
+{
+    yyjson_mut_val *holder = yyjson_mut_obj(output->doc);
+    return put_money(output->doc, holder, "change", tt_money_add(output->monthly_change, -before))
+               ? yyjson_mut_obj_get(holder, "change")
+               : NULL;
+}
+
 bool plan_cost_finish(const struct tt_plan_output *output, yyjson_mut_val *plan)
 {
     if (output->costs == NULL) {

@@ -13,6 +13,8 @@
 
 /* Adds the line's change in cost, if the source has prices and the kind is billable. */
 bool plan_cost_add(struct tt_plan_output *output, const struct tt_plan_line *line);
+/* Returns the growth of output->monthly_change beyond `before` as a number, or NULL. */
+yyjson_mut_val *plan_cost_since(const struct tt_plan_output *output, int64_t before);
 /* Adds the member "cost" to `plan` if any line has changed a cost. */
 bool plan_cost_finish(const struct tt_plan_output *output, yyjson_mut_val *plan);
 

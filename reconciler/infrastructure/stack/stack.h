@@ -12,7 +12,10 @@
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/drift.h"
 
-#define STACK_OUTPUT_FAILED "OutputFailed" /* a reason of the Ready condition */
+/* Reasons of the Ready condition. */
+#define STACK_OUTPUT_FAILED     "OutputFailed"
+#define STACK_PLAN_DENIED       "PlanDenied"
+#define STACK_AWAITING_APPROVAL "AwaitingApproval"
 
 /* A resource's step, as reported in status.resources. */
 enum stack_step {
@@ -60,6 +63,8 @@ struct stack_pass {
     struct tt_str failure;   /* why this generation was rolled back, or "" */
     bool is_rollback;        /* this Stack or a parent Stack is rolling back */
     struct tt_str obstacle;  /* why the rollback itself has failed, or "" */
+    yyjson_val *revision;    /* the StackRevision that a rollback restores, or NULL */
+    const char *plan_reason; /* why a PlanPolicy stops the Stack, or NULL */
     bool is_paused;          /* its identity lacks a permission */
     bool is_replacing;       /* idle during deletions across nested Stacks */
     bool has_queried_nested; /* waits for a provider's plan in a nested Stack */
@@ -120,6 +125,8 @@ yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
 /* Reports whether the Stack's stored status says that it is paused. */
 bool stack_was_paused(const struct stack_pass *stack);
+/* Reports whether the Stack's stored status says that a PlanPolicy stops it. */
+bool stack_was_stopped_by_policy(const struct stack_pass *stack);
 /* Returns the Unix time in milliseconds at which the Stack's current generation was first
  * reconciled: status.observedSince, or the pass's time for a new generation. */
 uint64_t stack_start_time(const struct stack_pass *stack);

@@ -1,7 +1,7 @@
 /* The Stack controller applies a Stack's resources in dependency order and keeps them in their
  * desired state.
  *
- *   add finalizer → build graph → authorize → apply → once settled, prune → status
+ *   add finalizer → build graph → authorize → check the plan → apply → prune → status
  *   deleted: delete everything in reverse order → remove the finalizer
  *
  * Managed objects carry an annotation that enqueues their Stack when they change. Other
@@ -14,6 +14,8 @@
 
 #include "api/admission/policy/mutating.h"
 #include "base/elide.h"
+#include "model/kinds/policy/exception.h"
+#include "model/kinds/policy/plan_expression.h"
 #include "model/object/repair.h"
 #include "model/stack/expired.h"
 #include "model/stack/settled.h"
@@ -21,6 +23,7 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
+#include "reconciler/infrastructure/stack/stack_policy.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
@@ -244,14 +247,15 @@ static int remove_records(struct stack_pass *stack, struct tt_err *err)
     tt_settled_id(&stack->id, &id);
     int r =
         tt_pass_remove_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&id), err);
+    r = r ? r : tt_pass_remove_row(stack->pass, TT_STR(STACK_PLANS_TABLE), tt_buf_view(&id), err);
     return r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
 }
 
 static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
-    int r = stack_prune(stack, &left, err);
-    if (r != TT_OK) {
+    int r = stack_check_plan(stack, err);
+    if (r != TT_OK || stack->plan_reason != NULL || (r = stack_prune(stack, &left, err)) != TT_OK) {
         return r;
     }
     if (left == 0 && stack->pass->write_count == 0) {
@@ -378,6 +382,9 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
                           TT_STR_ARG(message));
         }
         return stack_write_status(stack, message, err);
+    }
+    if ((r = stack_check_plan(stack, err)) != TT_OK || stack->plan_reason != NULL) {
+        return r;
     }
     if (identity.deputy != NULL) {
         deputy = *identity.deputy;
@@ -594,8 +601,13 @@ static void stack_free(struct tt_controller *controller)
 static const struct tt_controller declaration = {
     .name = "stack",
     .component = "stack-controller",
-    .resource = {.group = TT_STACK_GROUP, .plural = TT_STACK_PLURAL},
-    .watches = {TT_WATCH_REVOCATIONS},
+    .resource = {.group = TT_STACK_GROUP, .plural = TT_STACK_PLURAL, .kind = "Stack"},
+    .owns = {{.group = STACK_APPROVAL_GROUP, .plural = "approvals"}},
+    .watches = {TT_WATCH_REVOCATIONS,
+                {.group = TT_POLICY_GROUP, .plural = TT_PLAN_POLICIES, .enqueue = TT_ENQUEUE_ALL},
+                {.group = TT_POLICY_GROUP,
+                 .plural = TT_POLICY_EXCEPTIONS,
+                 .enqueue = TT_ENQUEUE_ALL}},
     .observe = stack_observe,
     .reconcile = reconcile_stack,
     .reset = stack_reset,

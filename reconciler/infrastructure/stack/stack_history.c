@@ -35,6 +35,7 @@ int stack_choose_spec(struct stack_pass *stack, struct tt_err *err)
     int r = tt_pass_get(stack->pass, &ref, &revision, err);
     if (r == TT_OK && revision.root != NULL) {
         stack->failure = tt_view_str(&stack->view, "status.failure");
+        stack->revision = revision.root;
         stack->spec = yyjson_obj_get(revision.root, "spec");
     }
     return r;

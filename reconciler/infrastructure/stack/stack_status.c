@@ -43,11 +43,18 @@ bool stack_was_paused(const struct stack_pass *stack)
                        TT_REASON_PAUSED);
 }
 
+bool stack_was_stopped_by_policy(const struct stack_pass *stack)
+{
+    struct tt_str reason = tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason");
+    return tt_str_eq_c(reason, STACK_PLAN_DENIED) || tt_str_eq_c(reason, STACK_AWAITING_APPROVAL);
+}
+
 uint64_t stack_start_time(const struct stack_pass *stack)
 {
     uint64_t since_ms = 0;
     /* A pause does not count toward the progress deadline, which could cause a rollback. */
-    bool has_resumed = !stack->is_paused && stack_was_paused(stack);
+    bool has_resumed = (!stack->is_paused && stack_was_paused(stack)) ||
+                       (stack->plan_reason == NULL && stack_was_stopped_by_policy(stack));
     bool is_seen = !has_resumed && tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
                                        tt_view_i64(&stack->view, "metadata.generation", 0);
     return is_seen && tt_time_parse(tt_view_str(&stack->view, "status.observedSince"), &since_ms)
@@ -214,10 +221,11 @@ static bool put_history(const struct stack_pass *stack, struct tt_object *object
 static const char *idle_reason(const struct stack_pass *stack)
 {
     bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
-    return stack->is_paused      ? TT_REASON_PAUSED
-           : stack->is_replacing ? stack_step_names[STACK_REPLACING]
-           : is_suspended        ? "Suspended"
-                                 : "Invalid";
+    return stack->is_paused             ? TT_REASON_PAUSED
+           : stack->plan_reason != NULL ? stack->plan_reason
+           : stack->is_replacing        ? stack_step_names[STACK_REPLACING]
+           : is_suspended               ? "Suspended"
+                                        : "Invalid";
 }
 
 int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)

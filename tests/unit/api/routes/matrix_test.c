@@ -131,6 +131,7 @@ static const struct resource_row resource_rows[] = {
     {"/services/status", "", "glw", "glw", "", ""},
     {"admissionregistration.k8s.io/mutatingadmissionpolicies", "", "glw", "glw", "", ""},
     {"admissionregistration.k8s.io/mutatingadmissionpolicybindings", "", "glw", "glw", "", ""},
+    {"policy.tutti.dev/planpolicies", "", "glw", "glw", "", ""},
     {"policy.tutti.dev/policyexceptions", "", "glw", "glw", "", ""},
     {"admissionregistration.k8s.io/mutatingwebhookconfigurations", "", "glw", "glw", "", ""},
     {"admissionregistration.k8s.io/validatingadmissionpolicies", "", "glw", "glw", "", ""},

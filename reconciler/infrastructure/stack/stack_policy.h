@@ -1,0 +1,19 @@
+/* Enforces PlanPolicies before a pass changes the objects of a Stack (ADR 0412).
+ *
+ * Ownership: allocated in the pass's arena.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
+#ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_POLICY_H
+#define RECONCILER_INFRASTRUCTURE_STACK_STACK_POLICY_H
+
+#include "reconciler/infrastructure/stack/stack.h"
+
+#define STACK_PLANS_TABLE    "stack-plans"
+#define STACK_APPROVAL_GROUP "workflow.tutti.dev"
+
+/* Plans the Stack, or its deletion, and evaluates the policies unless they have accepted these
+ * changes before. If the Stack must not change anything, sets stack->plan_reason and writes the
+ * status; the caller then ends the pass. */
+int stack_check_plan(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
+
+#endif
