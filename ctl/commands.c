@@ -58,7 +58,8 @@ struct table {
     X(NULL, ctl_join_commands)                                                                     \
     X(NULL, ctl_rotate_commands)                                                                   \
     X(NULL, ctl_access_key_commands)                                                               \
-    X("Client configuration", ctl_kubeconfig_commands)                                             \
+    X("Client configuration", ctl_login_commands)                                                  \
+    X(NULL, ctl_kubeconfig_commands)                                                               \
     X(NULL, ctl_completion_commands)
 
 #define DECLARE(title, commands) extern const struct ctl_command commands[];

@@ -90,6 +90,11 @@ install_peer() {
     example) need example ;;
     libvirt) (source tools/guest.sh && guest_install) || log "tests of libvirt will be skipped" ;;
     moto) (source tools/moto.sh && moto_install) || log "tests of AWS will be skipped" ;;
+    oidc)
+        [ -d "$TT_ROOT/.cache/oidc-provider/node_modules" ] ||
+            npm install --silent --ignore-scripts --prefix "$TT_ROOT/.cache/oidc-provider" \
+                oidc-provider@8.8.1 || log "tests of interactive sign-in will be skipped"
+        ;;
     terraform)
         source tools/terraform.sh
         (terraform_programs "$providers") || log "tests of Terraform providers will be skipped"

@@ -10,6 +10,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_encryption_feature, &api_discovery_feature,     &api_openapi_v2_feature,
     &api_health_feature,     &api_cluster_feature,       &api_audit_segments_feature,
     &api_upgrade_feature,    &api_pause_feature,         &api_join_feature,
+    &api_signer_feature,     &api_oidc_feature,          &api_login_feature,
     &api_revoke_feature,     &api_plan_feature,          &api_terraform_feature,
     &api_cost_feature,       &api_metrics_feature,       NULL,
 };

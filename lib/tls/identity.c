@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pki.h"
 
 /* Happy path: read the single URI SAN of a verified leaf certificate, split it into cluster, role
  * and name, check the extended key usages against the role, then read the serial, the expiry, the
@@ -39,6 +40,28 @@ static bool part_is_canonical(struct tt_str part, size_t out_size)
         }
     }
     return true;
+}
+
+static bool is_made_of(struct tt_str text, const char *extra)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (!char_is_canonical(text.ptr[i]) && memchr(extra, text.ptr[i], strlen(extra)) == NULL) {
+            return false;
+        }
+    }
+    return text.len > 0;
+}
+
+/* Reports whether `name` is canonical, or is "ISSUER:NAME" for a user of an identity provider. The
+ * prefix "system:" would make the user a node or a ServiceAccount. */
+static bool name_is_valid(enum tt_role role, struct tt_str name, size_t out_size)
+{
+    struct tt_str rest = name;
+    struct tt_str issuer = TT_STR_NONE;
+    return part_is_canonical(name, out_size) ||
+           (role == TT_IDENTITY_USER && name.len < out_size && tt_str_cut(&rest, ':', &issuer) &&
+            is_made_of(issuer, "") && !tt_str_eq_c(issuer, "system") &&
+            !tt_str_eq_c(issuer, "tutti") && is_made_of(rest, ":@+"));
 }
 
 static void part_copy(struct tt_str part, char *out, size_t out_size)
@@ -91,7 +114,7 @@ static int uri_parse(struct tt_str uri, struct tt_peer_identity *out, struct tt_
     struct tt_str role = TT_STR_NONE;
     if (!tt_str_cut(&rest, '/', &cluster) || !tt_str_cut(&rest, '/', &role) ||
         !part_is_canonical(cluster, sizeof out->cluster) ||
-        !part_is_canonical(rest, sizeof out->name)) {
+        !name_is_valid(role_of(role), rest, sizeof out->name)) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
                        "the certificate's SPIFFE id is not spiffe://<cluster>/<role>/<name>");
     }
@@ -279,17 +302,9 @@ static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err
     return 0;
 }
 
-static bool group_is_canonical(struct tt_str group)
+bool tt_identity_is_group(struct tt_str group)
 {
-    if (group.len == 0 || group.len >= TT_GROUP_SIZE) {
-        return false;
-    }
-    for (size_t i = 0; i < group.len; i++) {
-        if (!char_is_canonical(group.ptr[i]) && group.ptr[i] != ':') {
-            return false;
-        }
-    }
-    return true;
+    return group.len < TT_GROUP_SIZE && is_made_of(group, ":@+/");
 }
 
 static int groups_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err *err)
@@ -300,7 +315,7 @@ static int groups_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_er
         const ASN1_STRING *value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
         struct tt_str group =
             tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
-        if (out->group_count == TT_GROUPS_MAX || !group_is_canonical(group)) {
+        if (out->group_count == TT_GROUPS_MAX || !tt_identity_is_group(group)) {
             return TT_FAIL(err, TT_EUNAUTHORIZED,
                            "the certificate has too many groups or an invalid group name");
         }
@@ -342,7 +357,7 @@ int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str nam
 {
     struct tt_peer_identity limits;
     if (role == TT_IDENTITY_NONE || !part_is_canonical(tt_str_c(cluster), sizeof limits.cluster) ||
-        !part_is_canonical(name, sizeof limits.name)) {
+        !name_is_valid(role, name, sizeof limits.name)) {
         return TT_FAIL(
             err, TT_EINVALID,
             "an identity needs a role, a cluster of at most 63 and a name of at most 127 "

@@ -56,7 +56,7 @@ int tt_pki_ca_load(const char *cert_path, const char *key_path, struct tt_pki_ca
 /* The subject of a certificate. All strings are borrowed. */
 struct tt_pki_subject {
     enum tt_role role; /* determines key usages, hosts and groups */
-    const char *name;  /* [A-Za-z0-9._-], at most 127 */
+    const char *name;  /* [A-Za-z0-9._-], at most 127; for a user also ISSUER:NAME, with :@+ */
     /* comma-separated DNS names and IP addresses; NULL or "" = none; servers and agents only. */
     const char *hosts;
     const char *groups;  /* comma-separated; NULL or "" = none; users only */
@@ -66,6 +66,8 @@ struct tt_pki_subject {
     const char *store_id;
     uint64_t revision; /* 0: none */
 };
+/* Reports whether a certificate can hold the group: 1 to 63 characters of [A-Za-z0-9._:@+/-]. */
+bool tt_identity_is_group(struct tt_str group);
 /* Generates a key and issues a certificate for `subject` on it at the Unix time `wall_ms`, both in
  * PEM. Initialises both buffers; the caller releases the key with tt_pki_buf_wipe. */
 int tt_pki_issue(const struct tt_pki_ca *ca, const struct tt_pki_subject *subject, uint64_t wall_ms,

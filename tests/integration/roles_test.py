@@ -18,6 +18,7 @@ PIPELINE = "system:serviceaccount:ci:pipeline"
 
 # Kinds that none of ROLES can create, by the reason. Kubernetes' cluster-scoped kinds are exempt.
 NOT_CREATED = {
+    "it decides who can sign in": "oidcissuers",
     "a controller writes it": "approvals controllerrevisions csistoragecapacities deliveries "
                               "endpoints endpointslices networkisolations activators tasks",
     "a server writes it when it crashes": "quarantines",
@@ -29,6 +30,7 @@ NOT_CREATED = {
 }  # fmt: skip
 # Kinds that none of ROLES can list.
 NOT_LISTED = {
+    "it decides who can sign in": "oidcissuers",
     "it carries the Secrets of other namespaces": "deliveries",
     "it names objects of every namespace, for cluster administrators":
         "quarantines planpolicies policyexceptions",

@@ -279,6 +279,8 @@ CASES = [
                                                  sites={"matchLabels": {"city": "rome"}})),
     Case("Placement", "nothing", "no object matches its selector to=oslo",
          spec(selector={"matchLabels": {"to": "oslo"}}, sites={})),
+    Case("OIDCIssuer", "corp", "--egress option does not allow id.example.com",
+         spec(url="https://id.example.com", clientID="tutti")),
     Case("Budget", "unpriced", "no PriceBook", spec(amount=100)),
     Case("Schedule", "holidays", "ConfigMap none are ignored", spec(
         timeZone="UTC", windows=[{"start": "00:00", "end": "24:00"}],

@@ -25,7 +25,7 @@ READERS = {
          "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "reconciler/autoscaling", "model/kinds/workloads/autoscaler_v1",
-         "api/auth", "api/routes", "api/serve",
+         "api/auth", "api/routes", "api/serve", "model/kinds/auth/oidc_claims",
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
          "model/kinds/infra/node_pool",
          "model/kinds/storage/volume", "model/cost", "reconciler/cost",

@@ -21,17 +21,16 @@
  * Failure: every invalid token gets the same message. A name conflict is reported only to the
  * holder of a valid token. */
 #include "api/routes/auth/reissue.h"
+#include "api/routes/auth/signer.h"
 #include "api/routes/features.h"
 #include "api/serve/names.h"
 #include "api/serve/rbac_cache.h"
 #include "api/serve/worker.h"
-#include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "lib/tls/join_token.h"
 #include "lib/tls/pki.h"
 #include "lib/tls/reissue/possession.h"
-#include "model/kinds/core/server_hosts.h"
 #include "model/schema/format.h"
 
 enum {
@@ -55,18 +54,6 @@ struct join_op {
     char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
 };
-
-/* Returns the worker's own CA instance, because a CA is not thread-safe, or NULL if this server
- * does not sign certificates. */
-static struct tt_pki_ca *ca_of(const struct api_request *rq)
-{
-    return api_state(rq->worker, &api_join_feature);
-}
-
-static int no_signer(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_EUNAVAILABLE, "this server does not sign certificates");
-}
 
 static int parse_body(struct api_request *rq, yyjson_mut_val **ret_root, struct tt_err *err)
 {
@@ -179,7 +166,7 @@ static int create_token(struct api_request *rq, struct token_op *op,
     char fingerprint[TT_PKI_FINGERPRINT_SIZE];
     struct tt_join_token token;
     struct tt_join_token_stored stored;
-    int r = tt_pki_ca_fingerprint(ca_of(rq), fingerprint, err);
+    int r = tt_pki_ca_fingerprint(api_signer(rq), fingerprint, err);
     if (r == TT_OK) {
         r = tt_join_token_new(op->role, fingerprint, &token, err);
     }
@@ -245,8 +232,8 @@ static int issue_token(struct api_request *rq, struct tt_err *err)
 /* Parses the body, and sets rq->op to an empty token_op. */
 static int begin_token(struct api_request *rq, yyjson_mut_val **ret_root, struct tt_err *err)
 {
-    if (!ca_of(rq)) {
-        return no_signer(err);
+    if (!api_signer(rq)) {
+        return api_no_signer(err);
     }
     struct token_op *op = tt_arena_alloc(rq->arena, sizeof *op);
     if (!op) {
@@ -363,36 +350,7 @@ static int handle_invitations(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-/* ---- signing ---- */
-
-/* Signs the CSR as of `version`, so that any later revocation applies to the certificate. */
-static int sign(struct api_request *rq, struct tt_version *version, struct tt_str csr,
-                const struct tt_pki_subject *subject, struct tt_str *ret_pem, struct tt_err *err)
-{
-    struct tt_buf pem;
-    char store_id[TT_STORE_ID_SIZE];
-    char hosts[TT_SERVER_HOSTS_SIZE];
-    struct tt_pki_subject own = *subject;
-    api_store_id(rq->worker->api, version, store_id);
-    own.store_id = store_id;
-    own.revision = tt_version_revision(version);
-    int r = TT_OK;
-    if (own.role == TT_IDENTITY_SERVER) {
-        r = tt_server_hosts(subject->hosts, hosts, err);
-        own.hosts = hosts;
-    }
-    if (r == TT_OK) {
-        r = tt_pki_csr_sign(ca_of(rq), csr, &own, tt_clock_wall_ms(rq->worker->api->config.clock),
-                            &pem, err);
-    }
-    if (r) {
-        return r;
-    }
-    char *copy = tt_arena_strndup(rq->arena, pem.ptr, pem.len);
-    *ret_pem = tt_str(copy, pem.len);
-    tt_buf_fini(&pem);
-    return copy ? TT_OK : api_no_memory(err);
-}
+/* ---- responses ---- */
 
 static void write_members(struct tt_json_writer *w, const struct tt_cluster_status *status)
 {
@@ -415,7 +373,7 @@ static int write_keys(const struct api_request *rq, struct tt_json_writer *w, st
 {
     const struct tt_api_config *config = &rq->worker->api->config;
     struct tt_buf ca_key;
-    int r = tt_pki_ca_key_pem(ca_of(rq), &ca_key, err);
+    int r = tt_pki_ca_key_pem(api_signer(rq), &ca_key, err);
     if (r == TT_OK) {
         tt_json_str(w, "caKey", tt_buf_view(&ca_key));
         tt_pki_buf_wipe(&ca_key);
@@ -427,26 +385,13 @@ static int write_keys(const struct api_request *rq, struct tt_json_writer *w, st
     return r;
 }
 
-/* Builds the CA bundle: the signing CA first, then the others currently in the file, so that a
- * client that renews during a CA rotation trusts both. */
-static int read_ca_bundle(const struct api_request *rq, struct tt_buf *ret_pem, struct tt_err *err)
-{
-    TT_AUTO_BUF struct tt_buf own = {0};
-    TT_AUTO_BUF struct tt_buf all = {0};
-    int r = tt_pki_ca_cert_pem(ca_of(rq), &own, err);
-    r = r == TT_OK
-            ? tt_file_read(rq->worker->api->config.ca_cert_path, TT_PKI_PEM_SIZE_MAX, &all, err)
-            : r;
-    return r == TT_OK ? tt_pki_bundle(tt_buf_view(&own), tt_buf_view(&all), ret_pem, err) : r;
-}
-
 /* Responds with the certificate, the trusted CAs and the members, plus the cluster's keys if
  * `with_keys` is set. */
 static int respond_certificate(struct api_request *rq, struct tt_str certificate, bool with_keys,
                                struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf ca_pem = {0};
-    int r = read_ca_bundle(rq, &ca_pem, err);
+    int r = api_ca_bundle(rq, &ca_pem, err);
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
     if (r == TT_OK && !status) {
         return api_no_memory(err);
@@ -589,14 +534,14 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
                                      .validity_s = stored.validity_s,
                                      .hosts =
                                          op->token.role == TT_IDENTITY_SERVER ? op->hosts : NULL};
-    r = sign(rq, version, op->csr, &subject, &op->certificate, err);
+    r = api_sign(rq, version, op->csr, &subject, &op->certificate, err);
     return r ? r : propose_join(rq, op, item->mod_revision, err);
 }
 
 static int handle_join(struct api_request *rq, struct tt_err *err)
 {
-    if (!ca_of(rq)) {
-        return no_signer(err);
+    if (!api_signer(rq)) {
+        return api_no_signer(err);
     }
     yyjson_mut_val *root = NULL;
     struct join_op *op = tt_arena_alloc(rq->arena, sizeof *op);
@@ -674,19 +619,23 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
         .validity_s = tt_pki_renewal_validity_s(peer),
     };
     struct tt_str certificate;
-    int r = sign(rq, version, op->csr, &subject, &certificate, err);
+    int r = api_sign(rq, version, op->csr, &subject, &certificate, err);
     return r ? r : respond_certificate(rq, certificate, false, err);
 }
 
 static int handle_renew(struct api_request *rq, struct tt_err *err)
 {
-    if (!ca_of(rq)) {
-        return no_signer(err);
+    if (!api_signer(rq)) {
+        return api_no_signer(err);
     }
     if (!tt_http_peer(rq->ex) || rq->claims) {
         return TT_FAIL(
             err, TT_EFORBIDDEN,
             "only the caller's own certificate can be renewed: present it, without impersonation");
+    }
+    if (strchr(tt_http_peer(rq->ex)->name, ':') != NULL) { /* the provider must confirm the user */
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "a certificate from a sign-in cannot be renewed: run \"tuttictl login\"");
     }
     yyjson_mut_val *root = NULL;
     struct renew_op *op = tt_arena_alloc(rq->arena, sizeof *op);
@@ -722,7 +671,7 @@ static int reissue_with(struct api_request *rq, struct tt_version *version, stru
     struct tt_str certificate;
     int r = api_reissue_check(rq, version, &op->node, err);
     if (r == TT_OK) {
-        r = sign(rq, version, op->csr, &subject, &certificate, err);
+        r = api_sign(rq, version, op->csr, &subject, &certificate, err);
     }
     if (r != TT_OK) {
         return r;
@@ -734,15 +683,15 @@ static int reissue_with(struct api_request *rq, struct tt_version *version, stru
 
 static int handle_reissue(struct api_request *rq, struct tt_err *err)
 {
-    if (!ca_of(rq)) {
-        return no_signer(err);
+    if (!api_signer(rq)) {
+        return api_no_signer(err);
     }
     TT_AUTO_BUF struct tt_buf bundle = {0};
     yyjson_mut_val *root = NULL;
     struct reissue_op *op = tt_arena_alloc(rq->arena, sizeof *op);
     int r = op ? parse_body(rq, &root, err) : api_no_memory(err);
     if (r == TT_OK) {
-        r = read_ca_bundle(rq, &bundle, err);
+        r = api_ca_bundle(rq, &bundle, err);
     }
     if (r != TT_OK) {
         return r;
@@ -759,23 +708,6 @@ static int handle_reissue(struct api_request *rq, struct tt_err *err)
 
 /* ---- feature ---- */
 
-static int load_ca(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
-{
-    const struct tt_api_config *config = &worker->api->config;
-    struct tt_pki_ca *ca = NULL;
-    int r = TT_OK;
-    if (config->ca_cert_path && config->ca_key_path) {
-        r = tt_pki_ca_load(config->ca_cert_path, config->ca_key_path, &ca, err);
-    }
-    *ret_state = ca;
-    return r;
-}
-
-static void free_ca(void *state)
-{
-    tt_pki_ca_free(state);
-}
-
 static const struct api_route routes[] = {
     {"/tutti/v1/join", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_join},
     {"/tutti/v1/tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_tokens},
@@ -784,5 +716,4 @@ static const struct api_route routes[] = {
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_renew},
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_reissue},
 };
-const struct api_feature api_join_feature = {
-    .name = "joining", API_ROUTES(routes), .open = load_ca, .free = free_ca};
+const struct api_feature api_join_feature = {.name = "joining", API_ROUTES(routes)};

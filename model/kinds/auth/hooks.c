@@ -16,7 +16,7 @@ static const struct tt_kind_hooks kinds[] = {
      .stack_rejection = "the client that needs a certificate requests it"},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_rbac, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_rbac, kinds_validate_oidc, NULL};
 
 const struct tt_area kinds_area_auth = {
     .kinds = kinds,

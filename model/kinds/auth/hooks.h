@@ -9,6 +9,7 @@
 #include "model/kinds/area.h"
 
 extern const struct tt_rule kinds_validate_rbac[];
+extern const struct tt_rule kinds_validate_oidc[];
 extern const struct cell_rendering kinds_cells_auth[];
 
 #endif

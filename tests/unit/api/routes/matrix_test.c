@@ -49,6 +49,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/tokens/revoke", TT_HTTP_POST, "A"},
     {"/tutti/v1/agent-tokens", TT_HTTP_POST, "A"},
     {"/tutti/v1/invitations", TT_HTTP_POST, "A"},
+    {"/tutti/v1/login", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, "rAsa"},
