@@ -30,7 +30,9 @@ enum {
     JOIN_TIMEOUT_MS = 60000,
     TOKEN_FILE_MAX = 4096,
     REISSUE_RETRY_MS = 10000,
-    REMIND_MS = 600000, /* log interval for errors needing an administrator */
+    STATUS_INTERVAL_MS = 15000,
+    STATUS_SOON_MS = 2000, /* after a step of a CA rotation */
+    REMIND_MS = 600000,    /* log interval for errors needing an administrator */
 };
 
 struct identity_files identity_files_of(const struct agent_options *o)
@@ -358,6 +360,83 @@ static void renew(struct identity *identity)
     }
 }
 
+/* ---- CA rotation ---- */
+
+/* Replaces the CA file, unless another process has changed it since the request was sent. */
+static int replace_bundle(const struct identity *identity, struct tt_str bundle, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf known = {0};
+    TT_AUTO_BUF struct tt_buf checked = {0};
+    int r = tt_file_read(identity->files->ca_path, TT_PKI_PEM_SIZE_MAX, &known, err);
+    if (r != TT_OK || tt_str_hash(tt_buf_view(&known)) != identity->status.bundle_hash) {
+        return r;
+    }
+    r = tt_pki_bundle(bundle, bundle, &checked, err);
+    return r != TT_OK ? r
+                      : tt_file_write_atomic(identity->files->ca_path, tt_buf_view(&checked),
+                                             CERT_MODE, err);
+}
+
+static void status_received(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct identity *identity = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    (void)status;
+    identity->status.is_running = false;
+    if (err != NULL || tt_json_read(arena, response, &doc, NULL) != TT_OK) {
+        return; /* other requests report an outage, and a server may have no CA key */
+    }
+    struct tt_str bundle = tt_json_get_str(yyjson_doc_get_root(doc), "bundle");
+    bool must_renew = yyjson_is_true(tt_json_get(yyjson_doc_get_root(doc), "renew"));
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (bundle.len > 0 && replace_bundle(identity, bundle, &cause) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "agent", "cannot store the cluster's CA bundle", TT_F_ERR(&cause));
+        return;
+    }
+    if (must_renew && !identity->is_renewing) {
+        renew(identity);
+    }
+    if (must_renew || bundle.len > 0) {
+        identity->status.next_ms = tt_clock_ms(tt_clock_real()) + STATUS_SOON_MS;
+    }
+}
+
+/* Sends the files, not what the connection presented, because it may predate a renewal. */
+static void poll_status(struct identity *identity, uint64_t mono_ms)
+{
+    if (identity->status.is_running || identity->is_renewing ||
+        mono_ms < identity->status.next_ms) {
+        return;
+    }
+    bool is_first_tick = identity->status.next_ms == 0;
+    identity->status.next_ms = mono_ms + STATUS_INTERVAL_MS;
+    TT_AUTO_BUF struct tt_buf cert = {0};
+    TT_AUTO_BUF struct tt_buf bundle = {0};
+    if (is_first_tick ||
+        tt_file_read(identity->files->cert_path, TT_PKI_PEM_SIZE_MAX, &cert, NULL) != TT_OK ||
+        tt_file_read(identity->files->ca_path, TT_PKI_PEM_SIZE_MAX, &bundle, NULL) != TT_OK ||
+        tt_str_find_str(tt_buf_view(&cert), TT_STR("PRIVATE KEY")) >= 0) {
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer json;
+    tt_buf_init(&body, 4 * TT_PKI_PEM_SIZE_MAX);
+    tt_json_begin(&json, &body);
+    tt_json_object(&json, NULL);
+    tt_json_str(&json, "certificate", tt_buf_view(&cert));
+    tt_json_str(&json, "bundle", tt_buf_view(&bundle));
+    tt_json_object_end(&json);
+    const struct request request = {.method = "POST",
+                                    .path = TT_STR("/tutti/v1/certificates/status"),
+                                    .body = tt_buf_view(&body),
+                                    .done = status_received,
+                                    .ctx = identity};
+    identity->status.bundle_hash = tt_str_hash(tt_buf_view(&bundle));
+    identity->status.is_running = request_send(identity->client, &request, NULL) == TT_OK;
+}
+
 /* ---- reissuing ---- */
 
 static bool is_valid_at(const struct identity *identity, uint64_t wall_ms)
@@ -501,6 +580,7 @@ void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms
         return;
     }
     close_anonymous_client(identity);
+    poll_status(identity, mono_ms);
     if (identity->renew_at_ms == 0 || wall_ms < identity->renew_at_ms || identity->is_renewing ||
         mono_ms < identity->next_try_ms) {
         return;

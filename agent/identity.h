@@ -1,5 +1,5 @@
 /* Manages a daemon's certificate. An agent obtains it once with a join token, and it is renewed
- * before it expires.
+ * before it expires or when the cluster rotates its CA.
  *
  * The private key is generated locally and never leaves the machine; the servers receive a CSR and
  * return a certificate. Each file is replaced atomically, the key first; a reload between the two
@@ -42,6 +42,11 @@ struct identity {
     uint64_t retry_ms;                  /* retry interval */
     bool is_renewing;                   /* a request is in flight (at most one) */
     uint64_t valid_from_ms;             /* Unix time; 0 = unknown */
+    struct {
+        uint64_t next_ms;     /* monotonic; 0 before the first tick */
+        uint64_t bundle_hash; /* of the CA file when the request was sent */
+        bool is_running;
+    } status; /* asks the servers whether the CA is being rotated */
     struct {
         struct tt_loop *loop;                /* borrowed; NULL if reissuing is disabled */
         const struct agent_options *options; /* borrowed */

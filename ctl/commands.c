@@ -54,6 +54,7 @@ struct table {
     X("Certificates and credentials", ctl_invite_commands)                                         \
     X(NULL, ctl_user_join_commands)                                                                \
     X(NULL, ctl_pki_commands)                                                                      \
+    X(NULL, ctl_rotate_ca_commands)                                                                \
     X(NULL, ctl_identity_commands)                                                                 \
     X(NULL, ctl_join_commands)                                                                     \
     X(NULL, ctl_rotate_commands)                                                                   \

@@ -3,6 +3,7 @@
  * key means that only one file is replaced, atomically, so a crash cannot leave a mismatched pair.
  *
  * A certificate that is not valid yet was issued while a clock was ahead, and is reissued at once.
+ * So is one from a CA that has been rotated.
  *
  * A missing or mismatched CA key, or a revoked certificate, causes a warning at every check. The
  * operator has the last third of the validity to act.
@@ -16,7 +17,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "lib/tls/pki.h"
+#include "lib/tls/reissue/rotation.h"
 #include "model/kinds/core/server_hosts.h"
 
 enum { CERT_MODE = 0644 };
@@ -45,6 +46,18 @@ static int reissue(const struct server_options *options, struct tt_str current,
     return r;
 }
 
+/* Reports whether the server signs with the newest CA, and another CA issued its certificate. */
+static bool is_superseded(const struct server_options *options, struct tt_str current)
+{
+    TT_AUTO(tt_pki_ca) ca = NULL;
+    TT_AUTO_BUF struct tt_buf bundle = {0};
+    return options->ca_key != NULL &&
+           tt_pki_ca_load(options->ca, options->ca_key, &ca, NULL) == TT_OK &&
+           tt_file_read(options->ca, TT_PKI_PEM_SIZE_MAX, &bundle, NULL) == TT_OK &&
+           tt_pki_ca_is_first(ca, tt_buf_view(&bundle)) && !tt_pki_ca_issued(ca, current) &&
+           tt_pki_bundle_issued(tt_buf_view(&bundle), current);
+}
+
 int server_renew_if_due(const struct server_options *options,
                         const struct server_renew_input *input, bool *ret_renewed,
                         uint64_t *ret_interval_ms, struct tt_err *err)
@@ -57,7 +70,8 @@ int server_renew_if_due(const struct server_options *options,
     }
     *ret_interval_ms = tt_pki_check_interval_ms(&info.identity);
     bool is_future = input->wall_ms < info.not_before_ms;
-    if (r != TT_OK || (!is_future && input->wall_ms < tt_pki_renew_at_ms(&info.identity))) {
+    if (r != TT_OK || (!is_future && input->wall_ms < tt_pki_renew_at_ms(&info.identity) &&
+                       !is_superseded(options, tt_buf_view(&current)))) {
         *ret_renewed = false;
         return r;
     }

@@ -16,6 +16,7 @@
 #include "lib/tls/context_revision.h"
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/reissue/rotation.h"
 #include "lib/tls/socket_bio.h"
 #include "lib/tls/verify.h"
 
@@ -283,12 +284,7 @@ static int ctx_set_protocol(struct tt_tls_context *context, SSL_CTX *ctx, struct
 /* Adds the issuing CA to a server's chain, because a joining machine knows only the CA's digest. */
 static int ctx_add_issuer(SSL_CTX *ctx, struct tt_err *err)
 {
-    STACK_OF(X509) *chain = NULL;
     X509 *leaf = SSL_CTX_get0_certificate(ctx);
-    SSL_CTX_get0_chain_certs(ctx, &chain);
-    if (sk_X509_num(chain) > 0) {
-        return 0; /* the file includes its own chain */
-    }
     STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
     for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
         X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
@@ -321,6 +317,12 @@ static int ctx_load_files(const struct tt_tls_context *context, SSL_CTX *ctx, st
         SSL_CTX_check_private_key(ctx) != 1) {
         return TT_FAIL_SSL(err, TT_ETLS, "load key %s of certificate %s", key, cert);
     }
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(ctx, &chain);
+    if (sk_X509_num(chain) > 0) {
+        return 0; /* the file includes its own chain */
+    }
+    tls_add_cross_certificate(ctx, ca);
     return context->server ? ctx_add_issuer(ctx, err) : 0;
 }
 

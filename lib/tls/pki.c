@@ -47,6 +47,14 @@ int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
     return 0;
 }
 
+struct tt_str pki_next_cert(struct tt_str pem)
+{
+    const struct tt_str begin = TT_STR("-----BEGIN CERTIFICATE-----");
+    struct tt_str rest = tt_str_skip(pem, (size_t)(tt_str_find_str(pem, begin) + 1));
+    ptrdiff_t next = tt_str_find_str(rest, begin);
+    return next < 0 ? TT_STR("") : tt_str_skip(rest, (size_t)next);
+}
+
 int tt_pki_ca_from_pem(struct tt_str cert_pem, struct tt_str key_pem, struct tt_pki_ca **ret_ca,
                        struct tt_err *err)
 {
@@ -54,6 +62,11 @@ int tt_pki_ca_from_pem(struct tt_str cert_pem, struct tt_str key_pem, struct tt_
     int r = tt_pki_cert_from_pem(cert_pem, &ca->cert, err);
     if (r == 0) {
         r = tt_pki_key_from_pem(key_pem, &ca->key, err);
+    }
+    while (r == 0 && EVP_PKEY_eq(X509_get0_pubkey(ca->cert), ca->key) != 1 &&
+           (cert_pem = pki_next_cert(cert_pem)).len > 0) {
+        X509_free(TT_TAKE(ca->cert));
+        r = tt_pki_cert_from_pem(cert_pem, &ca->cert, err);
     }
     if (r == 0 && X509_check_ca(ca->cert) != 1) {
         r = TT_FAIL(err, TT_EINVALID, "the certificate is not a CA");

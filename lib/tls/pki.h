@@ -4,8 +4,7 @@
  * Only the key of a CSR is used; the subject comes from the caller (join token, role, operator).
  * Extended key usages by role: server and agent (which serves logs) = serverAuth + clientAuth, with
  * DNS and IP SANs; site = clientAuth; user = clientAuth, with its groups as O.
- * To rotate the CA, write both CAs into one trust file (tt_pki_bundle), reload, reissue the
- * certificates and remove the old CA.
+ * To rotate the CA, see reissue/rotation.h.
  *
  * Ownership: free a CA with tt_pki_ca_free. Output buffers are initialised here and released by the
  * caller (with tt_pki_buf_wipe for keys).
@@ -32,8 +31,8 @@ struct tt_pki_ca;
  * expires `validity_s` (0: 10 years) after the Unix time `wall_ms`. */
 int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
                   struct tt_pki_ca **ret_ca, struct tt_err *err) TT_MUST_USE;
-/* Loads a CA from PEM text. The first certificate in `cert_pem` must be a CA that matches the key;
- * it supplies the trust domain. */
+/* Loads a CA from PEM text. The certificate in `cert_pem` that matches the key must be a CA; it
+ * supplies the trust domain. */
 int tt_pki_ca_from_pem(struct tt_str cert_pem, struct tt_str key_pem, struct tt_pki_ca **ret_ca,
                        struct tt_err *err) TT_MUST_USE;
 void tt_pki_ca_free(struct tt_pki_ca *ca);

@@ -53,9 +53,9 @@ static int add_constraints(X509 *cert, bool is_ca, struct tt_err *err)
     BASIC_CONSTRAINTS *constraints = BASIC_CONSTRAINTS_new();
     bool ok = constraints != NULL;
     if (ok && is_ca) {
-        constraints->ca = 0xff; /* DER's TRUE; strict parsers reject 1 */
-        constraints->pathlen = ASN1_INTEGER_new();
-        ok = constraints->pathlen != NULL && ASN1_INTEGER_set(constraints->pathlen, 0) == 1;
+        constraints->ca = 0xff;                    /* DER's TRUE; strict parsers reject 1 */
+        constraints->pathlen = ASN1_INTEGER_new(); /* 1, for the cross-certificate of a rotation */
+        ok = constraints->pathlen != NULL && ASN1_INTEGER_set(constraints->pathlen, 1) == 1;
     }
     int r = ok ? add_extension(cert, NID_basic_constraints, true, constraints, err)
                : TT_FAIL_SSL(err, TT_ENOMEM, "build constraints");
@@ -105,9 +105,11 @@ static int add_key_ids(X509 *cert, X509 *issuer, struct tt_err *err)
         r = add_extension(cert, NID_subject_key_identifier, false, id, err);
     }
     ASN1_OCTET_STRING_free(id);
-    if (r != 0) {
-        return r;
-    }
+    return r != 0 ? r : pki_add_authority_id(cert, issuer, err);
+}
+
+int pki_add_authority_id(X509 *cert, X509 *issuer, struct tt_err *err)
+{
     const ASN1_OCTET_STRING *issuer_id = X509_get0_subject_key_id(issuer);
     if (issuer_id == NULL) {
         return 0; /* a foreign CA without one */
@@ -116,9 +118,9 @@ static int add_key_ids(X509 *cert, X509 *issuer, struct tt_err *err)
     if (authority != NULL) {
         authority->keyid = ASN1_OCTET_STRING_dup(issuer_id);
     }
-    r = authority != NULL && authority->keyid != NULL
-            ? add_extension(cert, NID_authority_key_identifier, false, authority, err)
-            : TT_FAIL_SSL(err, TT_ENOMEM, "build an authority key id");
+    int r = authority != NULL && authority->keyid != NULL
+                ? add_extension(cert, NID_authority_key_identifier, false, authority, err)
+                : TT_FAIL_SSL(err, TT_ENOMEM, "build an authority key id");
     AUTHORITY_KEYID_free(authority);
     return r;
 }

@@ -49,6 +49,7 @@ tt_integration_test(cost 10)
 # Replication, security and upgrades
 tt_integration_test(abuse 40)
 tt_integration_test(backups 30 NEEDS moto)
+tt_integration_test(ca_rotation 40)
 tt_integration_test(clocks 30)
 tt_integration_test(encryption_key 25)
 tt_integration_test(failover 5)

@@ -1,0 +1,37 @@
+/* Supports the rotation of a cluster's CA (docs/adr/0400).
+ *
+ * During a rotation, the CA bundle lists the new CA first. The file "<bundle>.cross" holds the new
+ * CA's key, certified by the previous CA. Servers add it to their chain, so that a client that
+ * trusts only the previous CA still verifies them.
+ *
+ * Ownership: arguments are borrowed; the caller releases output buffers.
+ * Thread: as in pki.h.
+ * Errors: as in pki.h. Predicates return false for malformed text. */
+#ifndef LIB_TLS_REISSUE_ROTATION_H
+#define LIB_TLS_REISSUE_ROTATION_H
+
+#include "lib/tls/context.h"
+#include "lib/tls/pki.h"
+
+#define TT_PKI_CROSS_SUFFIX ".cross"
+
+/* Reports whether `ca` is the first certificate of `bundle`. */
+bool tt_pki_ca_is_first(const struct tt_pki_ca *ca, struct tt_str bundle);
+/* Reports whether `ca` signed the certificate. */
+bool tt_pki_ca_issued(const struct tt_pki_ca *ca, struct tt_str cert_pem);
+/* Reports whether `bundle` contains every CA of `other`. */
+bool tt_pki_bundle_contains(struct tt_str bundle, struct tt_str other);
+/* Certifies the first CA of `bundle` with `ca`. Leaves the initialised *ret_pem empty if the path
+ * length constraint of `ca` forbids that. */
+int tt_pki_cross_sign(const struct tt_pki_ca *ca, struct tt_str bundle, struct tt_buf *ret_pem,
+                      struct tt_err *err) TT_MUST_USE;
+/* Returns the certificate and the trusted CAs that `context` has loaded, in PEM. */
+int tt_tls_context_loaded(struct tt_tls_context *context, struct tt_buf *ret_cert,
+                          struct tt_buf *ret_bundle, struct tt_err *err) TT_MUST_USE;
+/* Reports whether a CA of `bundle` signed the certificate. */
+bool tt_pki_bundle_issued(struct tt_str bundle, struct tt_str cert_pem);
+/* Adds the cross-certificate next to `ca_path` to the chain, if it certifies the issuer of the
+ * context's certificate. */
+void tls_add_cross_certificate(SSL_CTX *ctx, const char *ca_path);
+
+#endif
