@@ -4,10 +4,13 @@
 Usage: policy_test.py [unittest arguments]
 """
 import http.client
+import json
+import re
 import time
 import unittest
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import ROOT, Cluster, run_tests, wait_for
+from ctl_test import Ctl
 from stack_test import config_map, deployment, stack
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
@@ -319,7 +322,9 @@ class Plans(Base):
         self.call("DELETE", f"{self.approvals}/{name}")
         self.assertIn("'hold'", self.await_stack("s", "PlanDenied")["message"])
         self.create(self.approvals, name, spec={**genuine, "assignees": ["admin"]})
-        self.call("PATCH", f"{self.approvals}/{name}/status", {"status": {"decision": "Approved"}})
+        # The controller may already have discarded it.
+        self.request("PATCH", f"{self.approvals}/{name}/status",
+                     {"status": {"decision": "Approved"}})  # fmt: skip
         self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/hold")
         self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": "up"}}})
         wait_for("the genuine Approval", lambda: self.request(
@@ -344,6 +349,30 @@ class Plans(Base):
         self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": "up"}}})
         self.await_stack("s", "PlanDenied")
         self.assertEqual(self.call("GET", f"{self.maps}/copy")["data"], {"v": "1"})
+
+    def test_tuttictl_reports_a_cost_limit(self):
+        ctl = Ctl(self.cluster, [self.cluster.leader()])
+        with open(f"{ROOT}/docs/guides/governance/policies.md", encoding="utf-8") as guide:
+            examples = "---\n".join(re.findall(r"```yaml\n(.*?)```", guide.read(), re.S))
+        examples = re.sub(r'expiresAt: ".*"', f'expiresAt: "{after(DAY_S)}"', examples)
+        ctl.ok("apply", "--dry-run=server", "-f", "-", stdin=examples)
+        price = {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 1}
+        memory = {**price, "sku": "memory", "unit": "GiBHour"}
+        self.install("/apis/cost.tutti.dev/v1/pricebooks", "p",
+                     {"currency": "USD", "prices": [price, memory]})  # fmt: skip
+        self.policy("budget", "plan.cost.monthlyChange <= 100")
+        web = deployment("web")
+        spec = web["object"]["spec"]
+        spec["replicas"] = 1
+        spec["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
+        words, manifest = ("-n", self.ns, "-f", "-"), json.dumps(stack("s", web))
+        self.assertIn(f"Denied: budget (Stack {self.ns}/s): too much",
+                      ctl.run("plan", *words, stdin=manifest).stdout)  # fmt: skip
+        self.assertIn("PlanPolicy 'budget' denies the plan",
+                      ctl.run("apply", "--wait", *words, stdin=manifest).stderr)  # fmt: skip
+        self.request("POST", self.stacks, stack("s", web))
+        self.await_stack("s", "PlanDenied")
+        self.assertEqual(self.names(f"{self.apps}/deployments"), set())
 
     def test_broken_policy_stops_stacks_until_it_is_deleted(self):
         self.create(f"{POLICY}/planpolicies", "p", 422, spec={"validations": [{"expression": "x"}]})
