@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "api/compliance/scanner.h"
 #include "api/routes/features.h"
 #include "api/stepfunctions/states.h"
 #include "api/vault/vault.h"
@@ -86,6 +87,7 @@ struct server {
     struct server_state_metrics *state_metrics; /* owned */
     struct tt_metric_store *metric_store;       /* owned */
     struct server_audit *audit;                 /* owned */
+    struct tt_scanner *scanner;                 /* owned */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
@@ -295,6 +297,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     server_crashes_write_metrics(server->crashes, buf);
     server_reconcilers_write_metrics(&server->reconcilers, buf);
     server_state_metrics_write(server->state_metrics, buf);
+    tt_scanner_write_metrics(server->scanner, buf);
     tt_replica_write_metrics(server->replica, buf);
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     tt_buf_printf(buf,
@@ -388,6 +391,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .path_dialect = &tt_vault_dialect,
         .metric_store = server->metric_store,
         .audit_log = server_audit_log(server->audit),
+        .scanner = server->scanner,
         .write_metrics = write_metrics,
         .metrics_ctx = server};
     int r = check_ports(&server->options, err);
@@ -415,6 +419,8 @@ static int open_api(struct server *server, struct tt_err *err)
 static int open_reconcilers(struct server *server, struct tt_err *err)
 {
     server->metric_store = tt_metric_store_new(tt_clock_real());
+    server->scanner =
+        tt_scanner_new(tt_replica_store(server->replica), server->registry, tt_clock_real());
     server->ca_bundle = server_ca_new();
     server_ca_read(server->ca_bundle, server->options.ca);
     struct tt_engine_config common = {.store = tt_replica_store(server->replica),
@@ -574,6 +580,7 @@ static void tick_fired(struct tt_timer *timer)
     seed_when_missing(server);
     server_state_metrics_tick(server->state_metrics);
     tt_metric_store_tick(server->metric_store);
+    tt_scanner_tick(server->scanner);
     server_reclaimer_tick(&server->reclaimer);
 }
 
@@ -747,6 +754,7 @@ void server_free(struct server *server)
         tt_loop_free(server->threads[i].loop);
     }
     tt_api_free(server->api);
+    tt_scanner_free(server->scanner);
     server_state_metrics_free(server->state_metrics);
     tt_webhook_caller_free(server->webhooks);
     server_audit_free(server->audit);

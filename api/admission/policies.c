@@ -130,7 +130,7 @@ static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yy
         policies->bindings = binding;
     }
     policies->last = binding;
-    policies->binding_count++;
+    binding->index = policies->binding_count++;
     return r;
 }
 
@@ -336,15 +336,6 @@ bool admission_policy_reads_unknown(const struct tt_policy_binding *binding,
     return is_unknown;
 }
 
-static void warn_deferred(const struct tt_admission *admission, const struct tt_policy *policy)
-{
-    tt_issues_add(admission->reviews->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
-                  "ValidatingAdmissionPolicy '%.*s' depends on a value known after apply",
-                  TT_STR_ARG(policy->name));
-}
-
-/* ---- evaluation ---- */
-
 static bool has_action(const struct tt_policy_binding *binding, const char *name)
 {
     size_t i, n;
@@ -357,6 +348,20 @@ static bool has_action(const struct tt_policy_binding *binding, const char *name
     }
     return false;
 }
+
+/* Warns that the apply may still be denied. */
+static void warn_deferred(const struct tt_admission *admission,
+                          const struct tt_policy_binding *binding)
+{
+    if (!has_action(binding, "Deny")) {
+        return;
+    }
+    tt_issues_add(admission->reviews->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                  "ValidatingAdmissionPolicy '%.*s' depends on a value known after apply",
+                  TT_STR_ARG(binding->policy->name));
+}
+
+/* ---- evaluation ---- */
 
 static int code_of(struct tt_str reason)
 {
@@ -380,13 +385,27 @@ bool admission_policy_is_excepted(const struct tt_admission *admission,
     return tt_exceptions_find(admission->version, &query).len > 0;
 }
 
+/* Passes a failure to the collector, and returns false if there is none. */
+static bool collect(const struct tt_admission *admission, const struct tt_policy_binding *binding,
+                    const struct tt_review *review, struct tt_str why, bool is_error)
+{
+    if (admission->reviews->collect == NULL) {
+        return false;
+    }
+    const struct tt_policy_failure failure = {
+        binding, why, is_error, admission_policy_is_excepted(admission, binding->policy, review)};
+    admission->reviews->collect(admission->reviews, &failure);
+    return true;
+}
+
 static int enforce_actions(struct tt_admission *admission, const struct tt_policy_binding *binding,
                            const struct tt_review *review, int code, struct tt_str why,
                            struct tt_err *err)
 {
     struct tt_issues *warnings = admission->reviews->warnings;
     const struct tt_kind *kind = review->kind;
-    if (admission_policy_is_excepted(admission, binding->policy, review)) {
+    if (collect(admission, binding, review, why, false) ||
+        admission_policy_is_excepted(admission, binding->policy, review)) {
         return TT_OK;
     }
     if (has_action(binding, "Warn") && warnings != NULL) {
@@ -436,7 +455,8 @@ static int handle_error(struct tt_admission *admission, const struct tt_policy_b
                         const struct tt_review *review, const struct tt_err *why,
                         struct tt_err *err)
 {
-    return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore")
+    return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore") ||
+                   collect(admission, binding, review, tt_str_c(tt_err_cause(why)), true)
                ? TT_OK
                : enforce_actions(admission, binding, review, TT_EINVALID,
                                  tt_str_c(tt_err_cause(why)), err);
@@ -469,7 +489,7 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
         }
     }
     if (is_deferred) {
-        warn_deferred(admission, policy);
+        warn_deferred(admission, binding);
     }
     return r;
 }
@@ -524,7 +544,7 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
         return r;
     }
     if (is_match_unknown(binding, planned)) {
-        warn_deferred(admission, binding->policy);
+        warn_deferred(admission, binding);
         return TT_OK;
     }
     tt_err_init(&why);

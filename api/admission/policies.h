@@ -33,6 +33,14 @@ struct tt_policy_binding {
     yyjson_val *spec;               /* source JSON */
     const struct tt_policy *policy; /* never NULL */
     struct tt_review_filter filter; /* narrows the policy's filter */
+    size_t index;                   /* in the list */
+};
+/* A validation that is false or cannot be evaluated. */
+struct tt_policy_failure {
+    const struct tt_policy_binding *binding;
+    struct tt_str message; /* borrowed */
+    bool is_error;
+    bool is_excepted; /* by a PolicyException */
 };
 struct tt_policies {
     struct tt_policy *items;            /* NULL if none */

@@ -34,6 +34,8 @@ struct tt_reviews {
     uint64_t budget;                    /* CEL steps remaining in this attempt */
     uint8_t seed[32];                   /* for random values that must not vary between attempts */
     bool has_seed;                      /* `seed` is drawn on first use */
+    /* If set, receives each failed validation, and the bindings' actions are not applied. */
+    void (*collect)(struct tt_reviews *reviews, const struct tt_policy_failure *failure);
 };
 /* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
  * never sent, and resets the expression budget and the rejection message. Keeps completed calls. */

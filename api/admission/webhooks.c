@@ -3,6 +3,7 @@
 #include "api/admission/webhooks.h"
 
 #include "api/admission/context.h"
+#include "base/hash.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -52,6 +53,32 @@ static bool grow(struct loader *loader, size_t count)
     return items != NULL;
 }
 
+static uint64_t group_bits(struct tt_str group)
+{
+    /* The groups without a domain, which have the most writes, share a bit only with each other. */
+    return tt_str_eq_c(group, "*") ? UINT64_MAX
+           : tt_str_find(group, '.') < 0
+               ? 1
+               : UINT64_C(2) << tt_fnv1a_str(TT_FNV_OFFSET_BASIS, group) % 63;
+}
+
+static void add_groups(struct tt_webhooks *webhooks, yyjson_val *policy)
+{
+    yyjson_arr_iter rules =
+        yyjson_arr_iter_with(tt_json_get(policy, "spec.matchConstraints.resourceRules"));
+    for (yyjson_val *rule; (rule = yyjson_arr_iter_next(&rules)) != NULL;) {
+        yyjson_arr_iter groups = yyjson_arr_iter_with(yyjson_obj_get(rule, "apiGroups"));
+        for (yyjson_val *group; (group = yyjson_arr_iter_next(&groups)) != NULL;) {
+            webhooks->groups |= group_bits(tt_json_str_of(group));
+        }
+    }
+}
+
+bool tt_webhooks_affect(const struct tt_webhooks *webhooks, struct tt_str group)
+{
+    return webhooks->count > 0 || (webhooks->groups & group_bits(group)) != 0;
+}
+
 static int read_item(struct loader *loader, const struct tt_item *item, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
@@ -62,6 +89,7 @@ static int read_item(struct loader *loader, const struct tt_item *item, struct t
         return r;
     }
     if (tt_policies_is_key(item->key)) {
+        add_groups(loader->webhooks, yyjson_doc_get_root(doc));
         bool is_mutating = tt_str_starts(item->key, TT_STR(TT_WEBHOOKS_PREFIX "mutating"));
         return tt_policies_read(is_mutating ? &loader->webhooks->mutating
                                             : &loader->webhooks->policies,

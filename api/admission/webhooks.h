@@ -32,7 +32,8 @@ struct tt_webhooks {
     size_t count;
     struct tt_policies policies; /* ValidatingAdmissionPolicies */
     struct tt_policies mutating; /* MutatingAdmissionPolicies */
-    uint64_t changed_at;         /* tt_version_marked at the time of loading */
+    uint64_t groups;     /* one bit, chosen by its hash, for each API group that a policy names */
+    uint64_t changed_at; /* tt_version_marked at the time of loading */
 };
 /* Reloads the admission webhooks and policies from the store snapshot `version` if one of their
  * configurations has changed. Zero `webhooks` before the first call. A reload invalidates all
@@ -40,12 +41,9 @@ struct tt_webhooks {
 int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
-/* Reports whether any webhook or policy binding is registered. */
-static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
-{
-    return webhooks->count + webhooks->policies.binding_count + webhooks->mutating.binding_count >
-           0;
-}
+/* Reports whether a webhook or policy may apply to a request for the API group, so that other
+ * requests can skip them all. */
+bool tt_webhooks_affect(const struct tt_webhooks *webhooks, struct tt_str group);
 
 /* Matches a request against a webhook. Sets *ret_as to the version of the kind that the webhook
  * expects, or to NULL if the request does not match. If the matchConditions cannot be evaluated, an

@@ -13,6 +13,7 @@
 
 #include "api/admission/object.h"
 #include "api/auth/roles.h"
+#include "api/compliance/baseline.h"
 #include "api/routes/features.h"
 #include "api/routes/finalize_upgrade.h"
 #include "api/serve/worker.h"
@@ -318,6 +319,27 @@ static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
     return r;
 }
 
+/* Only a new cluster gets the baseline, so that an administrator can delete it and an upgrade adds
+ * no policy that the previous version cannot load. */
+static int add_baseline(struct bootstrap *b, struct tt_err *err)
+{
+    yyjson_mut_val *list = NULL;
+    int r = tt_baseline_read(b->arena, &list, err);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *item; r == TT_OK && (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        const struct tt_kind *kind = tt_kinds_kind(
+            b->kinds, tt_json_mut_get_str(item, "apiVersion"), tt_json_mut_get_str(item, "kind"));
+        TT_AUTO_FREE char *name = tt_str_xdup(tt_json_mut_get_str(item, "metadata.name"));
+        TT_AUTO_BUF struct tt_buf json;
+        tt_buf_init(&json, TT_OBJECT_GROWN_MAX);
+        tt_json_mut_write(&json, item);
+        tt_buf_char(&json, '\0');
+        TT_ASSERT(kind != NULL && tt_buf_ok(&json));
+        r = add(b, kind, name, json.ptr, err);
+    }
+    return r;
+}
+
 /* Holds the feature level that the cluster was created with, as a number. */
 #define INITIAL_LEVEL_ROW "t/cluster/founded-level"
 /* This Namespace cannot be deleted, so a cluster without it is new, whatever else it contains. */
@@ -360,7 +382,7 @@ static struct tt_bytes *initial_level_command(const struct tt_api *api,
 int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *version,
                              struct tt_bytes **ret_command, struct tt_err *err)
 {
-    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
     TT_AUTO(tt_kinds) kinds = tt_registry_get(api->config.registry);
     struct bootstrap b = {.api = api, .kinds = kinds, .version = version, .arena = arena};
     bool is_new = tt_version_get(version, TT_STR(DEFAULT_NAMESPACE_ROW)) == NULL;
@@ -368,6 +390,9 @@ int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *versio
     r = r ? r : add_roles(&b, err);
     r = r ? r : add_storage_class(&b, err);
     r = r ? r : add_priority_classes(&b, err);
+    if (r == TT_OK && is_new) {
+        r = add_baseline(&b, err);
+    }
     *ret_command = NULL;
     r = r ? r : add_token_keys(&b, err);
     if (r == TT_OK && b.count == 0) {

@@ -34,6 +34,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_plan_feature,
     &api_terraform_feature,
     &api_cost_feature,
+    &api_compliance_feature,
     &api_metrics_feature,
     NULL,
 };

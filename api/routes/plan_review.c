@@ -96,7 +96,7 @@ static bool reviews_stacks(const struct tt_policies *policies)
 static void run_plugins(struct attempt *attempt, const struct tt_stack_change *change)
 {
     struct tt_object *object = &attempt->object;
-    bool is_needed = attempt->reviews.webhooks->policies.binding_count > 0
+    bool is_needed = tt_webhooks_affect(attempt->reviews.webhooks, object->kind->group)
                          ? object->kind->group.len == 0 || tt_str_eq_c(object->kind->group, "batch")
                          : is_core(object->kind, "Pod");
     struct tt_admission admission = attempt->admission;

@@ -30,6 +30,7 @@ struct api_feature;
 struct tt_api;
 struct tt_audit_log;
 struct tt_metric_store;
+struct tt_scanner;
 struct tt_webhook_caller;
 struct tt_api_worker;
 
@@ -65,6 +66,7 @@ struct tt_api_config {
     /* Appends the metrics of other components to /metrics. Runs on any worker. May be NULL. */
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
     void *metrics_ctx;
+    struct tt_scanner *scanner; /* computes compliance reports; may be NULL */
 };
 struct tt_api *tt_api_new(const struct tt_api_config *config);
 /* Frees the API server. Free its workers first. */

@@ -40,7 +40,8 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
     }
     int r = tt_webhooks_refresh(webhooks, version, err);
     bool is_converted = rq->kind != NULL && rq->kind->conversion != NULL;
-    if (r || (!tt_webhooks_any(webhooks) && !is_converted)) {
+    if (r ||
+        (rq->kind != NULL && !tt_webhooks_affect(webhooks, rq->kind->group) && !is_converted)) {
         return r;
     }
     if (rq->reviews == NULL) {

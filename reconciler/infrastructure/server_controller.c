@@ -85,6 +85,11 @@ static bool knows_stop(const struct server_pass *server)
            (!is_applied && yyjson_is_true(yyjson_obj_get(server->run.request, STOPS)));
 }
 
+static yyjson_val *applied_tags(const struct server_pass *server)
+{
+    return tt_json_get(server->run.request, "input.tags");
+}
+
 /* Builds the request for `verb`: apply, refresh, stop or delete. The provider reads `input` on
  * standard input. A refresh receives the applied rules, not the current ones, and reports which of
  * them remain. */
@@ -102,6 +107,12 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
         TT_IN(yyjson_obj_get(spec, "purchaseOption")),
         TT_IN(tt_view_str(&server->view, "status.instanceType")));
     bool is_refresh = strcmp(verb, "look") == 0;
+    /* A refresh checks the tags that were applied. */
+    yyjson_val *tags = is_refresh ? applied_tags(server) : yyjson_obj_get(spec, "tags");
+    if (input != NULL && tags != NULL &&
+        !tt_json_set(doc, input, "tags", yyjson_val_mut_copy(doc, tags))) {
+        return NULL;
+    }
     bool has_rules =
         is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;
     if (input != NULL && has_rules &&
@@ -209,6 +220,34 @@ static bool was_down(const struct server_pass *server)
     return !server->state.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
 }
 
+/* Adds the applied tags for which a refresh reports another value. */
+static bool compare_tags(struct server_pass *server)
+{
+    yyjson_val *observed = yyjson_obj_get(server->run.result, "tags"), *key, *value;
+    bool is_known = server->state.last == SERVER_RUN_REFRESH && yyjson_is_obj(observed);
+    bool ok = true;
+    size_t i, count;
+    yyjson_obj_foreach(is_known ? applied_tags(server) : NULL, i, count, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key);
+        yyjson_val *actual = yyjson_obj_getn(observed, name.ptr, name.len);
+        if (ok && !yyjson_equals(value, actual)) {
+            const char *field = tt_arena_printf(server->pass->arena, "tags.%.*s", TT_STR_ARG(name));
+            ok = field != NULL &&
+                 tt_drift_add(&server->drift, tt_str_c(field), tt_json_str_of(value),
+                              tt_drift_text(server->pass, actual));
+        }
+    }
+    return ok;
+}
+
+static bool are_tags_applied(const struct server_pass *server)
+{
+    yyjson_val *desired = tt_json_get(server->view.root, "spec.tags");
+    return yyjson_obj_size(desired) + yyjson_obj_size(applied_tags(server)) == 0 ||
+           yyjson_equals(desired, applied_tags(server));
+}
+
 /* Computes the drift. Returns false if the size limit is exceeded. */
 static bool evaluate_drift(struct server_pass *server)
 {
@@ -227,6 +266,7 @@ static bool evaluate_drift(struct server_pass *server)
     if (ok && server->firewall.is_known) {
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
     }
+    ok = ok && compare_tags(server);
     state->drift = tt_drift_policy_of(server->view.root);
     if (state->drift == TT_DRIFT_REPAIR && tt_view_str(&server->view, INTERRUPTION).len > 0 &&
         yyjson_obj_get(tt_json_get(server->view.root, "metadata.labels"), GROUP "/pool") != NULL) {
@@ -254,7 +294,7 @@ static bool evaluate(struct server_pass *server)
                                tt_json_get_str(server->run.result, "address").len > 0);
     read_firewall(server);
     bool ok = evaluate_drift(server);
-    server->state.is_applied = firewall_is_applied(&server->firewall);
+    server->state.is_applied = firewall_is_applied(&server->firewall) && are_tags_applied(server);
     server->state.can_refresh = server->state.last == SERVER_RUN_REFRESH || server->state.is_down ||
                                 yyjson_is_true(yyjson_obj_get(server->run.result, REFRESHES)) ||
                                 yyjson_is_true(yyjson_obj_get(server->run.result, "looks"));
@@ -353,7 +393,8 @@ static struct tt_condition running_condition(const struct server_pass *server)
     }
     return is_drifted
                ? (struct tt_condition){"Ready", "True", "Drifted",
-                                       TT_STR("the machine is ready, but its firewall has drifted: "
+                                       TT_STR("the machine is ready, but its firewall or tags have "
+                                              "drifted: "
                                               "see status.drift")}
                : (struct tt_condition){"Ready", "True", "Running",
                                        TT_STR("the provider reports that the machine is ready")};

@@ -83,6 +83,8 @@ FOR_CLIENTS = {
     "EndpointSlice.endpoints.zone": "for topology-aware proxies",
     "NodeMetrics": "computed on request, not stored",
     "PodMetrics": "likewise",
+    "Report": "likewise",
+    "ClusterReport": "likewise",
     "Lease": "coordination between its clients",
     "PriceBook.spec.prices.source": "informational, for users",
     "SelfSubjectAccessReview": "a review request, not stored",

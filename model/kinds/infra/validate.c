@@ -28,6 +28,14 @@ static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
                    "Forbidden: a pool stops and starts its own members; to stop the pool, use a "
                    "Schedule or \"tuttictl sleep\"");
     }
+    yyjson_mut_val *tags = yyjson_mut_obj_get(val, "tags");
+    if (yyjson_mut_obj_size(tags) > 48) { /* EC2 allows 50, and tutti sets two */
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "tags", "Forbidden: may have at most 48 items");
+    } else if (yyjson_mut_obj_get(tags, "Name") != NULL ||
+               yyjson_mut_obj_get(tags, "infra.tutti.dev/uid") != NULL) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "tags",
+                   "Forbidden: tutti sets the tags Name and infra.tutti.dev/uid");
+    }
     if (is_aws && yyjson_mut_obj_size(yyjson_mut_obj_get(val, "settings")) > 0) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
                    "Forbidden: applies only to external providers; use the fields of aws");

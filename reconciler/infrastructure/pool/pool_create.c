@@ -108,13 +108,37 @@ static bool copy_field(struct tt_object *object, yyjson_mut_val *spec, const cha
                        yyjson_val_mut_copy(object->doc, desired));
 }
 
+/* Sets the template's tags that `spec` lacks in `object`. Returns false if that fails, as it
+ * does if a tag is missing and `object` is NULL. Other tags are kept, because an admission
+ * policy may have added them. */
+static bool sync_tags(yyjson_val *template, yyjson_val *spec, struct tt_object *object)
+{
+    yyjson_val *key, *value;
+    size_t i, count;
+    bool ok = true;
+    yyjson_obj_foreach(yyjson_obj_get(template, "tags"), i, count, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key);
+        if (yyjson_equals(value,
+                          yyjson_obj_getn(yyjson_obj_get(spec, "tags"), name.ptr, name.len))) {
+            continue;
+        }
+        ok = ok && object != NULL &&
+             (tt_json_mut_get(object->root, "spec.tags") != NULL ||
+              tt_json_set(object->doc, object->root, "spec.tags", yyjson_mut_obj(object->doc))) &&
+             tt_json_put_str(object->doc, tt_json_mut_get(object->root, "spec.tags"), name,
+                             tt_json_str_of(value));
+    }
+    return ok;
+}
+
 /* Copies the template's mutable fields to a Server or Software. */
 static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yyjson_val *template,
                                struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_object object;
-    bool is_changed = false, ok = true;
+    bool is_changed = !sync_tags(template, spec, NULL);
     for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
         is_changed |= !is_same(yyjson_obj_get(template, pool_mutable_fields[i]),
                                yyjson_obj_get(spec, pool_mutable_fields[i]));
@@ -124,6 +148,7 @@ static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yy
         return r;
     }
     yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
+    bool ok = sync_tags(template, spec, &object);
     for (size_t i = 0; ok && i < POOL_MUTABLE_FIELDS; i++) {
         ok = copy_field(&object, changed, pool_mutable_fields[i],
                         yyjson_obj_get(template, pool_mutable_fields[i]));

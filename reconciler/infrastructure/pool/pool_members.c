@@ -44,7 +44,7 @@ const char *const pool_mutable_fields[POOL_MUTABLE_FIELDS] = {"driftPolicy", "ti
 
 static bool is_mutable(struct tt_str field)
 {
-    bool found = false;
+    bool found = tt_str_eq_c(field, "tags");
     for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
         found |= tt_str_eq_c(field, pool_mutable_fields[i]);
     }
@@ -54,7 +54,8 @@ static bool is_mutable(struct tt_str field)
 /* Counts the fields whose change requires a replacement. */
 static size_t count_fields(yyjson_val *spec)
 {
-    size_t count = yyjson_obj_size(spec) - (yyjson_obj_get(spec, "powerState") != NULL);
+    size_t count = yyjson_obj_size(spec) - (yyjson_obj_get(spec, "powerState") != NULL) -
+                   (yyjson_obj_get(spec, "tags") != NULL);
     for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
         count -= yyjson_obj_get(spec, pool_mutable_fields[i]) != NULL;
     }

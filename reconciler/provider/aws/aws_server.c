@@ -22,6 +22,7 @@ enum { SPOT_NOTICE_MS = 120000 }; /* from the notice to the interruption; source
 
 struct machine {
     bool has_read_notice;
+    bool has_set_tags;
     uint64_t interruption_ms; /* announced for a spot instance; 0: none */
     struct tt_str group;      /* its security group; empty: securityGroupIds */
     char dead[ID_SIZE_MAX];   /* the last known instance, or "" */
@@ -88,7 +89,8 @@ void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
                                              .private_address = xml_text(item, "privateIpAddress"),
                                              .public_address = xml_text(item, "ipAddress"),
                                              .type = xml_text(item, "instanceType"),
-                                             .launch_time = xml_text(item, "launchTime")};
+                                             .launch_time = xml_text(item, "launchTime"),
+                                             .tags = xml_first(item, "tagSet")};
             struct aws_instance *best = is_alive(&one) ? &ret->kept : &ret->dead;
             int order = tt_str_cmp(one.launch_time, best->launch_time);
             order = order != 0 ? order : tt_str_cmp(one.id, best->id);
@@ -151,6 +153,62 @@ static bool put_user_data(struct aws_work *work)
     return true;
 }
 
+/* Adds the Server's tags as the items of the parameter `list`, numbered from `first`. */
+static void put_desired_tags(struct aws_work *work, const char *list, size_t first)
+{
+    yyjson_val *key, *value;
+    size_t i, count;
+    yyjson_obj_foreach(yyjson_obj_get(aws_input(work), "tags"), i, count, key, value)
+    {
+        aws_put(work, tt_json_str_of(key), "%s.%zu.Key", list, first + i);
+        aws_put(work, tt_json_str_of(value), "%s.%zu.Value", list, first + i);
+    }
+}
+
+/* Returns the instance's tag whose key is the JSON string `key`, or NULL. */
+static const struct xml_node *find_tag(const struct aws_instance *instance, yyjson_val *key)
+{
+    const struct xml_node *tag = instance->tags;
+    while (tag != NULL && !tt_str_eq(xml_text(tag, "key"), tt_json_str_of(key))) {
+        tag = tag->next;
+    }
+    return tag;
+}
+
+static bool has_desired_tags(struct aws_work *work, const struct aws_instance *instance)
+{
+    yyjson_val *key, *value;
+    size_t i, count;
+    yyjson_obj_foreach(yyjson_obj_get(aws_input(work), "tags"), i, count, key, value)
+    {
+        const struct xml_node *tag = find_tag(instance, key);
+        if (tag == NULL || !tt_str_eq(xml_text(tag, "value"), tt_json_str_of(value))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Writes the actual values of the Server's tags, if it has any. */
+static void write_tags(struct aws_work *work, const struct aws_instance *instance,
+                       struct tt_json_writer *w)
+{
+    yyjson_val *tags = yyjson_obj_get(aws_input(work), "tags"), *key, *value;
+    size_t i, count;
+    if (tags == NULL) {
+        return;
+    }
+    tt_json_object(w, "tags");
+    yyjson_obj_foreach(tags, i, count, key, value)
+    {
+        const struct xml_node *tag = find_tag(instance, key);
+        if (tag != NULL) {
+            tt_json_str(w, yyjson_get_str(key), xml_text(tag, "value"));
+        }
+    }
+    tt_json_object_end(w);
+}
+
 static void put_tags(struct aws_work *work)
 {
     static const char *const types[] = {"instance", "volume"};
@@ -162,6 +220,7 @@ static void put_tags(struct aws_work *work)
         aws_put(work, tt_json_get_str(input, "uid"), "%s.Tag.1.Value", at);
         aws_put(work, TT_STR("Name"), "%s.Tag.2.Key", at);
         aws_put(work, tt_json_get_str(input, "name"), "%s.Tag.2.Value", at);
+        put_desired_tags(work, i == 0 ? "TagSpecification.1.Tag" : "TagSpecification.2.Tag", 3);
     }
 }
 
@@ -260,6 +319,7 @@ static void report_running(struct aws_work *work, const struct aws_instance *ins
     tt_json_bool(&w, "created",
                  !tt_str_eq(instance->id, tt_json_get_str(aws_input(work), "machine")));
     tt_json_bool(&w, "looks", true);
+    write_tags(work, instance, &w);
     if (machine_of(work)->interruption_ms > 0) {
         char when[TT_TIME_TEXT_SIZE];
         tt_json_str(&w, "interruptionTime",
@@ -322,9 +382,19 @@ static void on_spot_request(struct aws_work *work, const struct aws_response *re
     describe(work);
 }
 
-/* Reports a running instance. For a spot instance, first reads its interruption notice. */
+/* Reports a running instance. First sets its tags, unless this is a refresh, and reads the
+ * interruption notice of a spot instance. */
 static void handle_running(struct aws_work *work, const struct aws_instance *instance)
 {
+    struct machine *machine = machine_of(work);
+    if (!machine->is_refresh && !machine->has_set_tags && !has_desired_tags(work, instance)) {
+        machine->has_set_tags = true;
+        aws_query(work, "ec2", "CreateTags");
+        aws_put(work, instance->id, "ResourceId.1");
+        put_desired_tags(work, "Tag", 1);
+        aws_send(work, "", wait_and_describe);
+        return;
+    }
     if (!is_spot(work) || machine_of(work)->has_read_notice) {
         report_running(work, instance);
         return;

@@ -23,6 +23,7 @@ struct aws_instance {
     struct tt_str public_address;  /* may be empty */
     struct tt_str type;            /* such as "t3.small" */
     struct tt_str launch_time;     /* sorts chronologically as text */
+    const struct xml_node *tags;   /* first item of its tagSet; may be NULL */
 };
 struct aws_instances {
     struct aws_instance kept; /* the oldest live instance */

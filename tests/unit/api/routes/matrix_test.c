@@ -57,6 +57,8 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, "rAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_POST, "A"},
+    {"/tutti/v1/compliance", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/compliance/baseline", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/metrics/nodes/*", TT_HTTP_POST, "nrAsa"}, /* the handler admits only the node */
     {"/tutti/v1/plan", TT_HTTP_POST, "nrAsa"},
@@ -103,6 +105,8 @@ static const struct resource_row resource_rows[] = {
     {"/nodes/proxy", "", "g", "", "", ""},
     {"metrics.k8s.io/nodes", "", "glw", "glw", "", ""},
     {"metrics.k8s.io/pods", "", "glw", "glw", "", ""},
+    {"openreports.io/clusterreports", "", "gl", "gl", "", ""},
+    {"openreports.io/reports", "", "gl", "gl", "", ""},
     {"/nodes/status", "", "glw", "glw", "glwup", "glw"},
     {"/persistentvolumeclaims", "", "glw", "glw", "", ""},
     {"/persistentvolumeclaims/status", "", "glw", "glw", "", ""},

@@ -1,0 +1,28 @@
+/* Keeps a compliance report (scan.h) up to date. Every server scans its own copy of the store on
+ * one thread of low priority, so the scan causes no Raft writes and no request waits for it, other
+ * than a request for the report.
+ *
+ * Ownership: the scanner borrows the store, the registry and the clock.
+ * Thread: any.
+ * Errors: a failed scan is logged and retried, and its error is returned instead of a report. */
+#ifndef API_COMPLIANCE_SCANNER_H
+#define API_COMPLIANCE_SCANNER_H
+
+#include "api/compliance/scan.h"
+#include "base/clock.h"
+
+struct tt_scanner;
+struct tt_scanner *tt_scanner_new(struct tt_store *store, struct tt_registry *registry,
+                                  const struct tt_clock *clock);
+/* Cancels a running scan, waits for it and frees the scanner. Accepts NULL. */
+void tt_scanner_free(struct tt_scanner *scanner);
+/* Starts a scan if the report is out of date and the previous scan was long enough ago. Call it
+ * about once a second. */
+void tt_scanner_tick(struct tt_scanner *scanner);
+/* Sets *ret_report to a reference to the latest report if that includes `revision`. Otherwise sets
+ * it to NULL and starts a scan; the caller must ask again later. */
+int tt_scanner_report(struct tt_scanner *scanner, uint64_t revision,
+                      struct tt_compliance_report **ret_report, struct tt_err *err) TT_MUST_USE;
+void tt_scanner_write_metrics(struct tt_scanner *scanner, struct tt_buf *buf);
+
+#endif
