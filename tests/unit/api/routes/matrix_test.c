@@ -78,8 +78,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/cluster/pause", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/cluster/effects", TT_HTTP_GET, "A"},
     {"/tutti/v1/cluster/resume", TT_HTTP_POST, "A"},
-    {"/tutti/v1/cluster/audit-segments/*", TT_HTTP_GET,
-     "rAs"}, /* the handler admits only servers */
+    {"/tutti/v1/cluster/audit-segments/*", TT_HTTP_GET, "As"}, /* the handler admits only servers */
     {"/tutti/v1/cluster/backup", TT_HTTP_GET, "A"},
 };
 
@@ -186,6 +185,8 @@ static const struct resource_row resource_rows[] = {
     {"infra.tutti.dev/loadbalancerbackends/status", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/loadbalancers", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/loadbalancers/status", "", "glw", "glw", "", ""},
+    {"auth.tutti.dev/oidcissuers", "", "", "glw", "", ""},
+    {"auth.tutti.dev/oidcissuers/status", "", "", "glw", "", ""},
     {"infra.tutti.dev/providers", "", "", "glw", "", ""},
     {"infra.tutti.dev/providers/status", "", "", "glw", "", ""},
     {"infra.tutti.dev/quarantines", "", "", "glw", "", ""},
