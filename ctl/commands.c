@@ -43,6 +43,7 @@ struct table {
     X(NULL, ctl_waste_commands)                                                                    \
     X(NULL, ctl_cost_commands)                                                                     \
     X("Compliance", ctl_compliance_commands)                                                       \
+    X(NULL, ctl_policy_test_commands)                                                              \
     X("Cluster management", ctl_cluster_commands)                                                  \
     X(NULL, ctl_check_commands)                                                                    \
     X(NULL, ctl_doctor_commands)                                                                   \

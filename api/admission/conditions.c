@@ -3,8 +3,6 @@
 #include "api/admission/deputy.h"
 #include "api/admission/review_text.h"
 
-enum { ATTRIBUTES_SIZE_MAX = 64 << 10 };
-
 int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_expression_variable place,
                        struct tt_conditions *ret_conditions, struct tt_err *err)
 {
@@ -22,6 +20,9 @@ int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_express
                                       TT_CEL_BOOL, &items[i], err);
     }
     *ret_conditions = (struct tt_conditions){.items = items, .list = list, .count = count};
+    for (i = 0; r == TT_OK && i < count; i++) {
+        ret_conditions->variables |= tt_cel_variables(items[i]);
+    }
     return r;
 }
 
@@ -74,27 +75,54 @@ static void set_authorizer(struct tt_evaluation *evaluation, struct tt_admission
         (struct tt_cel_value){.type = TT_CEL_AUTHORIZER, .access = &evaluation->access};
 }
 
-int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
-                        const struct tt_review *review, const struct tt_kind *as,
-                        struct tt_err *err)
+void tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
+                         const struct tt_review *review, const struct tt_kind *as)
 {
-    const struct review_request request = {.review = review, .as = as};
-    TT_AUTO_BUF struct tt_buf attributes;
-    yyjson_mut_doc *doc = NULL;
-    tt_buf_init(&attributes, ATTRIBUTES_SIZE_MAX);
-    review_write_attributes(&attributes, &request, admission);
-    *evaluation =
-        (struct tt_evaluation){.arena = admission->arena, .budget = &admission->reviews->budget};
+    *evaluation = (struct tt_evaluation){.admission = admission,
+                                         .review = review,
+                                         .as = as,
+                                         .arena = admission->arena,
+                                         .budget = &admission->reviews->budget};
+    evaluation->values[TT_EXPRESSION_OBJECT] = tt_cel_json(review->object);
+    evaluation->values[TT_EXPRESSION_OLD_OBJECT] = tt_cel_json(review->old);
     set_authorizer(evaluation, admission, review);
-    int r = tt_buf_ok(&attributes) ? tt_json_parse(admission->arena, tt_buf_view(&attributes),
-                                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, err)
-                                   : TT_FAIL(err, TT_ETOOLARGE, "the user has too many groups");
-    if (r == TT_OK) {
-        evaluation->values[TT_EXPRESSION_OBJECT] = tt_cel_json(review->object);
-        evaluation->values[TT_EXPRESSION_OLD_OBJECT] = tt_cel_json(review->old);
-        evaluation->values[TT_EXPRESSION_REQUEST] = tt_cel_json(yyjson_mut_doc_get_root(doc));
+}
+
+static int load_request(struct tt_evaluation *evaluation, struct tt_err *err)
+{
+    const struct review_request request = {.review = evaluation->review, .as = evaluation->as};
+    yyjson_mut_val *attributes = review_attributes(&request, evaluation->admission);
+    evaluation->values[TT_EXPRESSION_REQUEST] = tt_cel_json(attributes);
+    return attributes != NULL ? TT_OK : TT_TOO_LARGE(err, "the request");
+}
+
+static int load_namespace(struct tt_evaluation *evaluation, struct tt_err *err)
+{
+    yyjson_val *root = NULL;
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_review_namespace(evaluation->admission, evaluation->review, &root, err);
+    if (r == TT_OK && root != NULL) {
+        r = tt_json_mutable(evaluation->arena, root, &doc, err);
+        evaluation->values[TT_EXPRESSION_NAMESPACE] =
+            tt_cel_json(r ? NULL : yyjson_mut_doc_get_root(doc));
     }
     return r;
+}
+
+static bool is_missing(const struct tt_evaluation *evaluation, uint32_t variables,
+                       enum tt_expression_variable variable)
+{
+    return (variables >> variable & 1) != 0 && evaluation->values[variable].type == TT_CEL_NULL;
+}
+
+int tt_evaluation_load(struct tt_evaluation *evaluation, uint32_t variables, struct tt_err *err)
+{
+    int r = is_missing(evaluation, variables, TT_EXPRESSION_REQUEST) ? load_request(evaluation, err)
+                                                                     : TT_OK;
+    return r == TT_OK && evaluation->review->ns.len > 0 &&
+                   is_missing(evaluation, variables, TT_EXPRESSION_NAMESPACE)
+               ? load_namespace(evaluation, err)
+               : r;
 }
 
 int tt_evaluation_run(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
@@ -123,7 +151,7 @@ int tt_conditions_match(const struct tt_conditions *conditions,
     int failed = TT_OK;
     *ret_matches = true;
     for (size_t i = 0; i < conditions->count; i++) {
-        struct tt_err why;
+        struct tt_err why __attribute__((uninitialized));
         bool truth;
         tt_err_init(&why);
         int r = tt_evaluate_bool(evaluation, conditions->items[i], &truth, &why);

@@ -40,7 +40,13 @@ static bool list_matches(yyjson_val *list, struct tt_str word)
  * + "status". */
 static bool resource_matches(struct tt_str text, const struct tt_review *review)
 {
-    struct tt_str sub = text, resource;
+    struct tt_str sub = text, resource, plural = review->kind->plural;
+    if (text.len == 0 || (text.ptr[0] != '*' && text.ptr[0] != plural.ptr[0])) {
+        return false;
+    }
+    if (tt_str_eq(text, plural)) {
+        return review->subresource.len == 0;
+    }
     (void)tt_str_cut(&sub, '/', &resource); /* never NULL after schema validation */
     bool has_sub = resource.len < text.len;
     return (tt_str_eq_c(resource, "*") || tt_str_eq(resource, review->kind->plural)) &&
@@ -93,30 +99,25 @@ static bool has_name(yyjson_val *names, const struct tt_review *review)
     return yyjson_arr_size(names) == 0;
 }
 
-static bool rule_matches(yyjson_val *rule, const struct tt_review *review)
+static bool rule_matches(const struct tt_review_rule *rule, const struct tt_review *review)
 {
-    struct tt_str scope = tt_json_get_str(rule, "scope");
-    const char *own = review->kind->namespaced ? "Namespaced" : "Cluster";
-    return list_matches(yyjson_obj_get(rule, "operations"),
-                        tt_str_c(tt_review_operation_name(review->operation))) &&
-           list_matches(yyjson_obj_get(rule, "apiGroups"), review->kind->group) &&
-           has_resource(yyjson_obj_get(rule, "resources"), review) &&
-           has_name(yyjson_obj_get(rule, "resourceNames"), review) &&
-           (scope.len == 0 || tt_str_eq_c(scope, "*") || tt_str_eq_c(scope, own));
+    return (rule->operations >> review->operation & 1) != 0 &&
+           (review->kind->namespaced ? rule->has_namespaced : rule->has_cluster) &&
+           list_matches(rule->groups, review->kind->group) &&
+           has_resource(rule->resources, review) &&
+           (rule->names == NULL || has_name(rule->names, review));
 }
 
 /* Returns the version of the kind that the rules match, preferring the version being written, or
  * NULL if no rule matches. */
-static const struct tt_kind *match_rules(yyjson_val *rules, bool is_exact,
+static const struct tt_kind *match_rules(struct tt_review_rules rules, bool is_exact,
                                          const struct tt_kinds *kinds,
                                          const struct tt_review *review)
 {
     const struct tt_kind *found = NULL;
-    size_t i, n;
-    yyjson_val *rule;
-    yyjson_arr_foreach(rules, i, n, rule)
-    {
-        yyjson_val *versions = yyjson_obj_get(rule, "apiVersions");
+    for (size_t i = 0; i < rules.count; i++) {
+        const struct tt_review_rule *rule = &rules.items[i];
+        yyjson_val *versions = rule->versions;
         if (!rule_matches(rule, review)) {
             continue;
         }
@@ -137,6 +138,17 @@ static yyjson_mut_val *labels_of(yyjson_mut_val *object)
     return tt_json_mut_get(object, "metadata.labels");
 }
 
+int tt_review_namespace(struct tt_admission *admission, const struct tt_review *review,
+                        yyjson_val **ret_root, struct tt_err *err)
+{
+    struct tt_review_cache none = {.ns = NULL},
+                           *cache = review->cache != NULL ? review->cache : &none;
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), review->ns};
+    int r = cache->ns == NULL ? admission_find(admission, &ref, &cache->ns, err) : TT_OK;
+    *ret_root = cache->ns = r == TT_OK ? cache->ns : NULL;
+    return r;
+}
+
 /* A Namespace is matched by its own labels. Other cluster-scoped objects always match. */
 static int match_namespace(const struct tt_review_filter *filter, struct tt_admission *admission,
                            const struct tt_review *review, bool *ret_matches, struct tt_err *err)
@@ -154,7 +166,8 @@ static int match_namespace(const struct tt_review_filter *filter, struct tt_admi
         return TT_OK;
     }
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), name};
-    int r = admission_find(admission, &ref, &root, err);
+    int r = is_namespace ? admission_find(admission, &ref, &root, err)
+                         : tt_review_namespace(admission, review, &root, err);
     *ret_matches = r == TT_OK && tt_label_selector_imatch(filter->namespaces,
                                                           tt_json_get(root, "metadata.labels"));
     return r;
@@ -179,38 +192,75 @@ static int read_selector(struct tt_arena *arena, yyjson_val *value,
                          : tt_label_selector_parse(arena, TT_STR(""), ret_selector, err);
 }
 
+static int read_rules(struct tt_arena *arena, yyjson_val *list, struct tt_review_rules *ret_rules,
+                      struct tt_err *err)
+{
+    struct tt_review_rule *items =
+        tt_arena_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof *items);
+    yyjson_val *rule;
+    size_t i, n;
+    if (items == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "too many admission rules");
+    }
+    yyjson_arr_foreach(list, i, n, rule)
+    {
+        struct tt_str scope = tt_json_get_str(rule, "scope");
+        items[i] = (struct tt_review_rule){.has_namespaced = !tt_str_eq_c(scope, "Cluster"),
+                                           .has_cluster = !tt_str_eq_c(scope, "Namespaced"),
+                                           .groups = yyjson_obj_get(rule, "apiGroups"),
+                                           .versions = yyjson_obj_get(rule, "apiVersions"),
+                                           .resources = yyjson_obj_get(rule, "resources"),
+                                           .names = yyjson_obj_get(rule, "resourceNames")};
+        for (unsigned operation = 0; operation <= TT_REVIEW_CONNECT; operation++) {
+            struct tt_str name =
+                tt_str_c(tt_review_operation_name((enum tt_review_operation)operation));
+            items[i].operations |=
+                list_matches(yyjson_obj_get(rule, "operations"), name) ? 1u << operation : 0;
+        }
+    }
+    *ret_rules = (struct tt_review_rules){items, n};
+    return TT_OK;
+}
+
 int tt_filter_read(struct tt_arena *arena, yyjson_val *from, const char *rules,
                    struct tt_review_filter *ret_filter, struct tt_err *err)
 {
     *ret_filter = (struct tt_review_filter){
         .rules = yyjson_obj_get(from, rules),
-        .excluded = yyjson_obj_get(from, "excludeResourceRules"),
         .is_exact = tt_str_eq_c(tt_json_get_str(from, "matchPolicy"), "Exact")};
     int r = read_selector(arena, yyjson_obj_get(from, "namespaceSelector"), &ret_filter->namespaces,
                           err);
+    r = r ? r
+          : read_selector(arena, yyjson_obj_get(from, "objectSelector"), &ret_filter->objects, err);
+    r = r ? r : read_rules(arena, ret_filter->rules, &ret_filter->included, err);
+    ret_filter->has_selectors = r == TT_OK && !(tt_label_selector_empty(ret_filter->namespaces) &&
+                                                tt_label_selector_empty(ret_filter->objects));
     return r ? r
-             : read_selector(arena, yyjson_obj_get(from, "objectSelector"), &ret_filter->objects,
-                             err);
+             : read_rules(arena, yyjson_obj_get(from, "excludeResourceRules"),
+                          &ret_filter->excluded, err);
 }
 
 int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *admission,
                     const struct tt_review *review, const struct tt_kind **ret_as,
                     struct tt_err *err)
 {
-    bool is_any = filter->matches_by_default && yyjson_arr_size(filter->rules) == 0;
+    bool is_any = filter->matches_by_default && filter->included.count == 0;
     bool is_exempt = tt_review_is_exempt(review->kind->group);
     const struct tt_kind *as =
         is_exempt ? NULL
         : is_any  ? review->kind
-                  : match_rules(filter->rules, filter->is_exact, admission->kinds, review);
+                  : match_rules(filter->included, filter->is_exact, admission->kinds, review);
     bool matches = false;
-    if (as != NULL && filter->excluded != NULL &&
+    if (as != NULL && filter->excluded.count > 0 &&
         match_rules(filter->excluded, filter->is_exact, admission->kinds, review) != NULL) {
         as = NULL;
     }
-    int r = as != NULL && match_object(filter, review)
-                ? match_namespace(filter, admission, review, &matches, err)
-                : TT_OK;
+    if (as == NULL || !filter->has_selectors) {
+        *ret_as = as;
+        return TT_OK;
+    }
+    int r = match_object(filter, review) ? match_namespace(filter, admission, review, &matches, err)
+                                         : TT_OK;
     *ret_as = matches ? as : NULL;
     return r;
 }

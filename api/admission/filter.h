@@ -27,6 +27,10 @@ enum tt_review_operation {
 /* Returns the operation's name in an AdmissionReview, for example "CREATE". */
 const char *tt_review_operation_name(enum tt_review_operation operation);
 
+/* What the policies of one request have read, so that each object is parsed once. */
+struct tt_review_cache {
+    yyjson_val *ns; /* NULL: not read yet, or absent */
+};
 /* The attributes of a request under admission review. */
 struct tt_review {
     enum tt_review_operation operation;
@@ -36,14 +40,31 @@ struct tt_review {
     /* Type of `object` and `old` if it differs from `kind`, such as "Scale" and "autoscaling/v1";
      * otherwise "". */
     struct tt_str body_kind, body_version;
-    yyjson_mut_doc *doc;    /* document that holds object */
-    yyjson_mut_val *object; /* new state; NULL for a delete or without a body */
-    yyjson_mut_val *old;    /* current state; NULL if none */
+    yyjson_mut_doc *doc;           /* document that holds object */
+    yyjson_mut_val *object;        /* new state; NULL for a delete or without a body */
+    yyjson_mut_val *old;           /* current state; NULL if none */
+    struct tt_review_cache *cache; /* may be NULL */
+};
+/* Reads the request's Namespace as admission_find does. */
+int tt_review_namespace(struct tt_admission *admission, const struct tt_review *review,
+                        yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
+
+/* A rule, prepared for matching. */
+struct tt_review_rule {
+    unsigned operations;              /* one bit for each enum tt_review_operation */
+    bool has_namespaced, has_cluster; /* scope */
+    yyjson_val *groups, *versions, *resources, *names;
+};
+struct tt_review_rules {
+    const struct tt_review_rule *items;
+    size_t count;
 };
 
 struct tt_review_filter {
     yyjson_val *rules;                          /* at least one must match */
-    yyjson_val *excluded;                       /* none may match; NULL if there are none */
+    struct tt_review_rules included;            /* `rules`, prepared */
+    struct tt_review_rules excluded;            /* none may match */
+    bool has_selectors;                         /* either selector is not empty */
     bool matches_by_default;                    /* empty rules match all requests instead of none */
     bool is_exact;                              /* matchPolicy is Exact */
     const struct tt_label_selector *namespaces; /* never NULL */

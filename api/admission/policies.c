@@ -48,6 +48,20 @@ static int read_rule(struct tt_arena *arena, yyjson_val *root, struct tt_policy_
                                                          TT_CEL_STRING, &rule->message, err);
 }
 
+static uint32_t variables_of(const struct tt_policy *policy)
+{
+    uint32_t variables = policy->conditions.variables;
+    for (size_t i = 0; i < policy->variable_count; i++) {
+        variables |= tt_cel_variables(policy->variables[i]);
+    }
+    for (size_t i = 0; i < policy->rule_count; i++) {
+        const struct tt_policy_rule *rule = &policy->rules[i];
+        variables |= tt_cel_variables(rule->expression) |
+                     (rule->message != NULL ? tt_cel_variables(rule->message) : 0);
+    }
+    return variables;
+}
+
 static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, struct tt_err *err)
 {
     yyjson_val *rules = yyjson_obj_get(policy->spec, "validations"), *item;
@@ -70,6 +84,7 @@ static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, st
     {
         r = r ? r : read_rule(arena, item, &policy->rules[i], err);
     }
+    policy->reads = r == TT_OK ? variables_of(policy) : 0;
     return r;
 }
 
@@ -82,6 +97,7 @@ static int read_policy(struct tt_policies *policies, struct tt_arena *arena, yyj
     }
     policy->name = tt_json_get_str(root, "metadata.name");
     policy->spec = yyjson_obj_get(root, "spec");
+    policy->param_kind = yyjson_obj_get(policy->spec, "paramKind");
     int r = tt_filter_read(arena, yyjson_obj_get(policy->spec, "matchConstraints"), "resourceRules",
                            &policy->filter, err);
     if (r != TT_OK) {
@@ -213,11 +229,19 @@ static int set_object(struct tt_admission *admission, const struct tt_object_ref
 /* Loads the binding's parameters. Sets *ret_skips if they are missing and the binding allows
  * that. */
 static int set_params(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                      const struct tt_review *review, struct tt_cel_value *ret_value,
+                      const struct tt_review *review, struct tt_evaluation *evaluation,
                       bool *ret_skips, struct tt_err *err)
 {
-    yyjson_val *kind = yyjson_obj_get(binding->policy->spec, "paramKind");
-    yyjson_val *param_ref = yyjson_obj_get(binding->spec, "paramRef");
+    struct tt_cel_value *ret_value = &evaluation->values[TT_EXPRESSION_PARAMS];
+    yyjson_val *kind = binding->policy->param_kind;
+    yyjson_val *param_ref = kind != NULL ? yyjson_obj_get(binding->spec, "paramRef") : NULL;
+    if (ret_value->type != TT_CEL_NULL && yyjson_equals(param_ref, evaluation->param_ref) &&
+        yyjson_equals(kind, evaluation->param_kind)) {
+        return TT_OK; /* the policies of a library often share one object */
+    }
+    *ret_value = (struct tt_cel_value){.type = TT_CEL_NULL};
+    evaluation->param_kind = kind;
+    evaluation->param_ref = param_ref;
     if (kind == NULL || param_ref == NULL) {
         return TT_OK;
     }
@@ -249,6 +273,10 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
 int admission_policy_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
                                struct tt_err *err)
 {
+    if (policy->variable_count == 0) {
+        evaluation->values[TT_EXPRESSION_VARIABLES] = (struct tt_cel_value){.type = TT_CEL_MAP};
+        return TT_OK;
+    }
     yyjson_val *list = yyjson_obj_get(policy->spec, "variables");
     struct tt_cel_value *items =
         alloc_zeroed(evaluation->arena, 2 * policy->variable_count * sizeof *items, err);
@@ -258,7 +286,7 @@ int admission_policy_variables(const struct tt_policy *policy, struct tt_evaluat
     struct tt_cel_value *all = &evaluation->values[TT_EXPRESSION_VARIABLES];
     *all = (struct tt_cel_value){.type = TT_CEL_MAP, .items = items};
     for (size_t i = 0; i < policy->variable_count; i++) {
-        struct tt_err why;
+        struct tt_err why __attribute__((uninitialized));
         tt_err_init(&why);
         items[2 * i] = tt_cel_text(tt_json_get_str(yyjson_arr_get(list, i), "name"));
         if (tt_evaluation_run(evaluation, policy->variables[i], &items[2 * i + 1], &why) != TT_OK) {
@@ -336,7 +364,7 @@ bool admission_policy_reads_unknown(const struct tt_policy_binding *binding,
     return is_unknown;
 }
 
-static bool has_action(const struct tt_policy_binding *binding, const char *name)
+bool admission_binding_has_action(const struct tt_policy_binding *binding, const char *name)
 {
     size_t i, n;
     yyjson_val *action;
@@ -353,7 +381,7 @@ static bool has_action(const struct tt_policy_binding *binding, const char *name
 static void warn_deferred(const struct tt_admission *admission,
                           const struct tt_policy_binding *binding)
 {
-    if (!has_action(binding, "Deny")) {
+    if (!admission_binding_has_action(binding, "Deny")) {
         return;
     }
     tt_issues_add(admission->reviews->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
@@ -408,14 +436,14 @@ static int enforce_actions(struct tt_admission *admission, const struct tt_polic
         admission_policy_is_excepted(admission, binding->policy, review)) {
         return TT_OK;
     }
-    if (has_action(binding, "Warn") && warnings != NULL) {
+    if (admission_binding_has_action(binding, "Warn") && warnings != NULL) {
         tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "Validation failed for ValidatingAdmissionPolicy '%.*s' with binding '%.*s': "
                       "%.*s",
                       TT_STR_ARG(binding->policy->name), TT_STR_ARG(binding->name),
                       TT_STR_ARG(why));
     }
-    return has_action(binding, "Deny")
+    return admission_binding_has_action(binding, "Deny")
                ? admission_reject(
                      admission, code,
                      tt_arena_printf(admission->arena,
@@ -471,14 +499,14 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < policy->rule_count; i++) {
         const struct tt_policy_rule *rule = &policy->rules[i];
-        struct tt_str expression = tt_json_get_str(rule->root, "expression");
-        struct tt_err why, cause;
+        struct tt_err why __attribute__((uninitialized)), cause __attribute__((uninitialized));
         bool is_true;
         tt_err_init(&why);
         tt_err_init(&cause);
         if (is_rule_unknown(policy, rule, planned)) {
             is_deferred = true;
         } else if (tt_evaluate_bool(evaluation, rule->expression, &is_true, &why) != TT_OK) {
+            struct tt_str expression = tt_json_get_str(rule->root, "expression");
             (void)TT_FAIL(&cause, TT_EINVALID, "expression '%.*s' resulted in error: %s",
                           TT_STR_ARG(TT_ELIDED(expression, 96)), tt_err_cause(&why));
             r = handle_error(admission, binding, review, &cause, err);
@@ -499,19 +527,12 @@ int admission_policy_prepare(struct tt_admission *admission,
                              const struct tt_review *review, struct tt_evaluation *evaluation,
                              bool *ret_applies, struct tt_err *err)
 {
-    const struct tt_object_ref ns = {.group = TT_STR(""),
-                                     .resource = TT_STR("namespaces"),
-                                     .ns = TT_STR(""),
-                                     .name = review->ns};
     bool skips = false, is_true = true;
     if (binding->policy->problem != NULL) {
         return TT_FAIL(err, TT_EINVALID, "%s", binding->policy->problem);
     }
-    int r = set_params(admission, binding, review, &evaluation->values[TT_EXPRESSION_PARAMS],
-                       &skips, err);
-    if (r == TT_OK && review->ns.len > 0) {
-        r = set_object(admission, &ns, &evaluation->values[TT_EXPRESSION_NAMESPACE], err);
-    }
+    int r = set_params(admission, binding, review, evaluation, &skips, err);
+    r = r || skips ? r : tt_evaluation_load(evaluation, binding->policy->reads, err);
     r = r || skips ? r
                    : tt_conditions_match(&binding->policy->conditions, evaluation, &is_true, err);
     *ret_applies = !skips && is_true;
@@ -532,12 +553,13 @@ int admission_policy_match(struct tt_admission *admission, const struct tt_polic
     return r;
 }
 
+/* `evaluation` is shared by the bindings; its `as` is NULL before the first one that matches. */
 static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                 const struct tt_review *review, yyjson_mut_val *planned, struct tt_err *err)
+                 const struct tt_review *review, yyjson_mut_val *planned,
+                 struct tt_evaluation *evaluation, struct tt_err *err)
 {
     const struct tt_kind *as = NULL;
-    struct tt_evaluation evaluation;
-    struct tt_err why;
+    struct tt_err why __attribute__((uninitialized));
     bool applies = false;
     int r = admission_policy_match(admission, binding, review, &as, err);
     if (r || as == NULL) {
@@ -548,12 +570,14 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
         return TT_OK;
     }
     tt_err_init(&why);
-    r = tt_evaluation_begin(&evaluation, admission, review, as, &why);
-    r = r ? r : admission_policy_prepare(admission, binding, review, &evaluation, &applies, &why);
+    if (evaluation->as != as) {
+        tt_evaluation_begin(evaluation, admission, review, as);
+    }
+    r = admission_policy_prepare(admission, binding, review, evaluation, &applies, &why);
     if (r) {
         return handle_error(admission, binding, review, &why, err);
     }
-    return applies ? run_validations(admission, binding, review, &evaluation, planned, err) : TT_OK;
+    return applies ? run_validations(admission, binding, review, evaluation, planned, err) : TT_OK;
 }
 
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
@@ -566,9 +590,13 @@ int admission_policies_planned(struct tt_admission *admission, const struct tt_r
                                yyjson_mut_val *planned, struct tt_err *err)
 {
     const struct tt_policy_binding *binding = admission->reviews->webhooks->policies.bindings;
+    struct tt_review_cache cache = {.ns = NULL};
+    struct tt_review cached = *review;
+    struct tt_evaluation evaluation = {.as = NULL};
     int r = TT_OK;
+    cached.cache = &cache;
     for (; r == TT_OK && binding != NULL; binding = binding->next) {
-        r = apply(admission, binding, review, planned, err);
+        r = apply(admission, binding, &cached, planned, &evaluation, err);
     }
     return r;
 }

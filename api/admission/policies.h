@@ -25,7 +25,9 @@ struct tt_policy {
     size_t rule_count;
     struct tt_cel **variables; /* in the order of spec.variables */
     size_t variable_count;
-    const char *problem; /* why the stored expressions do not compile, or NULL */
+    uint32_t reads; /* the variables of all its expressions, as tt_cel_variables returns them */
+    yyjson_val *param_kind; /* may be NULL */
+    const char *problem;    /* why the stored expressions do not compile, or NULL */
 };
 struct tt_policy_binding {
     struct tt_policy_binding *next; /* sorted by name */
@@ -48,6 +50,8 @@ struct tt_policies {
     struct tt_policy_binding *last;     /* tail of bindings */
     size_t binding_count;
 };
+/* Reports whether the binding lists the validation action `name`, such as "Deny". */
+bool admission_binding_has_action(const struct tt_policy_binding *binding, const char *name);
 /* Reports whether the store key belongs to an admission policy or to a binding of one. */
 bool tt_policies_is_key(struct tt_str key);
 /* Compiles the admission policy or binding `root`, stored under `key`, and adds it to

@@ -7,6 +7,8 @@
 #define V1      "admission.k8s.io/v1"
 #define V1BETA1 "admission.k8s.io/v1beta1"
 
+enum { ATTRIBUTES_CHUNK = 8 << 10, ATTRIBUTES_SIZE_MAX = 1 << 20 };
+
 /* ---- request ---- */
 
 /* Returns the first version that both sides support. The schema guarantees that there is one. */
@@ -26,10 +28,38 @@ static const char *version_of(const struct tt_webhook *webhook)
     return V1;
 }
 
-static void write_kind(struct tt_json_writer *w, const char *key, const struct tt_review *review,
-                       const struct tt_kind *kind)
+/* Builds the attributes of a request. They borrow their strings. */
+struct builder {
+    yyjson_mut_doc *doc;
+    bool ok;
+};
+
+static yyjson_mut_val *put(struct builder *b, yyjson_mut_val *object, const char *key,
+                           yyjson_mut_val *value)
+{
+    b->ok &= yyjson_mut_obj_add_val(b->doc, object, key, value);
+    return value;
+}
+
+static yyjson_mut_val *text_of(const struct builder *b, struct tt_str text)
+{
+    return yyjson_mut_strn(b->doc, text.len > 0 ? text.ptr : "", text.len);
+}
+
+static yyjson_mut_val *list_of(struct builder *b, const struct tt_str *texts, size_t count)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(b->doc);
+    for (size_t i = 0; i < count; i++) {
+        b->ok &= yyjson_mut_arr_append(list, text_of(b, texts[i]));
+    }
+    return list;
+}
+
+static yyjson_mut_val *kind_of(struct builder *b, const struct tt_review *review,
+                               const struct tt_kind *kind)
 {
     struct tt_str group = kind->group, version = kind->version, name = kind->kind;
+    yyjson_mut_val *object = yyjson_mut_obj(b->doc);
     if (review->body_kind.len > 0) {
         version = review->body_version;
         name = review->body_kind;
@@ -38,56 +68,41 @@ static void write_kind(struct tt_json_writer *w, const char *key, const struct t
             (void)tt_str_cut(&version, '/', &group); /* the separator exists */
         }
     }
-    tt_json_object(w, key);
-    tt_json_str(w, "group", group);
-    tt_json_str(w, "version", version);
-    tt_json_str(w, "kind", name);
-    tt_json_object_end(w);
+    put(b, object, "group", text_of(b, group));
+    put(b, object, "version", text_of(b, version));
+    put(b, object, "kind", text_of(b, name));
+    return object;
 }
 
-static void write_resource(struct tt_json_writer *w, const char *key, const struct tt_kind *kind)
+static yyjson_mut_val *resource_of(struct builder *b, const struct tt_kind *kind)
 {
-    tt_json_object(w, key);
-    tt_json_str(w, "group", kind->group);
-    tt_json_str(w, "version", kind->version);
-    tt_json_str(w, "resource", kind->plural);
-    tt_json_object_end(w);
+    yyjson_mut_val *object = yyjson_mut_obj(b->doc);
+    put(b, object, "group", text_of(b, kind->group));
+    put(b, object, "version", text_of(b, kind->version));
+    put(b, object, "resource", text_of(b, kind->plural));
+    return object;
 }
 
-static void write_extra(struct tt_json_writer *w, const struct tt_subject *subject)
+static yyjson_mut_val *user_of(struct builder *b, const struct tt_subject *subject)
 {
-    tt_json_object(w, "extra");
-    for (uint32_t i = 0; i < subject->extra_count; i++) {
-        const struct tt_subject_extra *extra = &subject->extra[i];
-        TT_AUTO_FREE char *key = tt_str_xdup(extra->key);
-        tt_json_array(w, key);
-        for (uint32_t k = 0; k < extra->value_count; k++) {
-            tt_json_str(w, NULL, extra->values[k]);
-        }
-        tt_json_array_end(w);
-    }
-    tt_json_object_end(w);
-}
-
-static void write_user(struct tt_json_writer *w, const struct tt_subject *subject)
-{
-    tt_json_object(w, "userInfo");
-    tt_json_str(w, "username", subject ? subject->user : TT_STR("system:kube-controller-manager"));
+    const struct tt_str group = TT_STR("system:authenticated");
+    yyjson_mut_val *user = yyjson_mut_obj(b->doc);
+    put(b, user, "username",
+        text_of(b, subject ? subject->user : TT_STR("system:kube-controller-manager")));
     if (subject != NULL && subject->uid.len > 0) {
-        tt_json_str(w, "uid", subject->uid);
+        put(b, user, "uid", text_of(b, subject->uid));
     }
-    tt_json_array(w, "groups");
-    for (uint32_t i = 0; subject != NULL && i < subject->group_count; i++) {
-        tt_json_str(w, NULL, subject->groups[i]);
-    }
-    if (subject == NULL) {
-        tt_json_c(w, NULL, "system:authenticated");
-    }
-    tt_json_array_end(w);
+    put(b, user, "groups",
+        subject ? list_of(b, subject->groups, subject->group_count) : list_of(b, &group, 1));
     if (subject != NULL && subject->extra_count > 0) {
-        write_extra(w, subject);
+        yyjson_mut_val *all = put(b, user, "extra", yyjson_mut_obj(b->doc));
+        for (const struct tt_subject_extra *extra = subject->extra;
+             extra < subject->extra + subject->extra_count; extra++) {
+            b->ok &= yyjson_mut_obj_add(all, text_of(b, extra->key),
+                                        list_of(b, extra->values, extra->value_count));
+        }
     }
-    tt_json_object_end(w);
+    return user;
 }
 
 /* Writes the object in the requested version. Versions differ only in apiVersion. */
@@ -114,50 +129,57 @@ static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_v
     }
 }
 
-static void write_options(struct tt_json_writer *w, const struct tt_review *review)
+static yyjson_mut_val *options_of(struct builder *b, const struct tt_review *review)
 {
     static const char *const kinds[] = {[TT_REVIEW_CREATE] = "CreateOptions",
                                         [TT_REVIEW_UPDATE] = "UpdateOptions",
                                         [TT_REVIEW_DELETE] = "DeleteOptions"};
     if (review->operation == TT_REVIEW_CONNECT) {
-        tt_json_c(w, "options", NULL);
-        return;
+        return yyjson_mut_null(b->doc);
     }
-    tt_json_object(w, "options");
-    tt_json_c(w, "kind", kinds[review->operation]);
-    tt_json_c(w, "apiVersion", "meta.k8s.io/v1");
-    tt_json_object_end(w);
+    yyjson_mut_val *options = yyjson_mut_obj(b->doc);
+    put(b, options, "kind", yyjson_mut_str(b->doc, kinds[review->operation]));
+    put(b, options, "apiVersion", text_of(b, TT_STR("meta.k8s.io/v1")));
+    return options;
 }
 
-/* Writes the request's attributes, except for its objects. */
+yyjson_mut_val *review_attributes(const struct review_request *request,
+                                  const struct tt_admission *admission)
+{
+    const struct tt_review *review = request->review;
+    struct builder b = {.doc = tt_json_new(admission->arena), .ok = true};
+    yyjson_mut_val *root = yyjson_mut_obj(b.doc);
+    put(&b, root, "kind", kind_of(&b, review, request->as));
+    put(&b, root, "resource", resource_of(&b, request->as));
+    put(&b, root, "requestKind", kind_of(&b, review, review->kind));
+    put(&b, root, "requestResource", resource_of(&b, review->kind));
+    if (review->subresource.len > 0) {
+        put(&b, root, "subResource", text_of(&b, review->subresource));
+        put(&b, root, "requestSubResource", text_of(&b, review->subresource));
+    }
+    put(&b, root, "name", text_of(&b, review->name));
+    put(&b, root, "namespace", text_of(&b, review->ns));
+    put(&b, root, "operation", yyjson_mut_str(b.doc, tt_review_operation_name(review->operation)));
+    put(&b, root, "userInfo", user_of(&b, admission->subject));
+    put(&b, root, "dryRun", yyjson_mut_bool(b.doc, admission->reviews->is_dry_run));
+    put(&b, root, "options", options_of(&b, review));
+    return b.ok ? root : NULL;
+}
+
 static void write_attributes(struct tt_json_writer *w, const struct review_request *request,
                              const struct tt_admission *admission)
 {
-    const struct tt_review *review = request->review;
-    write_kind(w, "kind", review, request->as);
-    write_resource(w, "resource", request->as);
-    write_kind(w, "requestKind", review, review->kind);
-    write_resource(w, "requestResource", review->kind);
-    if (review->subresource.len > 0) {
-        tt_json_str(w, "subResource", review->subresource);
-        tt_json_str(w, "requestSubResource", review->subresource);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ATTRIBUTES_CHUNK, ATTRIBUTES_SIZE_MAX);
+    const struct tt_admission scratch = {
+        .arena = arena, .subject = admission->subject, .reviews = admission->reviews};
+    yyjson_mut_val *attributes = review_attributes(request, &scratch), *key, *value;
+    size_t i, n;
+    w->buf->failed |= attributes == NULL;
+    yyjson_mut_obj_foreach(attributes, i, n, key, value)
+    {
+        tt_json_raw(w, yyjson_mut_get_str(key), TT_STR(""));
+        tt_json_mut_write(w->buf, value);
     }
-    tt_json_str(w, "name", review->name);
-    tt_json_str(w, "namespace", review->ns);
-    tt_json_c(w, "operation", tt_review_operation_name(review->operation));
-    write_user(w, admission->subject);
-    tt_json_bool(w, "dryRun", admission->reviews->is_dry_run);
-    write_options(w, review);
-}
-
-void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
-                             const struct tt_admission *admission)
-{
-    struct tt_json_writer w;
-    tt_json_begin(&w, buf);
-    tt_json_object(&w, NULL);
-    write_attributes(&w, request, admission);
-    tt_json_object_end(&w);
 }
 
 const char *review_write(struct tt_buf *buf, const struct review_request *request,

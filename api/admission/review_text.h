@@ -21,10 +21,10 @@ struct review_request {
 const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 
-/* Appends, as JSON, the value of the CEL variable `request`: the AdmissionRequest without its uid
- * and objects. admission->reviews must not be NULL. */
-void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
-                             const struct tt_admission *admission);
+/* Returns the request's attributes, except for its objects, or NULL if the admission's arena is
+ * full. */
+yyjson_mut_val *review_attributes(const struct review_request *request,
+                                  const struct tt_admission *admission);
 
 struct review_response {
     const char *problem; /* why the response is invalid; NULL if valid */

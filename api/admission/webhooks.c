@@ -159,7 +159,8 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
         return r;
     }
     tt_err_init(&why);
-    r = tt_evaluation_begin(&evaluation, admission, review, *ret_as, &why);
+    tt_evaluation_begin(&evaluation, admission, review, *ret_as);
+    r = tt_evaluation_load(&evaluation, webhook->conditions.variables, &why);
     r = r ? r : tt_conditions_match(&webhook->conditions, &evaluation, &matches, &why);
     if (r == TT_OK && matches) {
         return TT_OK;

@@ -259,6 +259,7 @@ static bool mutate(const struct tt_stack_world *world, struct tt_object *object,
     const struct tt_admission context = {.version = reviewer->version,
                                          .subject =
                                              world->stack.name.len == 0 ? &rq->subject : NULL,
+                                         .rbac = api_rbac_index(rq->worker),
                                          .kinds = rq->kinds,
                                          .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     return reviewer->cost <= COST_MAX &&
@@ -322,6 +323,7 @@ static int review(void *ctx, const struct tt_stack_world *world, struct tt_stack
         (struct tt_admission){.version = reviewer->version,
                               .arena = reviewer->arena,
                               .subject = world->stack.name.len == 0 ? &rq->subject : NULL,
+                              .rbac = api_rbac_index(rq->worker),
                               .kinds = rq->kinds,
                               .reviews = &attempt.reviews,
                               .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock),

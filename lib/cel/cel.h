@@ -83,6 +83,8 @@ int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
 /* Reports whether the expression might yield `type`, judging only by its outermost operation. False
  * means that it never does; true is not a guarantee. */
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
+/* Returns one bit for each of the first 32 variables that the expression reads. */
+uint32_t tt_cel_variables(const struct tt_cel *cel);
 /* Calls `callback` for each use of a variable, such as VARIABLE.a.b, with the field names selected
  * from it (none for a bare use; an index ends the path). `variable` is an index into the names
  * passed to tt_cel_compile. Returns false as soon as the callback does, else true. */

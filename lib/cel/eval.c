@@ -64,9 +64,14 @@ static int eval_literal(struct cel_run *run, const struct cel_node *node, struct
     return TT_OK;
 }
 
+static const struct tt_cel_value *variable(const struct cel_run *run, const struct cel_node *node)
+{
+    return node->slot < run->declared_count ? &run->values[node->slot] : &run->slots[node->slot];
+}
+
 static int eval_name(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
-    *ret = run->slots[node->slot];
+    *ret = *variable(run, node);
     return ret->type == TT_CEL_FAILED ? cel_raise(run, ret) : TT_OK;
 }
 
@@ -127,7 +132,7 @@ static bool accepts(const struct cel_overload *overload, const struct cel_call *
 
 static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
-    struct tt_cel_value args[CEL_ARGUMENTS_MAX];
+    struct tt_cel_value args[CEL_ARGUMENTS_MAX] __attribute__((uninitialized));
     struct cel_call call = {.run = run, .args = args, .pattern = node->pattern};
     const struct cel_overload *overload = node->overloads;
     for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
@@ -221,8 +226,35 @@ static int find(struct cel_run *run, const struct tt_cel_value *of, const struct
     return r == TT_OK && !is_present ? fail_missing(run, of, key) : r;
 }
 
+/* Returns the JSON object that `node` yields if it is a variable or a chain of fields of one, and
+ * adds its cost to *steps. Otherwise returns NULL. Most selections take this shortcut, which
+ * creates no intermediate values. */
+static yyjson_mut_val *find_object(const struct cel_run *run, const struct cel_node *node,
+                                   uint64_t *steps)
+{
+    yyjson_mut_val *object = NULL;
+    if (node->op == CEL_NAME) {
+        const struct tt_cel_value *value = variable(run, node);
+        object = value->type == TT_CEL_MAP ? value->json : NULL;
+    } else if (node->op == CEL_SELECT) {
+        object = find_object(run, node->first, steps);
+        object = object != NULL && *steps < *run->budget
+                     ? tt_json_member(object, node->literal.text)
+                     : NULL;
+    }
+    *steps += 1 + yyjson_mut_obj_size(object) / 8;
+    return yyjson_mut_is_obj(object) ? object : NULL;
+}
+
 static int eval_select(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
+    uint64_t steps = 0;
+    yyjson_mut_val *object = node->op == CEL_SELECT ? find_object(run, node->first, &steps) : NULL;
+    yyjson_mut_val *member = object != NULL ? tt_json_member(object, node->literal.text) : NULL;
+    if (member != NULL) {
+        *ret = tt_cel_json(member);
+        return cel_spend(run, steps);
+    }
     struct tt_cel_value of;
     int r = eval(run, node->first, &of);
     return r ? r : find(run, &of, &node->literal, node->op == CEL_OPT_SELECT, ret);
@@ -230,6 +262,12 @@ static int eval_select(struct cel_run *run, const struct cel_node *node, struct 
 
 static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
+    uint64_t steps = 0;
+    yyjson_mut_val *object = find_object(run, node->first, &steps);
+    if (object != NULL) {
+        *ret = cel_bool(tt_json_member(object, node->literal.text) != NULL);
+        return cel_spend(run, steps);
+    }
     struct tt_cel_value of, found;
     bool is_present = false;
     int r = eval(run, node->first, &of);
@@ -334,132 +372,13 @@ static int eval_in(struct cel_run *run, const struct cel_node *node, struct tt_c
 
 /* ---- numbers ---- */
 
-static int overflow(struct cel_run *run, bool overflows, enum tt_cel_type type)
-{
-    return overflows
-               ? cel_fail(run, "%s overflow", type == TT_CEL_INT ? "integer" : "unsigned integer")
-               : TT_OK;
-}
-
-static int calculate_ints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
-                          const struct tt_cel_value *b, struct tt_cel_value *ret)
-{
-    bool overflows = (op == CEL_DIVIDE || op == CEL_MODULO) && a->i == INT64_MIN && b->i == -1;
-    ret->type = TT_CEL_INT;
-    if (op == CEL_ADD) {
-        overflows = __builtin_add_overflow(a->i, b->i, &ret->i);
-    } else if (op == CEL_SUBTRACT) {
-        overflows = __builtin_sub_overflow(a->i, b->i, &ret->i);
-    } else if (op == CEL_MULTIPLY) {
-        overflows = __builtin_mul_overflow(a->i, b->i, &ret->i);
-    } else if (!overflows) {
-        ret->i = op == CEL_DIVIDE ? a->i / b->i : a->i % b->i;
-    }
-    return overflow(run, overflows, TT_CEL_INT);
-}
-
-static int calculate_uints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
-                           const struct tt_cel_value *b, struct tt_cel_value *ret)
-{
-    bool overflows = false;
-    ret->type = TT_CEL_UINT;
-    if (op == CEL_ADD) {
-        overflows = __builtin_add_overflow(a->u, b->u, &ret->u);
-    } else if (op == CEL_SUBTRACT) {
-        overflows = __builtin_sub_overflow(a->u, b->u, &ret->u);
-    } else if (op == CEL_MULTIPLY) {
-        overflows = __builtin_mul_overflow(a->u, b->u, &ret->u);
-    } else {
-        ret->u = op == CEL_DIVIDE ? a->u / b->u : a->u % b->u;
-    }
-    return overflow(run, overflows, TT_CEL_UINT);
-}
-
-static int calculate_doubles(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
-                             const struct tt_cel_value *b, struct tt_cel_value *ret)
-{
-    ret->type = TT_CEL_DOUBLE;
-    ret->d = op == CEL_ADD        ? a->d + b->d
-             : op == CEL_SUBTRACT ? a->d - b->d
-             : op == CEL_MULTIPLY ? a->d * b->d
-                                  : a->d / b->d;
-    return op == CEL_MODULO ? cel_no_overload(run) : TT_OK;
-}
-
-static int join(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
-                struct tt_cel_value *ret)
-{
-    size_t size = a->text.len + b->text.len;
-    char *text = tt_arena_alloc(run->arena, size + 1);
-    if (text == NULL) {
-        return cel_out_of_memory(run);
-    }
-    if (a->text.len > 0) {
-        memcpy(text, a->text.ptr, a->text.len);
-    }
-    if (b->text.len > 0) {
-        memcpy(text + a->text.len, b->text.ptr, b->text.len);
-    }
-    *ret = (struct tt_cel_value){.type = a->type, .text = tt_str(text, size)};
-    return cel_spend(run, size / 64);
-}
-
-static int join_lists(struct cel_run *run, const struct tt_cel_value *a,
-                      const struct tt_cel_value *b, struct tt_cel_value *ret)
-{
-    size_t count = cel_count(a) + cel_count(b), filled = 0;
-    struct tt_cel_value *items = tt_arena_alloc(run->arena, (count + 1) * sizeof *items);
-    const struct tt_cel_value *parts[] = {a, b};
-    if (items == NULL) {
-        return cel_out_of_memory(run);
-    }
-    for (size_t i = 0; i < 2; i++) {
-        struct cel_cursor cursor;
-        cel_cursor_init(&cursor, parts[i]);
-        while (filled < count && cel_next(&cursor, &items[filled])) {
-            filled++;
-        }
-    }
-    *ret = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = filled};
-    return cel_spend(run, count);
-}
-
-static int join_any(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
-                    struct tt_cel_value *ret)
-{
-    if (a->type == TT_CEL_STRING || a->type == TT_CEL_BYTES) {
-        return join(run, a, b, ret);
-    }
-    return a->type == TT_CEL_LIST ? join_lists(run, a, b, ret) : cel_no_overload(run);
-}
-
-static int calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
-                     const struct tt_cel_value *b, struct tt_cel_value *ret)
-{
-    bool is_quotient = op == CEL_DIVIDE || op == CEL_MODULO;
-    if (a->type == TT_CEL_TIMESTAMP || a->type == TT_CEL_DURATION) {
-        return cel_time_calculate(run, op, a, b, ret);
-    }
-    if (a->type != b->type) {
-        return cel_no_overload(run);
-    }
-    if (is_quotient && a->type != TT_CEL_DOUBLE && cel_is_number(b) && b->u == 0) {
-        return cel_fail(run, op == CEL_DIVIDE ? "division by zero" : "modulus by zero");
-    }
-    return a->type == TT_CEL_INT      ? calculate_ints(run, op, a, b, ret)
-           : a->type == TT_CEL_UINT   ? calculate_uints(run, op, a, b, ret)
-           : a->type == TT_CEL_DOUBLE ? calculate_doubles(run, op, a, b, ret)
-           : op == CEL_ADD            ? join_any(run, a, b, ret)
-                                      : cel_no_overload(run);
-}
-
 static int eval_arithmetic(struct cel_run *run, const struct cel_node *node,
                            struct tt_cel_value *ret)
 {
     struct tt_cel_value a, b, result = {.type = TT_CEL_NULL};
     int r = eval(run, node->first, &a);
     r = r ? r : eval(run, node->last, &b);
-    r = r ? r : calculate(run, node->op, &a, &b, &result);
+    r = r ? r : cel_calculate(run, node->op, &a, &b, &result);
     *ret = result;
     return r;
 }
@@ -475,7 +394,7 @@ static int eval_negate(struct cel_run *run, const struct cel_node *node, struct 
     const struct tt_cel_value zero = cel_int(0);
     *ret = zero; /* initialize fully: functions read `text` before checking the type */
     return r                          ? r
-           : value.type == TT_CEL_INT ? calculate_ints(run, CEL_SUBTRACT, &zero, &value, ret)
+           : value.type == TT_CEL_INT ? cel_calculate(run, CEL_SUBTRACT, &zero, &value, ret)
                                       : cel_no_overload(run);
 }
 
@@ -661,7 +580,8 @@ static int eval_bind(struct cel_run *run, const struct cel_node *node, struct tt
 
 /* Converts a JSON value, or the content of an optional one, to the type that its schema
  * declares. */
-static int convert(struct cel_run *run, enum tt_cel_type type, struct tt_cel_value *value)
+__attribute__((noinline)) static int convert(struct cel_run *run, enum tt_cel_type type,
+                                             struct tt_cel_value *value)
 {
     if (value->type == TT_CEL_OPTIONAL && value->count > 0) {
         struct tt_cel_value content = *value->items;
@@ -738,29 +658,31 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_OPT_FLAT_MAP] = eval_opt_map,
     };
     int r = cel_spend(run, 1);
-    r = r ? r : by_op[node->op](run, node, ret);
-    return r || node->conversion == TT_CEL_NULL ? r : convert(run, node->conversion, ret);
+    if (r || node->conversion == TT_CEL_NULL) {
+        return r ? r : by_op[node->op](run, node, ret);
+    }
+    r = by_op[node->op](run, node, ret);
+    return r ? r : convert(run, node->conversion, ret);
 }
 
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *params,
                 struct tt_cel_value *ret_value, struct tt_err *err)
 {
     enum { LOCAL_SLOTS = 16 };
-    struct tt_cel_value slots[LOCAL_SLOTS];
-    struct cel_run run; /* not zeroed, because `err` is large */
+    struct tt_cel_value slots[LOCAL_SLOTS] __attribute__((uninitialized));
+    struct cel_run run __attribute__((uninitialized)); /* not zeroed, because `err` is large */
     run.arena = params->arena;
     run.budget = params->budget;
     run.failed_use_count = 0;
     run.depth = 0;
+    run.values = params->values;
+    run.declared_count = cel->declared_count;
     tt_err_init(&run.err);
     run.slots = cel->slot_count <= LOCAL_SLOTS
                     ? slots
                     : tt_arena_alloc(params->arena, cel->slot_count * sizeof *run.slots);
     if (run.slots == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the expression exceeds the memory limit");
-    }
-    if (cel->declared_count > 0) {
-        memcpy(run.slots, params->values, cel->declared_count * sizeof *run.slots);
     }
     int r = eval(&run, cel->root, ret_value);
     return r ? TT_FAIL(err, r, "%s", tt_err_cause(&run.err)) : TT_OK;

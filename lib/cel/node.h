@@ -90,6 +90,7 @@ struct tt_cel {
     struct cel_node *root;
     struct tt_str text;    /* source */
     size_t slot_count;     /* variable slots per run, declared variables first */
+    uint32_t used;         /* see tt_cel_variables */
     size_t declared_count; /* number of declared variables */
 };
 
@@ -105,7 +106,9 @@ int cel_compile_with(struct tt_arena *arena, struct tt_str text, const struct tt
 struct cel_run {
     struct tt_arena *arena;
     uint64_t *budget;
-    struct tt_cel_value *slots; /* variable values */
+    const struct tt_cel_value *values; /* of the declared variables */
+    size_t declared_count;
+    struct tt_cel_value *slots; /* by slot; only those of comprehensions are set */
     struct tt_err err;          /* the most recent error */
     unsigned depth;             /* of the containers being compared */
     size_t failed_use_count;    /* number of times that a TT_CEL_FAILED value was used */
@@ -156,6 +159,9 @@ int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt
 /* Orders two numbers of any numeric types, or two values of another ordered type, and sets
  * *ret_order to a negative, zero or positive value. Returns false for other types and for NaN. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
+/* Applies the arithmetic operator `op`. */
+int cel_calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
+                  const struct tt_cel_value *b, struct tt_cel_value *ret) TT_MUST_USE;
 bool cel_is_number(const struct tt_cel_value *value);
 /* Converts a number of any type to a double. */
 double cel_to_double(const struct tt_cel_value *value);

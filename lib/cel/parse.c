@@ -350,6 +350,7 @@ static int read_plain_name(struct parser *p, struct tt_str name, size_t at, stru
     }
     int r = node_new(p, is_variable ? CEL_NAME : CEL_LITERAL, ret);
     if (r == TT_OK) {
+        p->used |= is_variable && slot < p->names->count && slot < 32 ? 1u << slot : 0;
         (*ret)->slot = slot;
         (*ret)->literal = (struct tt_cel_value){.type = TT_CEL_TYPE, .text = name};
     }
@@ -591,8 +592,11 @@ static int compile(struct parser *p, struct tt_str text, struct tt_cel **ret_cel
     if (r == TT_OK && p->token.kind != CEL_TOKEN_END) {
         return unexpected(p);
     }
-    *cel = (struct tt_cel){
-        .root = root, .text = text, .slot_count = p->slot_count, .declared_count = p->names->count};
+    *cel = (struct tt_cel){.root = root,
+                           .used = p->used,
+                           .text = text,
+                           .slot_count = p->slot_count,
+                           .declared_count = p->names->count};
     *ret_cel = cel;
     return r;
 }
@@ -617,6 +621,11 @@ int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
 {
     struct parser p = {.arena = arena, .names = names, .has_library = true, .err = err};
     return compile(&p, text, ret_cel);
+}
+
+uint32_t tt_cel_variables(const struct tt_cel *cel)
+{
+    return cel->used;
 }
 
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)

@@ -27,6 +27,7 @@ struct parser {
     bool has_library;                     /* the functions of library.h are available */
     const struct cel_function *functions; /* additional functions; may be NULL */
     uint64_t pattern_work;                /* spent on compiling patterns */
+    uint32_t used;                        /* see tt_cel_variables */
     size_t slot_count;                    /* maximum number of slots in use at once */
     unsigned depth;                       /* recursion depth */
     struct tt_err *err;                   /* may be NULL */

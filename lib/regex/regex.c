@@ -10,6 +10,7 @@ enum {
     STEPS_MAX = 16 << 10,
     VISITS_MAX = 256 << 10, /* tree nodes visited while compiling, including empty repetitions */
     TEXT_SIZE_MAX = 4096,
+    LOCAL_STEPS = 32, /* a shorter program is matched without an allocation */
     NO_CHARACTER = -1,
 };
 
@@ -265,16 +266,23 @@ static int32_t next_character(struct tt_str text, size_t *at)
 bool tt_regex_matches(const struct tt_regex *pattern, struct tt_str text, uint64_t *work)
 {
     uint32_t count = pattern->count;
-    TT_AUTO_FREE uint16_t *storage = tt_xcalloc((size_t)4 * count, sizeof *storage);
+    uint16_t local[4 * LOCAL_STEPS] = {0};
+    TT_AUTO_FREE uint16_t *allocated =
+        count > LOCAL_STEPS ? tt_xcalloc((size_t)4 * count, sizeof *allocated) : NULL;
+    uint16_t *storage = allocated != NULL ? allocated : local;
     struct sparse_set here = {storage, storage + count, 0};
     struct sparse_set next = {storage + (size_t)2 * count, storage + (size_t)3 * count, 0};
     size_t at = 0;
+    bool is_anchored =
+        pattern->steps[0].kind == STEP_ASSERT && pattern->steps[0].assertion == REGEX_TEXT_BEGIN;
     struct match match = {.pattern = pattern, .before = NO_CHARACTER, .work = *work};
     match.after = next_character(text, &at);
     while (match.work > 0) {
-        sparse_add(&here, 0); /* a match may begin anywhere */
+        if (match.before == NO_CHARACTER || !is_anchored) {
+            sparse_add(&here, 0); /* a match may begin here */
+        }
         add_closure(&match, &here);
-        if (match.is_found || match.after == NO_CHARACTER) {
+        if (match.is_found || match.after == NO_CHARACTER || here.count == 0) {
             break;
         }
         consume_character(&match, &here, &next);

@@ -1,6 +1,7 @@
 /* Admits webhook configurations, admission policies and their bindings. Every server keeps all of
  * them in memory, so their total size is limited and each must be loadable. */
 #include "api/admission/plugin.h"
+#include "api/admission/policy/type_check.h"
 #include "api/admission/webhooks.h"
 
 struct sum {
@@ -48,6 +49,7 @@ static int webhooks_create(struct tt_admission *admission, struct tt_object *obj
                            struct tt_err *err)
 {
     int r = check_size(admission, object, err);
+    r = r ? r : admission_policy_check_types(admission->kinds, object, NULL, err);
     return r ? r : admission_policy_authorize(admission, object, err);
 }
 
@@ -58,6 +60,7 @@ static int webhooks_update(struct tt_admission *admission, struct tt_object *obj
     yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
     bool is_same = spec != NULL && before != NULL && tt_json_equal(spec, before);
     int r = check_size(admission, object, err);
+    r = r ? r : admission_policy_check_types(admission->kinds, object, NULL, err);
     return r || is_same ? r : admission_policy_authorize(admission, object, err);
 }
 

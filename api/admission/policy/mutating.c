@@ -26,11 +26,9 @@ static int run_mutations(struct tt_mutating *mutating, const struct tt_policy_bi
     struct tt_object *object = mutating->object;
     struct tt_evaluation evaluation;
     bool applies = false;
-    int r = tt_evaluation_begin(&evaluation, mutating->admission, mutating->review, as, err);
-    if (r == TT_OK) {
-        r = admission_policy_prepare(mutating->admission, binding, mutating->review, &evaluation,
+    tt_evaluation_begin(&evaluation, mutating->admission, mutating->review, as);
+    int r = admission_policy_prepare(mutating->admission, binding, mutating->review, &evaluation,
                                      &applies, err);
-    }
     for (size_t i = 0; r == TT_OK && applies && i < policy->rule_count; i++) {
         if (object->root != mutating->review->object) {
             set_root(mutating, object->root);
@@ -149,6 +147,8 @@ bool tt_mutating_predict(const struct tt_admission *context, const struct tt_web
     struct tt_admission admission = {.version = context->version,
                                      .arena = object->arena,
                                      .subject = context->subject,
+                                     .deputy = context->deputy,
+                                     .rbac = context->rbac,
                                      .kinds = context->kinds,
                                      .reviews = &reviews,
                                      .now_ms = context->now_ms};

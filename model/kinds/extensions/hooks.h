@@ -12,8 +12,8 @@ extern const struct tt_rule kinds_validate_crd[];
 extern const struct tt_rule kinds_validate_webhook[];
 extern const struct cell_rendering kinds_cells_extensions[];
 
-/* Adds warnings to `issues` for the CustomResourceDefinition `root`: one each for the first CEL any
- * use of deprecationWarning, and the first unknown format. */
+/* Adds warnings to `issues` for the CustomResourceDefinition `root`: one each for any use of
+ * deprecationWarning and the first unknown format. */
 void kinds_warn_crd(struct tt_issues *issues, yyjson_mut_val *root);
 
 #endif

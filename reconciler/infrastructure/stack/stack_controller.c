@@ -173,8 +173,10 @@ static bool mutate(const struct tt_stack_world *world, struct tt_object *object,
                    const struct tt_object *old)
 {
     const struct tt_pass *pass = world->mutator;
-    const struct tt_admission context = {
-        .version = pass->version, .kinds = pass->kinds, .now_ms = pass->now_ms};
+    const struct tt_admission context = {.version = pass->version,
+                                         .deputy = pass->deputy,
+                                         .kinds = pass->kinds,
+                                         .now_ms = pass->now_ms};
     uint64_t cost = 0;
     return tt_mutating_predict(&context, pass->reviews->webhooks, object, old, &cost);
 }
