@@ -30,6 +30,7 @@ NOT_CREATED = {
 }  # fmt: skip
 # Kinds that none of ROLES can list.
 NOT_LISTED = {
+    "it names the databases and namespaces of other tenants": "credentialsources",
     "it decides who can sign in": "oidcissuers",
     "it carries the Secrets of other namespaces": "deliveries",
     "it names objects of every namespace, for cluster administrators":
