@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures a full compliance scan of ConfigMaps against 20 policies, and write latency during it.
 
 A change of one binding starts a full scan. One policy fails for a tenth of the objects. The writes
@@ -10,7 +9,7 @@ import re
 import time
 
 from clusters import BenchError, Tutti
-from common import Results, Windows, load, options, progress, run, work_dir
+from common import Windows, load, progress, work_dir
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1/validatingadmission"
 EXPRESSIONS = [
@@ -90,13 +89,3 @@ def measure(arguments, results):
     for key in ("p50_ms", "p99_ms"):
         results.add(f"write {key[:3]} during a scan", [each[key] for each in busy],
                     [each[key] for each in idle], "ms", 1024)
-
-
-def main():
-    results = Results("governance_scan")
-    measure(options(__doc__).parse_args(), results)
-    results.table()
-
-
-if __name__ == "__main__":
-    run(main)
