@@ -17,6 +17,7 @@ enum {
     DAY_MS = 24 * HOUR_MS,
     DISK_DIVISOR = 4,
     GAPS_MAX = 64,
+    CHECKPOINT_SIZE_MAX = 512,
     FETCH_TIMEOUT_MS = 5000, /* shutdown waits for the request */
     FETCH_JOB_MS = 2000,
     FETCH_WAIT_MS_MIN = 1000,
@@ -139,22 +140,24 @@ static uint64_t expiry_time_ms(const struct server_audit *audit, uint64_t now_ms
                       tt_version_time_ms(version));
 }
 
-/* Logs the chains' heads, so that a log collector keeps evidence outside the cluster. */
+/* Logs the chains' heads in the format that verification accepts, so that a log collector keeps
+ * evidence outside the cluster. */
 static void log_checkpoint(struct server_audit *audit, uint64_t now_ms)
 {
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(audit->config.replica));
-    char text[TT_AUDIT_CHAIN_COUNT][24 + 2 * TT_AUDIT_HASH_SIZE];
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, CHECKPOINT_SIZE_MAX);
     uint64_t last_id = 0;
     for (enum tt_audit_chain id = 0; id < TT_AUDIT_CHAIN_COUNT; id++) {
         struct tt_audit_head head = tt_version_audit_head(version, id);
-        size_t size = (size_t)snprintf(text[id], sizeof text[id], "%" PRIu64 ":", head.count);
-        text[id][size + tt_hex_encode(head.hash, sizeof head.hash, text[id] + size)] = 0;
+        char hex[2 * TT_AUDIT_HASH_SIZE + 1];
+        int size = (int)tt_hex_encode(head.hash, sizeof head.hash, hex);
+        tt_buf_printf(&text, "%s%" PRIu64 ":%.*s", id > 0 ? "," : "", head.count, size, hex);
         last_id += head.count;
     }
     if (last_id > audit->checkpoint_id) {
-        TT_LOG(TT_LOG_INFO, "audit", "checkpoint", TT_F_C("users", text[TT_AUDIT_USERS]),
-               TT_F_C("system", text[TT_AUDIT_SYSTEM]),
-               TT_F_C("overflow", text[TT_AUDIT_OVERFLOW]));
+        TT_LOG(TT_LOG_INFO, "audit", "audit checkpoint",
+               TT_F_STR("checkpoint", tt_buf_view(&text)));
     }
     audit->checkpoint_id = last_id;
     audit->checkpoint_ms = now_ms + HOUR_MS;

@@ -1,17 +1,16 @@
 #!/usr/bin/env python3
-"""Tests that the audit log survives crashes, snapshots, new members, restores and a flood, and that
-verification detects tampering.
+"""Tests that the audit log survives crashes, snapshots and restores, and that verification detects
+tampering.
 
 Usage: audit_storage_test.py [--seed N] [unittest arguments]
 """
 import collections
 import glob
-import os
 import pathlib
 import shutil
 
-from cluster import HANG_S, Cluster, run_tests, wait_for
-from membership_test import TRAILING, MembershipTest, Snapshots
+from cluster import Cluster, run_tests, wait_for
+from membership_test import MembershipTest, Snapshots
 from workload import PATH, configmap
 
 # The helpers are borrowed so that this suite does not run the tests of their class.
@@ -90,28 +89,6 @@ class Faults(MembershipTest):
             shortest = min(map(len, logs))
             self.assertTrue(all(log[:shortest] == logs[0][:shortest] for log in logs))
 
-    def test_a_member_that_joins_through_a_snapshot_fetches_the_records(self):
-        with Cluster(count=1, options=("--audit-max-size", "2Mi")) as cluster:
-            wait_enabled(cluster)
-            FILL_LOG(self, cluster, TRAILING + 100)
-            SNAPSHOT_ALL(self, cluster)
-            first, joined = cluster.servers["s1"], self.join(cluster, "s2")
-            self.assertIn('"msg":"installing a snapshot"', joined.log())
-            create(cluster, "later")
-            wait_for("the new member has every record", lambda: not problems(joined))
-            self.assertGreater(len(created(joined, "serviceaccounts")), TRAILING - 100)
-            self.assertEqual(records(joined, "namespace=default"),
-                             records(first, "namespace=default"))
-            with first.client() as client:
-                response = client.call("GET", "/tutti/v1/cluster/audit-segments/users/1")
-            self.assertEqual(response.code, 403, response.text)
-
-            # A damaged copy is repaired from the peer.
-            joined.stop()
-            segments(joined)[0].unlink()
-            joined.start(wait=True)
-            wait_for("the copy is repaired", lambda: not problems(joined))
-
     def test_tampering_is_detected_across_restarts(self):
         with Cluster(count=1) as cluster:
             wait_enabled(cluster)
@@ -123,7 +100,7 @@ class Faults(MembershipTest):
                 server.start(wait=True)
             self.assertEqual(problems(server), [])
             a, b, c = segments(server)[:3]
-            saved = {path: path.read_bytes() for path in (a, b, c)}
+            saved = {path: path.read_bytes() for path in segments(server)}
             edited = bytearray(saved[b])
             edited[-110] ^= 1
             damages = {"edited": {b: edited}, "truncated": {c: saved[c][:150]},
@@ -137,6 +114,8 @@ class Faults(MembershipTest):
                     server.start(wait=True)
                     self.assertNotEqual(problems(server), [])
                     server.kill()
+                    for path in segments(server):  # later records are derived again
+                        path.unlink()
                     for path, content in saved.items():
                         path.write_bytes(content)
                     server.start(wait=True)
@@ -165,28 +144,6 @@ class Faults(MembershipTest):
                 self.assertEqual(len(records(server, "verb=restore&system=true")), 1)
                 self.assertEqual(problems(server), [])
                 server.kill()
-
-    def test_a_flood_evicts_only_its_own_records(self):
-        with Cluster(count=1, options=("--audit-max-size", "1Mi")) as cluster:
-            wait_enabled(cluster)
-            server = cluster.servers["s1"]
-            cluster.issue("user", "noisy", "--groups", "tutti:admins")
-            create(cluster, "quiet-1", "noise")
-
-            def overflow_has_expired():
-                with server.client("noisy") as client:
-                    for _ in range(20):
-                        data = {f"k{i}": os.urandom(32).hex() for i in range(16)}
-                        body = {"metadata": {"name": "noise"}, "data": data}
-                        self.assertEqual(client.call("PUT", f"{PATH}/noise", body).code, 200)
-                return get(server, "/tutti/v1/audit/verify")["chains"][2]["first"] > 1
-
-            wait_for("the overflow chain loses records", overflow_has_expired, HANG_S)
-            create(cluster, "quiet-2")
-            self.assertIn('"tenant":"user/', server.log())
-            counts = created(server)
-            self.assertEqual((counts["quiet-1"], counts["quiet-2"]), (1, 1))
-            self.assertEqual(problems(server), [])
 
 
 if __name__ == "__main__":

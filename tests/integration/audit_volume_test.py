@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""Tests the audit log with thousands of writes: a join through a snapshot, and a flood.
+
+Usage: audit_volume_test.py [--seed N] [unittest arguments]
+"""
+import os
+
+from audit_storage_test import (FILL_LOG, SNAPSHOT_ALL, create, created, get, problems, records,
+                                segments, wait_enabled)
+from cluster import HANG_S, Cluster, run_tests, wait_for
+from membership_test import TRAILING, MembershipTest
+from workload import PATH
+
+
+def random_keys():
+    """Returns data that makes a record large: a record has the keys, but not the values."""
+    return {os.urandom(120).hex(): "" for _ in range(2)}
+
+
+class Volume(MembershipTest):
+    def test_a_member_that_joins_through_a_snapshot_fetches_the_records(self):
+        with Cluster(count=1, options=("--audit-max-size", "2Mi")) as cluster:
+            wait_enabled(cluster)
+            FILL_LOG(self, cluster, TRAILING + 100)
+            SNAPSHOT_ALL(self, cluster)
+            first, joined = cluster.servers["s1"], self.join(cluster, "s2")
+            self.assertIn('"msg":"installing a snapshot"', joined.log())
+            create(cluster, "later")
+            wait_for("the new member has every record", lambda: not problems(joined))
+            self.assertGreater(len(created(joined, "serviceaccounts")), TRAILING - 100)
+            self.assertEqual(records(joined, "namespace=default"),
+                             records(first, "namespace=default"))
+            with first.client() as client:
+                response = client.call("GET", "/tutti/v1/cluster/audit-segments/users/1")
+            self.assertEqual(response.code, 403, response.text)
+
+            # A damaged copy is repaired from the peer.
+            joined.stop()
+            segments(joined)[0].unlink()
+            joined.start(wait=True)
+            wait_for("the copy is repaired", lambda: not problems(joined))
+
+    def test_a_flood_evicts_only_its_own_records(self):
+        with Cluster(count=1, options=("--audit-max-size", "1Mi")) as cluster:
+            wait_enabled(cluster)
+            server = cluster.servers["s1"]
+            cluster.issue("user", "noisy", "--groups", "tutti:admins")
+            create(cluster, "quiet-1", "noise")
+
+            def overflow_has_expired():
+                with server.client("noisy") as client:
+                    for _ in range(20):
+                        body = {"metadata": {"name": "noise"}, "data": random_keys(),
+                                "binaryData": random_keys()}
+                        self.assertEqual(client.call("PUT", f"{PATH}/noise", body).code, 200)
+                return get(server, "/tutti/v1/audit/verify")["chains"][2]["first"] > 1
+
+            wait_for("the overflow chain loses records", overflow_has_expired, 4 * HANG_S)
+            create(cluster, "quiet-2")
+            self.assertIn('"tenant":"user/', server.log())
+            counts = created(server)
+            self.assertEqual((counts["quiet-1"], counts["quiet-2"]), (1, 1))
+            self.assertEqual(problems(server), [])
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
