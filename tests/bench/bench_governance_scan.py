@@ -70,7 +70,7 @@ def measure(arguments, results):
              outstanding=64, warmup=0)
         add_policies(cluster)
         with Windows(cluster, "k8s-update", endpoints, objects=100, size=1024, rate=500,
-                     warmup=1) as writes:
+                     warmup=1, seconds=3600) as writes:
             for _ in range(rounds):
                 call(cluster, "DELETE", f"{ADMISSION}policybindings/p0")
                 violations(cluster)
