@@ -10,6 +10,7 @@
  * Failure: 400 for an invalid body, 403 for a stack that the user may not read, and 404 for a
  * missing stack. */
 #include "api/routes/features.h"
+#include "api/serve/audit.h"
 
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/stack.h"
@@ -55,6 +56,7 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
                     struct tt_str *ret_text)
 {
     const struct planning *planning = ctx;
+    api_audit_secret_read(planning->rq, item->key);
     return tt_item_text(item, planning->rq->worker->api->config.sealer, arena, ret_text, NULL) ==
            TT_OK;
 }

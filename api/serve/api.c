@@ -2,6 +2,7 @@
  * iteration, the periodic tick, and the notification of new store versions. */
 #include "api/serve/api.h"
 
+#include "api/serve/audit/event.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/worker.h"
@@ -109,6 +110,7 @@ static void on_tick(uv_timer_t *handle)
     api_revocations_refresh(worker, version);
     api_guards_tick(worker, version);
     api_bearers_tick(worker, version);
+    api_audit_counter_tick(worker->audit_counter);
     tt_version_unref(version);
     tt_http_server_expire(worker->server, tt_clock_wall_ms(worker->api->config.clock));
     set_idle(worker, worker->requests_open == 0);
@@ -226,6 +228,8 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     worker->scratch = tt_arena_new(API_SCRATCH_CHUNK_SIZE, API_SCRATCH_SIZE_MAX);
     tt_buf_init(&worker->key, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&worker->text, API_SCRATCH_SIZE_MAX);
+    tt_buf_init(&worker->audit, TT_TXN_SIZE_MAX);
+    worker->audit_counter = api_audit_counter_new(worker);
     open_handles(worker);
     int r = api_features_open(worker, err);
     r = r ? r : open_servers(worker, config, err);
@@ -269,6 +273,7 @@ void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*
     worker->stopping = true;
     worker->closed = closed;
     worker->closed_ctx = ctx;
+    api_audit_counter_tick(worker->audit_counter);
     api_features_drain(worker);
     tt_http_server_stop(worker->server, drain_ms, on_http_closed, worker);
     if (worker->signed_server) {
@@ -301,6 +306,8 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     tt_free(worker->names);
     tt_cpu_share_free(worker->cpu);
     tt_arena_free(worker->scratch);
+    api_audit_counter_free(worker->audit_counter);
+    tt_buf_fini(&worker->audit);
     tt_buf_fini(&worker->key);
     tt_buf_fini(&worker->text);
     tt_free(worker);

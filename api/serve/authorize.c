@@ -3,6 +3,16 @@
 #include "api/serve/worker.h"
 #include "model/object/strategy.h"
 
+/* Copies the binding's key, because the grant's rows do not outlive the RBAC index. */
+static void keep_binding(struct api_request *rq)
+{
+    const struct tt_item *binding = rq->grant.rows.binding;
+    struct tt_str key = binding != NULL ? binding->key : TT_STR("");
+    if (!tt_str_eq(key, rq->binding)) {
+        rq->binding = tt_str_c(tt_arena_strndup(rq->arena, key.ptr, key.len));
+    }
+}
+
 int api_authorize(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_auth_request request = {
@@ -23,6 +33,8 @@ int api_authorize(struct api_request *rq, struct tt_version *version, struct tt_
     r = r ? r : tt_authorize(&rq->subject, &request, &basis, &rq->grant, err);
     if (r) {
         rq->worker->metrics.denied++;
+    } else {
+        keep_binding(rq);
     }
     return r;
 }

@@ -17,6 +17,9 @@ void api_subrequest(struct api_request *rq, const struct tt_http_request *http)
     rq->op = NULL;
     rq->key = rq->status_name = rq->missing_ns = rq->expired_token = TT_STR("");
     rq->has_new_kinds = false;
+    rq->audit = NULL;
+    rq->returned_key = TT_STR("");
+    rq->is_recorded = rq->is_up_to_date = false;
     rq->authorized_at = 0;
     rq->start_ns = tt_clock_ns(rq->worker->api->config.clock);
     tt_issues_init(&rq->warnings, rq->arena);

@@ -4,6 +4,7 @@
  * kind, and run the handler. A handler responds, or parks the request (barrier, waiting, writing,
  * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
  * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
+#include "api/serve/audit.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/selection.h"
@@ -210,11 +211,11 @@ static int prepare(struct api_request *rq, struct tt_err *err)
 static int dispatch(struct api_request *rq, struct tt_err *err)
 {
     if (rq->path.route) {
-        return rq->path.route->handle(rq, err);
+        return api_audit_dispatch(rq, rq->path.route->handle, err);
     }
     api_handler handle = api_routing_operation(&rq->worker->api->routing, rq->verb, rq->path.group,
                                                rq->path.subresource);
-    return handle ? handle(rq, err)
+    return handle ? api_audit_dispatch(rq, handle, err)
                   : TT_FAIL(err, TT_EMETHOD,
                             "the server does not allow this method on the requested resource");
 }

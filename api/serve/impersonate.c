@@ -8,6 +8,7 @@
  * ignored.
  *
  * Source: Kubernetes, "User impersonation". */
+#include "api/serve/audit/event.h"
 #include "api/serve/worker.h"
 
 enum { CLAIMS_MAX = 64, ROWS_MAX = 16 };
@@ -25,6 +26,7 @@ struct api_claims {
     uint32_t extra_count;
     struct tt_compare rows[ROWS_MAX]; /* granted the claims at the last check */
     size_t row_count;
+    bool is_granted; /* at the last check */
 };
 
 static bool claim(struct api_claims *claims, const char *group, const char *resource,
@@ -194,6 +196,7 @@ int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *
                          struct tt_err *err)
 {
     claims->row_count = 0;
+    claims->is_granted = false;
     for (size_t i = 0; i < claims->count; i++) {
         struct tt_rbac_grant rows = {0};
         if (!tt_auth_allows(&claims->real, &claims->items[i], basis, &rows)) {
@@ -207,7 +210,14 @@ int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *
                            ROWS_MAX);
         }
     }
+    claims->is_granted = true;
     return TT_OK;
+}
+
+const struct tt_subject *api_claims_caller(const struct api_claims *claims, bool *ret_is_granted)
+{
+    *ret_is_granted = claims->is_granted;
+    return &claims->real;
 }
 
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows)

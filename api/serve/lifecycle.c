@@ -104,3 +104,47 @@ void api_request_end(struct api_request *rq, int http_status)
     tt_sm_move(&rq->sm, API_DONE);
     tt_sm_fini(&rq->sm);
 }
+
+/* ---- queueing a write; wait.c submits it ---- */
+
+static struct api_proposal *proposal_get(struct tt_api_worker *worker)
+{
+    struct tt_list *node = tt_list_pop_front(&worker->free_proposals);
+    if (node) {
+        return TT_CONTAINER_OF(node, struct api_proposal, link);
+    }
+    struct api_proposal *proposal = TT_NEW(struct api_proposal);
+    proposal->worker = worker;
+    return proposal;
+}
+
+static void on_uncork(uv_idle_t *idle)
+{
+    (void)idle; /* an active idle handle keeps the loop from blocking */
+}
+
+void api_propose(struct api_request *rq, struct tt_bytes *command,
+                 int (*result)(struct api_request *rq, const struct api_outcome *outcome,
+                               struct tt_err *err))
+{
+    struct tt_api_worker *worker = rq->worker;
+    struct api_proposal *proposal = proposal_get(worker);
+    uint64_t wait_ms = rq->query.timeout_ms > 0 && rq->query.timeout_ms < API_WRITE_WAIT_MS
+                           ? rq->query.timeout_ms
+                           : API_WRITE_WAIT_MS;
+    memset(&proposal->op, 0, sizeof proposal->op);
+    proposal->op.command = command;
+    proposal->op.deadline_ms = rq->start_ns / 1000000 + wait_ms;
+    proposal->op.reply = tt_loop_mailbox(worker->loop);
+    proposal->op.ctx = proposal;
+    proposal->rq = rq;
+    proposal->result = result;
+    if (tt_list_empty(&worker->corked)) {
+        (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
+    }
+    tt_list_push_back(&worker->corked, &proposal->link);
+    worker->ops_in_flight++;
+    rq->proposal = proposal;
+    rq->has_proposed = true;
+    tt_sm_move(&rq->sm, API_WRITING);
+}

@@ -22,6 +22,7 @@
 #include "model/object/object.h"
 #include "model/object/selector.h"
 
+struct api_audit;
 struct api_dialect;
 struct api_reviews;
 
@@ -93,6 +94,14 @@ struct api_request {
     uint64_t account;                   /* charged for its CPU time (throttle.h) */
     uint32_t retry_after_s;             /* for a retryable failure; 0 means 1 */
     bool has_proposed;                  /* it may have changed the store */
+    /* For the audit log (audit.h): */
+    struct api_audit *audit;    /* the records that the response waits for; NULL if none */
+    struct tt_str binding;      /* key of the authorizing binding, in the arena; "" if none */
+    struct tt_str returned_key; /* of the object that a write returns; "" if it returns none */
+    bool carries_record;        /* the proposal in flight has the request's record */
+    bool is_recorded;           /* the request's record is committed */
+    bool lacks_record;          /* a record did not fit, so the request must fail */
+    bool is_up_to_date;         /* a commit has served as a read barrier */
 };
 
 /* Suspends the request for a linearizable read, then calls `resume` with a borrowed version that

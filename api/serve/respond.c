@@ -4,6 +4,7 @@
  * re-encoding. The HTTP server copies small objects; large ones stay in the store's item, which is
  * retained until they are sent. Each response ends the request exactly once. Failure: a rendering
  * error becomes a Status. */
+#include "api/serve/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
@@ -86,8 +87,8 @@ static void respond_to_dialect(struct api_request *rq, int http_status,
     rq->dialect->on_response(rq, text ? http_status : 503, tt_str(text ? text : "", at));
 }
 
-static void respond(struct api_request *rq, int http_status, const char *content_type,
-                    const struct tt_http_part *parts, size_t part_count)
+static void send_now(struct api_request *rq, int http_status, const char *content_type,
+                     const struct tt_http_part *parts, size_t part_count)
 {
     if (rq->dialect) {
         respond_to_dialect(rq, http_status, parts, part_count);
@@ -98,6 +99,15 @@ static void respond(struct api_request *rq, int http_status, const char *content
     struct tt_http_exchange *ex = rq->ex;
     api_request_end(rq, http_status);
     tt_http_respond(ex, http_status, headers, count, parts, part_count);
+}
+
+static void respond(struct api_request *rq, int http_status, const char *content_type,
+                    const struct tt_http_part *parts, size_t part_count)
+{
+    const struct api_response response = {http_status, content_type, parts, part_count};
+    struct tt_err err;
+    tt_err_init(&err);
+    api_settle(rq, api_audit_respond(rq, &response, send_now, &err), &err);
 }
 
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
@@ -184,6 +194,7 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
     TT_ASSERT(err->code != TT_OK);
     struct tt_status status = {0};
     tt_status_from_err(&status, err, rq->arena);
+    api_audit_failure(rq, status.http_code);
     add_details(rq, err->code, &status);
     set_full_message(rq, err->code, &status);
     struct tt_http_header headers[2];

@@ -197,7 +197,7 @@ void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err))
 {
-    if (rq->query.resource_version.len == 0) {
+    if (rq->query.resource_version.len == 0 && !rq->is_up_to_date) {
         api_barrier(rq, resume);
         return;
     }
@@ -389,55 +389,14 @@ static void proposal_done(struct tt_propose_op *op)
         return; /* the client disconnected; the write stands */
     }
     rq->proposal = NULL;
+    rq->is_recorded |= rq->carries_record && outcome.code == TT_OK;
+    rq->carries_record = false;
     tt_sm_move(&rq->sm, API_RUNNING);
     struct tt_err err;
     tt_err_init(&err);
     struct tt_cpu_step step = tt_cpu_share_begin(worker->cpu, rq->account);
     api_settle(rq, proposal->result(rq, &outcome, &err), &err);
     tt_cpu_share_end(worker->cpu, step);
-}
-
-static struct api_proposal *proposal_get(struct tt_api_worker *worker)
-{
-    struct tt_list *node = tt_list_pop_front(&worker->free_proposals);
-    if (node) {
-        return TT_CONTAINER_OF(node, struct api_proposal, link);
-    }
-    struct api_proposal *proposal = TT_NEW(struct api_proposal);
-    proposal->worker = worker;
-    return proposal;
-}
-
-static void on_uncork(uv_idle_t *idle)
-{
-    (void)idle; /* an active idle handle keeps the loop from blocking */
-}
-
-void api_propose(struct api_request *rq, struct tt_bytes *command,
-                 int (*result)(struct api_request *rq, const struct api_outcome *outcome,
-                               struct tt_err *err))
-{
-    struct tt_api_worker *worker = rq->worker;
-    struct api_proposal *proposal = proposal_get(worker);
-    uint64_t wait_ms = rq->query.timeout_ms > 0 && rq->query.timeout_ms < API_WRITE_WAIT_MS
-                           ? rq->query.timeout_ms
-                           : API_WRITE_WAIT_MS;
-    memset(&proposal->op, 0, sizeof proposal->op);
-    proposal->op.command = command;
-    proposal->op.deadline_ms = rq->start_ns / 1000000 + wait_ms;
-    proposal->op.reply = tt_loop_mailbox(worker->loop);
-    proposal->op.done = proposal_done;
-    proposal->op.ctx = proposal;
-    proposal->rq = rq;
-    proposal->result = result;
-    if (tt_list_empty(&worker->corked)) {
-        (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
-    }
-    tt_list_push_back(&worker->corked, &proposal->link);
-    worker->ops_in_flight++;
-    rq->proposal = proposal;
-    rq->has_proposed = true;
-    tt_sm_move(&rq->sm, API_WRITING);
 }
 
 /* Fails a proposal that the proposer rejected. The proposer has consumed the command. */
@@ -469,6 +428,7 @@ void api_writes_submit(struct tt_api_worker *worker)
     struct tt_list *node;
     while ((node = tt_list_pop_front(&worker->corked))) {
         struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
+        proposal->op.done = proposal_done;
         int r = proposer->propose(proposer, &proposal->op);
         if (r) {
             reject_proposal(proposal, r);

@@ -82,49 +82,52 @@ struct api_kinds {
 };
 
 struct tt_api_worker {
-    struct tt_api *api;                   /* borrowed */
-    struct tt_loop *loop;                 /* borrowed; guards all but published and interested */
-    struct tt_http_server *server;        /* owned */
-    struct tt_http_server *signed_server; /* owned; serves the dialect; may be NULL */
-    void *states[API_FEATURES_MAX];       /* private state of each feature, in routing order */
-    void *dialect_state;                  /* private state of the dialect; may be NULL */
-    uint32_t index;                       /* in api->workers */
-    struct api_kinds *kinds;              /* newest snapshot; NULL before the first request */
-    uv_prepare_t turn;                    /* submits batched reads before the loop blocks */
-    struct tt_poke published;             /* fired by the store's writer */
-    atomic_bool interested;               /* read by the store's writer; see update_interest */
-    uint32_t listeners;                   /* subscribers to every version (api_worker_listen) */
-    uv_timer_t tick;                      /* timeouts and feature hooks */
-    bool is_idle;                         /* ticking every API_TICK_IDLE_MS */
-    uint32_t requests_open;               /* requests in progress */
-    struct tt_list barrier;               /* requests waiting for a linearizable version */
-    struct tt_list waiting;               /* requests waiting for a revision */
-    struct tt_list awaiting_rbac;         /* requests waiting for the RBAC index or kinds */
-    struct tt_rbac *rbac;                 /* reference to the newest index; NULL at first */
-    struct tt_list free_batches;          /* owned pool of struct api_batch */
-    struct tt_list free_proposals;        /* owned pool of struct api_proposal */
-    struct tt_list corked;                /* proposals to submit at the end of the iteration */
-    uv_idle_t uncork;                     /* keeps the loop awake while corked is not empty */
-    uint32_t ops_in_flight;               /* asynchronous operations in flight */
-    struct tt_arena *scratch;             /* for one object; reset by its user and each turn */
-    struct tt_buf key;                    /* scratch for keys */
-    struct tt_buf text;                   /* scratch for encoded objects and small bodies */
-    struct api_metrics metrics;           /* thread-local; gathered by message (health.c) */
-    struct api_revocations revocations;   /* last observed */
-    struct api_bearers bearers;           /* clients that present a bearer token */
-    struct api_guards guards;             /* streams to reauthorize */
-    struct tt_webhooks webhooks;          /* from the newest version used for a write */
-    struct tt_list reviews;               /* struct api_reviews of requests and their calls */
-    struct api_tunnels tunnels;           /* connections to agents */
-    struct api_names *names;              /* owned; registered clients (names.h) */
-    struct tt_cpu_share *cpu;             /* owned; CPU time by client (throttle.h) */
-    bool caught_up;                       /* a read index was reached; revocations are known */
-    uint8_t random[API_RANDOM_SIZE];      /* system randomness; each byte is used once */
-    size_t random_left;                   /* unused bytes at the end of random */
-    bool stopping, http_closed;           /* stop was called; the HTTP server has drained */
-    unsigned servers_open;                /* server and signed_server */
-    unsigned handles_open;                /* turn, tick, uncork and holds */
-    void (*closed)(void *ctx);            /* stop callback; NULL before stop and after it ran */
+    struct tt_api *api;                      /* borrowed */
+    struct tt_loop *loop;                    /* borrowed; guards all but published and interested */
+    struct tt_http_server *server;           /* owned */
+    struct tt_http_server *signed_server;    /* owned; serves the dialect; may be NULL */
+    void *states[API_FEATURES_MAX];          /* private state of each feature, in routing order */
+    void *dialect_state;                     /* private state of the dialect; may be NULL */
+    uint32_t index;                          /* in api->workers */
+    struct api_kinds *kinds;                 /* newest snapshot; NULL before the first request */
+    uv_prepare_t turn;                       /* submits batched reads before the loop blocks */
+    struct tt_poke published;                /* fired by the store's writer */
+    atomic_bool interested;                  /* read by the store's writer; see update_interest */
+    uint32_t listeners;                      /* subscribers to every version (api_worker_listen) */
+    uv_timer_t tick;                         /* timeouts and feature hooks */
+    bool is_idle;                            /* ticking every API_TICK_IDLE_MS */
+    uint32_t requests_open;                  /* requests in progress */
+    struct tt_list barrier;                  /* requests waiting for a linearizable version */
+    struct tt_list waiting;                  /* requests waiting for a revision */
+    struct tt_list awaiting_rbac;            /* requests waiting for the RBAC index or kinds */
+    struct tt_rbac *rbac;                    /* reference to the newest index; NULL at first */
+    struct tt_list free_batches;             /* owned pool of struct api_batch */
+    struct tt_list free_proposals;           /* owned pool of struct api_proposal */
+    struct tt_list corked;                   /* proposals to submit at the end of the iteration */
+    uv_idle_t uncork;                        /* keeps the loop awake while corked is not empty */
+    uint32_t ops_in_flight;                  /* asynchronous operations in flight */
+    struct tt_arena *scratch;                /* for one object; reset by its user and each turn */
+    struct tt_buf key;                       /* scratch for keys */
+    struct tt_buf text;                      /* scratch for encoded objects and small bodies */
+    struct api_metrics metrics;              /* thread-local; gathered by message (health.c) */
+    struct api_revocations revocations;      /* last observed */
+    struct api_bearers bearers;              /* clients that present a bearer token */
+    struct api_guards guards;                /* streams to reauthorize */
+    struct tt_webhooks webhooks;             /* from the newest version used for a write */
+    struct tt_list reviews;                  /* struct api_reviews of requests and their calls */
+    struct api_tunnels tunnels;              /* connections to agents */
+    struct api_names *names;                 /* owned; registered clients (names.h) */
+    struct tt_cpu_share *cpu;                /* owned; CPU time by client (throttle.h) */
+    struct api_audit_counter *audit_counter; /* owned; denials (audit/event.h) */
+    struct tt_buf audit;                     /* scratch for encoded audit events */
+    bool is_audited;                         /* the feature level enables the audit log */
+    bool caught_up;                          /* a read index was reached; revocations are known */
+    uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
+    size_t random_left;                      /* unused bytes at the end of random */
+    bool stopping, http_closed;              /* stop was called; the HTTP server has drained */
+    unsigned servers_open;                   /* server and signed_server */
+    unsigned handles_open;                   /* turn, tick, uncork and holds */
+    void (*closed)(void *ctx);               /* stop callback; NULL before stop and after it ran */
     void *closed_ctx;
 };
 

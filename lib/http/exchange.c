@@ -504,6 +504,11 @@ const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex)
     return tt_tls_stream_peer(ex->conn->stream);
 }
 
+const char *tt_http_remote(const struct tt_http_exchange *ex)
+{
+    return tt_tls_stream_remote(ex->conn->stream);
+}
+
 struct tt_arena *tt_http_arena(struct tt_http_exchange *ex)
 {
     return ex->arena;

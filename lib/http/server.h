@@ -161,6 +161,8 @@ void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
 /* Returns the identity in the client's certificate, or NULL if the client presented none. */
 const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
+/* Returns the client's address and port, borrowed from the connection. */
+const char *tt_http_remote(const struct tt_http_exchange *ex);
 /* Records that the request was authenticated without a certificate, for example by a token. The
  * connection is accounted to `identity` from then on. Does nothing if the connection is already
  * authenticated, even as another identity. */

@@ -203,10 +203,15 @@ static size_t value_end(struct tt_str text, size_t at)
     if (c == '{' || c == '[') {
         return nested_end(text, at);
     }
-    while (at < text.len && text.ptr[at] != ',' && text.ptr[at] != '}') {
+    while (at < text.len && text.ptr[at] != ',' && text.ptr[at] != '}' && text.ptr[at] != ']') {
         at++; /* a number or literal */
     }
     return at;
+}
+
+struct tt_str tt_json_find_first(struct tt_str text)
+{
+    return tt_str_head(text, value_end(text, 0));
 }
 
 struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name)

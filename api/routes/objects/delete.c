@@ -6,6 +6,7 @@
  * Failure: a failed precondition is a conflict and changes nothing. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
+#include "api/serve/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/selection.h"
 #include "api/watch/undecryptable.h"
@@ -432,7 +433,7 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
                          .impersonator = rq->subject.impersonator,
                          .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
     struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
+    r = api_audit_encode(rq, &txn, NULL, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, collection_proposed);
     }

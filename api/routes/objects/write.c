@@ -12,8 +12,10 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
+#include "api/serve/audit.h"
 #include "api/serve/convert.h"
 #include "base/egress.h"
+#include "model/audit/changes.h"
 #include "model/kinds/site/placed.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -147,6 +149,7 @@ static int respond(struct api_request *rq, const struct api_write *op, struct ap
     }
     view->owner = text.ptr == view->text.ptr ? view->owner : NULL;
     view->text = text;
+    rq->returned_key = op->key.len > 0 ? op->key : rq->key;
     return api_respond_object(rq, op->http_status, view, err);
 }
 
@@ -277,15 +280,40 @@ static int proposed(struct api_request *rq, const struct api_outcome *outcome, s
     return respond_result(rq, op, outcome->revision_first, err);
 }
 
-static int submit(struct api_request *rq, const struct tt_txn *txn,
-                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
-                                struct tt_err *err),
-                  struct tt_err *err)
+/* Appends the fields that the write changes to `out`. A status is compared only if a user writes
+ * it, as for an approval; nodes and controllers report theirs too often. */
+static void write_changes(struct api_request *rq, const struct api_write *op,
+                          const struct tt_version *version, struct tt_buf *out)
 {
+    struct tt_changes_input input = {.after = op->text,
+                                     .hides_values = tt_kind_is_sealed(rq->kind),
+                                     .includes_status = rq->path.subresource.len > 0};
+    if (op->action != API_WRITE_PUT || op->old_revision == 0 ||
+        (input.includes_status && rq->subject.kind != TT_SUBJECT_USER)) {
+        return;
+    }
+    const struct tt_item *old = tt_version_get(version, op->key);
+    if (old != NULL && tt_item_text(old, rq->worker->api->config.sealer, rq->worker->scratch,
+                                    &input.before, NULL) == TT_OK) {
+        tt_changes_write(out, &input);
+    }
+}
+
+static int submit(struct api_request *rq, const struct api_write *op,
+                  const struct tt_version *version, const struct tt_txn *txn, struct tt_err *err)
+{
+    struct tt_buf *changes = &rq->worker->text;
     struct tt_bytes *command = NULL;
-    int r = tt_txn_encode(txn, &command, err);
+    tt_buf_reset(changes);
+    if (api_audit_is_enabled(rq->worker)) {
+        write_changes(rq, op, version, changes);
+    }
+    const struct tt_audit_event event = {
+        .key = op->key, .diff = tt_buf_view(changes), .code = (uint32_t)op->http_status};
+    rq->returned_key = op->returns_status || op->response_text.len > 0 ? TT_STR("") : op->key;
+    int r = api_audit_encode(rq, txn, &event, &command, err);
     if (r == TT_OK) {
-        api_propose(rq, command, result);
+        api_propose(rq, command, proposed);
     }
     return r;
 }
@@ -384,7 +412,7 @@ static int propose(struct api_request *rq, struct api_write *op, const struct tt
         .request_id = rq->http->request_key,
     };
     op->attempts++;
-    return submit(rq, &txn, proposed, err);
+    return submit(rq, op, version, &txn, err);
 }
 
 /* ---- exactly once ---- */
@@ -417,7 +445,12 @@ static int probe(struct api_request *rq, struct api_write *op, const struct tt_e
         .request_id = rq->http->request_key,
     };
     tt_err_init(err);
-    return submit(rq, &txn, probed, err);
+    struct tt_bytes *command = NULL;
+    int r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, probed);
+    }
+    return r;
 }
 
 /* ---- attempts ---- */

@@ -1,0 +1,64 @@
+/* Records requests in the audit log (store/audit.h). A record gets the caller, the source address,
+ * the authorizing binding and the API from the request. It never gets the query string, the body or
+ * an error message, because they may contain credentials.
+ *
+ * The core records denials, reads of kinds that are encrypted at rest, sessions and administrative
+ * requests by itself (ADR 0397). A route does the rest in one of three ways:
+ *
+ *   api_audit_encode           it writes: the record commits with its transaction
+ *   api_audit_before_response  it returns a secret: the response waits for the record's commit
+ *   api_audit_commit           it must not act, or start a stream, before the record is committed
+ *
+ * Ownership: events are copied.
+ * Thread: the worker's.
+ * Errors: if a record cannot be committed, the request fails with 503 and its response is
+ * discarded. Before the cluster's upgrade is finalized, nothing is recorded and nothing fails. */
+#ifndef API_SERVE_AUDIT_H
+#define API_SERVE_AUDIT_H
+
+#include "api/serve/feature.h"
+#include "api/serve/request.h"
+#include "store/audit.h"
+
+/* In all functions, `event` may be NULL, and its empty members are taken from the request. A route
+ * that serves another protocol sets `api`; a sign-in sets `verb` and the verified `user`. */
+
+/* Encodes `txn` like tt_txn_encode, with a record of the request. */
+int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
+                     const struct tt_audit_event *event, struct tt_bytes **ret_command,
+                     struct tt_err *err) TT_MUST_USE;
+/* Makes the request's next successful api_respond call wait until a record of `event` is committed.
+ * Several events commit together; repeated ones are recorded once. */
+void api_audit_before_response(struct api_request *rq, const struct tt_audit_event *event);
+/* Calls api_audit_before_response for a read of the object `key`, if it is a Secret. */
+void api_audit_secret_read(struct api_request *rq, struct tt_str key);
+/* Commits a record of `event`, and then calls `next`, possibly before returning. The commit also
+ * serves as a read barrier: api_read_version does not wait for another. The handler must return the
+ * result of this function. */
+int api_audit_commit(struct api_request *rq, const struct tt_audit_event *event, api_handler next,
+                     struct tt_err *err) TT_MUST_USE;
+/* Queues a record of `event`, which commits within about a second, or later if there is no leader.
+ * Equal events are counted in one record. For denials; the request does not wait. */
+void api_audit_count(struct api_request *rq, const struct tt_audit_event *event);
+bool api_audit_is_enabled(struct tt_api_worker *worker);
+
+/* ---- for the core ---- */
+
+/* Calls `handle`, after committing a record if the request needs one first. */
+int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err *err) TT_MUST_USE;
+/* Sends a complete response to the client or the dialect. */
+typedef void (*api_sender)(struct api_request *rq, int http_status, const char *content_type,
+                           const struct tt_http_part *parts, size_t part_count);
+struct api_response {
+    int http_status;
+    const char *content_type;
+    const struct tt_http_part *parts;
+    size_t part_count;
+};
+/* Passes the response to `send`, after committing the records that it waits for. */
+int api_audit_respond(struct api_request *rq, const struct api_response *response, api_sender send,
+                      struct tt_err *err) TT_MUST_USE;
+/* Counts a request that fails with `http_status`, if it is a denial or a rejected write. */
+void api_audit_failure(struct api_request *rq, int http_status);
+
+#endif
