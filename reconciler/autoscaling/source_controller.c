@@ -11,6 +11,7 @@
 #include "model/object/selector.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/source_collector.h"
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
 
@@ -195,6 +196,7 @@ static int load_credentials(struct source_pass *run, struct tt_str name, struct 
     if (r != TT_OK) {
         return r;
     }
+    tt_pass_audit_secret(run->pass, ref.ns, name, TT_STR(""));
     web->ca_pem = secret_value(run, &secret, "ca.crt");
     web->user = secret_value(run, &secret, "username");
     web->secret = secret_value(run, &secret, web->user.len > 0 ? "password" : "token");

@@ -10,6 +10,7 @@
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
@@ -56,6 +57,7 @@ void tt_pass_keep_events(struct tt_pass *pass)
     tt_arena_free(TT_TAKE(pass->peeked));
     tt_arena_free(TT_TAKE(pass->arena));
     pass->write_count = pass->side_write_count = pass->relied_count = 0;
+    pass->reads = NULL;
 }
 
 void tt_pass_free(struct tt_pass *pass)
@@ -140,6 +142,9 @@ static int view_in(const struct tt_pass *pass, struct tt_arena *arena, const str
 int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err)
 {
+    if (pass->deputy != NULL) {
+        tt_pass_audit_read(pass, item->key);
+    }
     return view_in(pass, pass->arena, item, ret_view, err);
 }
 
@@ -313,7 +318,8 @@ static int add_write(struct tt_pass *pass, const struct tt_pass_write *write, st
         return TT_FAIL(err, TT_EBUSY, "the pass exceeds %d writes or %d KiB", TT_PASS_WRITES_MAX,
                        TT_PASS_SIZE_MAX >> 10);
     }
-    pass->writes[pass->write_count++] = *write;
+    pass->writes[pass->write_count] = *write;
+    pass->writes[pass->write_count++].user = pass_audit_user(pass);
     pass->write_size += size;
     return TT_OK;
 }

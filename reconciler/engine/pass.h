@@ -52,6 +52,7 @@ struct tt_pass_write {
     struct tt_str json;       /* stored form, in the arena; empty for deletes */
     uint32_t splice;          /* splice offset in `json` */
     int64_t growth;           /* bytes that an admitted write adds to the store's usage, or 0 */
+    struct tt_str user;       /* on whose behalf it is made; in the arena; "": nobody's */
 };
 
 /* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same
@@ -64,6 +65,7 @@ struct tt_pass_replay_state {
 };
 
 struct tt_contention_table;
+struct tt_pass_read;
 
 struct tt_pass {
     struct tt_version *version;         /* referenced */
@@ -91,13 +93,14 @@ struct tt_pass {
     /* Writes added by admission; in the arena. */
     struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t side_write_count;
-    bool ns_is_terminating; /* a create failed: the namespace is terminating */
-    const char *controller; /* static; recorded in effects */
-    struct tt_str key;      /* borrowed; the key being reconciled */
-    struct tt_str ns;       /* borrowed; the namespace charged for the pass; "": none */
-    bool is_essential;      /* a deletion may depend on it, so no limit blocks its commit */
-    uint64_t term;          /* the leader's Raft term; 0 in unit tests */
-    const char *component;  /* static; the source of Events */
+    struct tt_pass_read *reads; /* of Secrets, for the audit log (audit/record.h) */
+    bool ns_is_terminating;     /* a create failed: the namespace is terminating */
+    const char *controller;     /* static; recorded in effects */
+    struct tt_str key;          /* borrowed; the key being reconciled */
+    struct tt_str ns;           /* borrowed; the namespace charged for the pass; "": none */
+    bool is_essential;          /* a deletion may depend on it, so no limit blocks its commit */
+    uint64_t term;              /* the leader's Raft term; 0 in unit tests */
+    const char *component;      /* static; the source of Events */
     struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
     size_t event_count;
     struct tt_arena *event_arena;           /* owned; NULL before the first event */

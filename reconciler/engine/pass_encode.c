@@ -1,5 +1,6 @@
 /* Turns the writes of a pass into one transaction: encrypts them, checks the store's limits and
  * shortens updates to edits. */
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_capacity.h"
 
 static int encrypt_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,
@@ -51,5 +52,9 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
     for (size_t i = 0; i < pass->write_count; i++) {
         tt_txn_op_to_edit(&ops[i], &compares[i], pass->version);
     }
+    TT_AUTO_BUF struct tt_buf events;
+    tt_buf_init(&events, TT_TXN_SIZE_MAX);
+    pass_audit_encode(pass, &events);
+    txn.audit = tt_buf_view(&events);
     return tt_txn_encode(&txn, ret_command, err);
 }

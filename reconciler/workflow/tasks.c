@@ -13,7 +13,10 @@
  * Objects are created and deleted in a level-triggered way: work that does not fit in a pass waits
  * for the next, as does a task whose object another task has just written. A task fails if another
  * object has its object's name. */
+#include "api/admission/deputy.h"
 #include "lib/json/build.h"
+#include "model/kinds/workflow/resource.h"
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_derive.h"
 #include "reconciler/workflow/step.h"
 
@@ -249,6 +252,11 @@ static int start_task(struct execution_step *step, yyjson_mut_val *task, struct 
     }
     step->has_stepped = true;
     step->pass->deputy = deputy;
+    struct tt_str arn = tt_json_mut_get_str(task, "make.input.Authentication.ConnectionArn");
+    if (arn.len > 0 && deputy != NULL) { /* the controller that makes the call knows no user */
+        tt_pass_audit_secret(step->pass, step->view.ref.ns, tt_connection_secret(arn),
+                             deputy->subject.user);
+    }
     int r = executor_is_builtin(task) ? object_task_execute(step, task, err)
                                       : create_object(step, task, err);
     step->pass->deputy = NULL;

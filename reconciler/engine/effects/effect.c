@@ -3,6 +3,7 @@
 #include "reconciler/engine/effects/effect.h"
 
 #include "base/json.h"
+#include "reconciler/engine/audit/record.h"
 
 enum { FAILURES_MAX = 5 }; /* the failure count saturates here */
 
@@ -148,6 +149,7 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_effect_write(&row, TT_STR_NONE, &text);
     pass->is_essential |= tt_view_is_deleting(about);
+    pass_audit_effect(pass, about, row.request);
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 

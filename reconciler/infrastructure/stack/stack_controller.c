@@ -19,6 +19,7 @@
 #include "model/object/repair.h"
 #include "model/stack/expired.h"
 #include "model/stack/settled.h"
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
@@ -165,7 +166,8 @@ static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
 {
-    const struct tt_pass *pass = ctx;
+    struct tt_pass *pass = ctx;
+    tt_pass_audit_read(pass, item->key);
     return tt_item_json(pass->seal, item, arena, ret_text);
 }
 

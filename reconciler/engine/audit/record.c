@@ -1,0 +1,145 @@
+/* The events of a pass must fit the part of a transaction that its writes leave free. Changed
+ * fields are omitted first, and then the events of further writes, which the store still records
+ * with the identities of the first event. */
+#include "reconciler/engine/audit/record.h"
+
+#include <stdio.h>
+
+#include "api/admission/deputy.h"
+#include "model/audit/changes.h"
+#include "model/audit/secrets.h"
+#include "model/object/strategy.h"
+#include "store/audit.h"
+
+enum { READS_MAX = 64, WITH_CHANGES_SIZE_MAX = 96 << 10, EVENTS_SIZE_MAX = 128 << 10 };
+#define SECRETS "o/core/secrets/"
+
+struct tt_pass_read {
+    struct tt_pass_read *next;
+    struct tt_str key;  /* SECRETS alone: too many to name */
+    struct tt_str user; /* "": nobody's behalf */
+};
+
+static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
+{
+    return text.len > 0 ? tt_str_c(tt_arena_strndup(pass->arena, text.ptr, text.len)) : TT_STR("");
+}
+
+static struct tt_str user_of(const struct tt_deputy *deputy)
+{
+    return deputy != NULL ? deputy->subject.user : TT_STR("");
+}
+
+struct tt_str pass_audit_user(struct tt_pass *pass)
+{
+    return keep(pass, user_of(pass->deputy));
+}
+
+static void add_read(struct tt_pass *pass, struct tt_str key, struct tt_str user)
+{
+    struct tt_pass_read **link = &pass->reads;
+    for (size_t count = 0; *link != NULL; link = &(*link)->next) {
+        if (tt_str_eq((*link)->key, key)) {
+            return;
+        }
+        key = ++count == READS_MAX ? TT_STR(SECRETS) : key;
+    }
+    *link = tt_arena_alloc(pass->arena, sizeof **link); /* a full arena also fails the writes */
+    if (*link != NULL) {
+        **link = (struct tt_pass_read){.key = keep(pass, key), .user = keep(pass, user)};
+    }
+}
+
+void tt_pass_audit_read(struct tt_pass *pass, struct tt_str key)
+{
+    if (tt_str_starts(key, TT_STR(SECRETS))) {
+        add_read(pass, key, user_of(pass->deputy));
+    }
+}
+
+void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
+                          struct tt_str user)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ns, name};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_object(&key, &ref, NULL) == TT_OK &&
+        tt_version_get(pass->version, tt_buf_view(&key)) != NULL) {
+        add_read(pass, tt_buf_view(&key), user);
+    }
+}
+
+static void on_effect_secret(void *ctx, struct tt_str ns, struct tt_str name)
+{
+    struct tt_pass *pass = ctx;
+    tt_pass_audit_secret(pass, ns, name, user_of(pass->deputy));
+}
+
+void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson_val *request)
+{
+    tt_request_secrets(request, about->ref.ns, on_effect_secret, pass);
+}
+
+/* Appends the fields that `write` changes. Decrypts only for a write on a user's behalf. */
+static void write_changes(const struct tt_pass *pass, const struct tt_pass_write *write,
+                          struct tt_buf *out)
+{
+    const struct tt_item *old = write->kind == TT_OP_PUT && write->mod_revision > 0
+                                    ? tt_version_get(pass->version, write->key)
+                                    : NULL;
+    struct tt_changes_input input = {.after = write->json};
+    if (old == NULL || tt_str_starts(write->key, TT_STR("o/core/events/"))) {
+        return;
+    }
+    struct tt_object_ref ref;
+    input.hides_values =
+        !tt_key_parse(write->key, &ref) || tt_strategy_of(ref.group, ref.resource)->is_encrypted;
+    bool is_wanted =
+        !input.hides_values || write->user.len > 0 || tt_str_starts(write->key, TT_STR(SECRETS));
+    if (is_wanted && tt_item_json(pass->seal, old, pass->arena, &input.before)) {
+        tt_changes_write(out, &input);
+    }
+}
+
+void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
+{
+    char user[128];
+    TT_AUTO_BUF struct tt_buf changes;
+    tt_buf_init(&changes, TT_CHANGES_BUFFER_SIZE);
+    if (!tt_audit_is_enabled(pass->version)) {
+        return;
+    }
+    /* Truncation is harmless. */
+    (void)snprintf(user, sizeof user, "system:controller:%s",
+                   pass->controller != NULL ? pass->controller : "events");
+    struct tt_audit_event event = {
+        .user = tt_str_c(user), .api = TT_STR("controller"), .owner = tt_utf8_head(pass->key, 320)};
+    for (size_t i = 0; i < pass->write_count && events->len < EVENTS_SIZE_MAX; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        if (!tt_str_starts(write->key, TT_STR("o/"))) {
+            continue;
+        }
+        tt_buf_reset(&changes);
+        if (events->len < WITH_CHANGES_SIZE_MAX) {
+            write_changes(pass, write, &changes);
+        }
+        event.verb = write->kind == TT_OP_DELETE ? TT_STR("delete")
+                     : write->mod_revision == 0  ? TT_STR("create")
+                                                 : TT_STR("update");
+        event.key = write->key;
+        event.on_behalf_of = write->user;
+        event.diff = tt_buf_view(&changes);
+        /* A status is the controller's own report, on whoever's behalf it acts. */
+        bool is_report = write->kind == TT_OP_PUT && write->mod_revision > 0 && changes.len == 0;
+        event.is_system = write->user.len == 0 || is_report;
+        tt_audit_event_encode(events, &event);
+    }
+    event.diff = TT_STR("");
+    for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
+        event.verb = tt_str_eq(read->key, TT_STR(SECRETS)) ? TT_STR("list") : TT_STR("get");
+        event.key = read->key;
+        event.on_behalf_of = read->user;
+        event.is_system = read->user.len == 0;
+        tt_audit_event_encode(events, &event);
+    }
+}

@@ -1,0 +1,29 @@
+/* Describes a pass for the audit log (store/audit.h): its writes, with the changed fields and the
+ * user on whose behalf each is made, and the Secrets that it uses.
+ *
+ * The records commit with the pass's writes. A reconcile function has no other output, so a Secret
+ * that it reads is not disclosed unless the record of that read is committed.
+ *
+ * Ownership: reads are kept in the pass's arena.
+ * Thread: the pass's.
+ * Errors: none; if a pass reads too many Secrets to name, it is recorded as listing all. */
+#ifndef RECONCILER_ENGINE_AUDIT_RECORD_H
+#define RECONCILER_ENGINE_AUDIT_RECORD_H
+
+#include "reconciler/engine/pass.h"
+
+/* Notes that the pass uses the object `key`, if that is a Secret, on behalf of pass->deputy. The
+ * pass calls this itself for the objects that it gets while pass->deputy is set. */
+void tt_pass_audit_read(struct tt_pass *pass, struct tt_str key);
+/* Notes that the pass uses the Secret ns/name, if it exists, on behalf of `user`, who may be "". */
+void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
+                          struct tt_str user);
+
+/* Notes the Secrets that an effector will read for `request`, an effect of the object `about`. */
+void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson_val *request);
+/* Returns the name of pass->deputy in the pass's arena, or "". */
+struct tt_str pass_audit_user(struct tt_pass *pass);
+/* Appends the pass's events to `events`, unless the cluster's feature level has no audit log. */
+void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events);
+
+#endif
