@@ -386,6 +386,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .egress = server->options.egress,
         .version = TT_VERSION_TEXT,
         .cluster_name = server->cluster,
+        .initial_level = (uint32_t)server->options.initial_level,
         .features = tt_api_features,
         .dialect = &tt_states_dialect,
         .path_dialect = &tt_vault_dialect,

@@ -5,8 +5,9 @@
 
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
+#include "store/store.h"
 
-enum { OPTION_COUNT = 47, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 48, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 enum { BACKUP_OPTION_COUNT = 8, PROVIDER_OPTION_COUNT = 7 }; /* included in OPTION_COUNT */
 enum { AUDIT_OPTION_COUNT = 3, AUDIT_DAYS_MAX = 36500 };
 
@@ -121,6 +122,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "HTTPS URLs of a running cluster, used to join it and to rediscover it later"},
         {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
          "Number of API threads (default: one per core)"},
+        {"initial-feature-level", 0, TT_OPTION_U64, &o->initial_level, "N",
+         "Feature level of a new cluster, so that an earlier release can run it (default: the "
+         "highest)"},
         {"store-limit", 0, TT_OPTION_STRING, &o->store_limit, "SIZE",
          "Memory for stored objects, such as 4Gi; the smallest limit of all servers applies "
          "(default: a third of the memory beyond 64Mi)"},
@@ -203,6 +207,10 @@ static int parse_audit(struct server_options *o, struct tt_err *err)
 
 static int parse_values(struct server_options *o, struct tt_err *err)
 {
+    if (o->initial_level > TT_FEATURE_LEVEL_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--initial-feature-level must be at most %d",
+                       TT_FEATURE_LEVEL_MAX);
+    }
     if (!parse_size(o->store_limit, &o->store_limits.total) ||
         !parse_size(o->namespace_store_limit, &o->store_limits.per_namespace)) {
         return TT_FAIL(err, TT_EBADREQUEST,

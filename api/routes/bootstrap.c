@@ -347,7 +347,8 @@ static int add_baseline(struct bootstrap *b, struct tt_err *err)
 
 static void add_initial_level(struct bootstrap *b)
 {
-    char *text = tt_arena_printf(b->arena, "%d", (int)TT_FEATURE_LEVEL_MAX);
+    uint32_t level = b->api->config.initial_level;
+    char *text = tt_arena_printf(b->arena, "%u", level > 0 ? level : TT_FEATURE_LEVEL_MAX);
     if (text != NULL) {
         TT_ASSERT(b->count < ROWS_MAX);
         b->compares[b->count] = (struct tt_compare){TT_STR(INITIAL_LEVEL_ROW), 0};

@@ -56,6 +56,7 @@ struct tt_api_config {
     const char *egress;                 /* hosts that webhook URLs may name; NULL: none */
     const char *ca_cert_path;           /* signs for joins and renewals; if NULL, they get a 503 */
     const char *ca_key_path;            /* the CA's private key; NULL as for ca_cert_path */
+    uint32_t initial_level;             /* feature level of a new cluster; 0: the highest */
     const char *version;                /* of this build, for /version and metrics */
     const char *cluster_name;           /* the trust domain of identities */
     const struct api_feature *const *features; /* NULL-terminated */
