@@ -20,6 +20,7 @@ struct tt_audit_query {
     struct tt_str resource;
     struct tt_str ns;
     struct tt_str name;
+    bool with_lists;    /* ns and name also match a list or watch that covers them */
     bool only_failed;   /* code >= 400 */
     bool only_users;    /* not is_system */
     uint64_t since_ms;  /* inclusive */

@@ -44,6 +44,13 @@ static bool overlaps(const struct tt_audit_query *query, const struct audit_span
            span->last_ms >= query->since_ms && span->first_ms < query->until_ms;
 }
 
+/* Reports whether a record without a value in `column` may match, as a list of all objects does. */
+static bool allows_empty(const struct search *search, size_t column)
+{
+    return search->query.with_lists &&
+           (column == AUDIT_COLUMN_NAMESPACE || column == AUDIT_COLUMN_NAME);
+}
+
 static bool record_matches(const struct search *search, const struct tt_audit_record *record)
 {
     const struct audit_span span = audit_span_of(&(const struct tt_audit_head){0}, record);
@@ -53,8 +60,11 @@ static bool record_matches(const struct search *search, const struct tt_audit_re
     for (size_t i = 0; i < AUDIT_COLUMN_VERB; i++) {
         is_match = is_match || tt_str_eq(values[i], search->query.user);
     }
+    bool is_list = tt_str_eq(record->event.verb, TT_STR("list")) ||
+                   tt_str_eq(record->event.verb, TT_STR("watch"));
     for (size_t i = AUDIT_COLUMN_VERB; is_match && i < AUDIT_COLUMN_COUNT; i++) {
-        is_match = search->values[i].len == 0 || tt_str_eq(values[i], search->values[i]);
+        is_match = search->values[i].len == 0 || tt_str_eq(values[i], search->values[i]) ||
+                   (is_list && values[i].len == 0 && allows_empty(search, i));
     }
     return is_match && overlaps(&search->query, &span);
 }
@@ -69,8 +79,10 @@ static bool match_index(const struct cursor *cursor, size_t count, uint8_t *rows
         if (search->values[column].len == 0) {
             continue;
         }
+        uint16_t or_else = allows_empty(search, column) ? audit_fingerprint(TT_STR_NONE) : wanted;
         for (size_t row = 0; row < count; row++) {
-            uint8_t is_equal = audit_index_at(cursor->codec, count, column, row) == wanted;
+            uint16_t found = audit_index_at(cursor->codec, count, column, row);
+            uint8_t is_equal = (found == wanted) | (found == or_else);
             rows[row] = column < AUDIT_COLUMN_VERB ? rows[row] | is_equal : rows[row] & is_equal;
         }
     }

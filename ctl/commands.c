@@ -51,6 +51,8 @@ struct table {
     X(NULL, ctl_backup_commands)                                                                   \
     X(NULL, ctl_encryption_commands)                                                               \
     X(NULL, ctl_resume_commands)                                                                   \
+    X("Audit", ctl_audit_verify_commands)                                                          \
+    X(NULL, ctl_audit_commands)                                                                    \
     X("Sites", ctl_site_commands)                                                                  \
     X(NULL, ctl_site_join_commands)                                                                \
     X("Certificates and credentials", ctl_invite_commands)                                         \

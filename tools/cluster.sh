@@ -131,7 +131,7 @@ cluster_program() {
         printf 'echo $$ >%q\n' "$DIR/$name/pid"
         printf 'exec'
         for word in "$@"; do printf ' %q' "$word"; done
-        printf '\n'
+        printf ' "$@"\n'
     } >"$DIR/$name/run"
     chmod 755 "$DIR/$name/run"
 }

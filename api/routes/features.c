@@ -36,5 +36,6 @@ const struct api_feature *const tt_api_features[] = {
     &api_cost_feature,
     &api_compliance_feature,
     &api_metrics_feature,
+    &api_audit_feature,
     NULL,
 };

@@ -10,7 +10,7 @@
  * Failure: 400 for an invalid body, 403 for a stack that the user may not read, and 404 for a
  * missing stack. */
 #include "api/routes/features.h"
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/stack.h"

@@ -4,7 +4,7 @@
  * kind, and run the handler. A handler responds, or parks the request (barrier, waiting, writing,
  * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
  * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/selection.h"

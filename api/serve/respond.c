@@ -4,7 +4,7 @@
  * re-encoding. The HTTP server copies small objects; large ones stay in the store's item, which is
  * retained until they are sent. Each response ends the request exactly once. Failure: a rendering
  * error becomes a Status. */
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"

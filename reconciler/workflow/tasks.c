@@ -13,7 +13,6 @@
  * Objects are created and deleted in a level-triggered way: work that does not fit in a pass waits
  * for the next, as does a task whose object another task has just written. A task fails if another
  * object has its object's name. */
-#include "api/admission/deputy.h"
 #include "lib/json/build.h"
 #include "model/kinds/workflow/resource.h"
 #include "reconciler/engine/audit/record.h"

@@ -6,7 +6,7 @@
  * Failure: a failed precondition is a conflict and changes nothing. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/selection.h"
 #include "api/watch/undecryptable.h"

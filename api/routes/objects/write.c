@@ -12,7 +12,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "base/egress.h"
 #include "model/audit/changes.h"

@@ -3,7 +3,7 @@
  * Happy path: a write carries its record. A read of a secret commits an audit-only transaction,
  * before its handler if it streams, and otherwise before its response. Failure: if that transaction
  * is not known to be committed, the client gets a 503 and no data. */
-#include "api/serve/audit.h"
+#include "api/serve/audit/audit.h"
 
 #include "api/serve/audit/event.h"
 #include "api/serve/worker.h"

@@ -59,6 +59,9 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/certificates/revoked", TT_HTTP_POST, "A"},
     {"/tutti/v1/compliance", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/compliance/baseline", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/audit", TT_HTTP_GET, "nrAsa"}, /* the handlers authorize the query */
+    {"/tutti/v1/audit/verify", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/history", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/metrics/nodes/*", TT_HTTP_POST, "nrAsa"}, /* the handler admits only the node */
     {"/tutti/v1/plan", TT_HTTP_POST, "nrAsa"},

@@ -13,8 +13,8 @@
  * Thread: the worker's.
  * Errors: if a record cannot be committed, the request fails with 503 and its response is
  * discarded. Before the cluster's upgrade is finalized, nothing is recorded and nothing fails. */
-#ifndef API_SERVE_AUDIT_H
-#define API_SERVE_AUDIT_H
+#ifndef API_SERVE_AUDIT_AUDIT_H
+#define API_SERVE_AUDIT_AUDIT_H
 
 #include "api/serve/feature.h"
 #include "api/serve/request.h"

@@ -1,0 +1,242 @@
+#!/usr/bin/env python3
+"""Tests what the audit log records and who may read it: writes, Secret reads, sessions, denials,
+histories and the export.
+
+Usage: audit_api_test.py [--seed N] [unittest arguments]
+"""
+import base64
+import json
+import subprocess
+import unittest
+
+from cluster import HANG_S, Cluster, run_tests, wait_for
+
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+VALUE = "hunter2-canary"
+ENCODED = base64.b64encode(VALUE.encode()).decode()
+
+
+def named(name, **members):
+    return {"metadata": {"name": name}, **members}
+
+
+def deployment(image, **container):
+    labels = {"app": "web"}
+    pod = {"containers": [{"name": "web", "image": image, **container}]}
+    return named("web", spec={"replicas": 0, "selector": {"matchLabels": labels},
+                              "template": {"metadata": {"labels": labels}, "spec": pod}})
+
+
+class Audit(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.cluster.issue("user", "ann")
+        cls.cluster.issue("user", "bob")
+        wait_for("the audit log",
+                 lambda: cls.cluster.client().call("GET", "/tutti/v1/audit").code == 200)
+
+    def setUp(self):
+        self.ns = "-".join(self.id().split(".")[-1].split("_")[1:5])
+        self.core = f"/api/v1/namespaces/{self.ns}"
+        self.call("POST", "/api/v1/namespaces", named(self.ns))
+        self.grant("ann", "admin")
+        self.call("POST", f"{self.core}/secrets", named("db", stringData={"password": VALUE}))
+
+    def send(self, method, path, body=None, user="admin", headers=None):
+        def done():
+            with self.cluster.client(user=user) as client:
+                response = client.call(method, path, body,
+                                       {**(MERGE if method == "PATCH" else {}), **(headers or {})})
+            return response if response.code < 500 else None
+
+        return wait_for(f"{method} {path}", done)
+
+    def call(self, *request, **more):
+        response = self.send(*request, **more)
+        self.assertLess(response.code, 300, response.text)
+        return response
+
+    def grant(self, user, role):
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings",
+                  named(user, roleRef={"kind": "ClusterRole", "name": role},
+                        subjects=[{"kind": "User", "name": user}]))
+
+    def records(self, *args, command="audit"):
+        return json.loads(self.cluster.ctl(command, *args, "-n", self.ns, "-o", "json"))["items"]
+
+    def assert_no_value(self):
+        text = self.cluster.ctl("audit", "export")
+        self.assertIn(self.ns, text)
+        self.assertNotIn(VALUE, text)
+        self.assertNotIn(ENCODED, text)
+
+    def test_every_secret_read_is_recorded(self):
+        secret = f"{self.core}/secrets/db"
+        label = {"metadata": {"labels": {"a": "b"}}}
+        for method, path, body in (
+                ("GET", secret, None), ("GET", f"{secret}?resourceVersion=0", None),
+                ("GET", f"{self.core}/secrets", None),
+                ("GET", f"{self.core}/secrets?watch=1&timeoutSeconds=1", None),
+                ("PATCH", f"{secret}?dryRun=All", label), ("PATCH", secret, {}),
+                ("PATCH", secret, label)):
+            self.assertIn(ENCODED, self.call(method, path, body, "ann").text)
+        self.call("POST", f"{self.core}/secrets", named("other"), "ann")
+        records = self.records("secret/db", "--user", "ann")
+        self.assertEqual([(r["verb"], r.get("detail", "")) for r in records], [
+            ("get", ""), ("get", ""), ("list", ""), ("watch", ""),
+            ("get", "response to a dry run"), ("get", "response to a write"),
+            ("patch", ""), ("get", "response to a write")])
+        self.assertEqual({(r["source"], r["authorizedBy"]) for r in records},
+                         {("127.0.0.1", f"RoleBinding/{self.ns}/ann")})
+        self.assertEqual(len(self.records("--user", "ann", "--verb", "list", "--since", "1h")), 1)
+        self.assertEqual(self.records("--user", "ann", "--until", "2001-01-01"), [])
+        self.assertEqual(self.records("--user", "ann", "--since", "2999-01-01"), [])
+
+    def test_stack_reads_and_writes_on_behalf_of_its_author(self):
+        copy = {"apiVersion": "v1", "kind": "Secret", "metadata": {},
+                "data": {"p": "${secret.db.data.password}"}, "stringData": {"q": VALUE}}
+        stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        spec = {"resources": [{"name": "copy", "object": copy}]}
+        self.call("POST", stacks, named("s", spec=spec), "ann")
+        created = wait_for("the copy", lambda: self.records("secret/copy", "--verb", "create"))
+        self.assertEqual((created[0]["onBehalfOf"], created[0]["reconciled"]),
+                         ("ann", f"{self.ns}/s"))
+        self.assertIn("ann", [r.get("onBehalfOf") for r in self.records("secret/db")])
+        copy["stringData"]["q"] += "-new"
+        self.call("PATCH", f"{stacks}/s", {"spec": spec}, "ann")
+        changed = wait_for("the update", lambda: self.records("secret/copy", command="history")[1:])
+        self.assertEqual(changed[0]["changes"], [{"path": "data.q", "op": "replace"}])
+        self.assert_no_value()
+
+    def test_history_names_fields_without_secret_values(self):
+        path = f"/apis/apps/v1/namespaces/{self.ns}/deployments"
+        self.call("POST", path, deployment("web:1"))
+        changed = deployment("web:2", args=[VALUE], env=[{"name": "URL", "value": VALUE}])
+        changed["metadata"]["annotations"] = {
+            "kubectl.kubernetes.io/last-applied-configuration": json.dumps({"a": VALUE})}
+        self.call("PATCH", f"{path}/web", changed, "ann")
+        self.call("PATCH", f"{path}/web/scale", {"spec": {"replicas": 1}})
+        self.call("DELETE", f"{path}/web")
+        records = self.records("deploy/web", command="history")
+        history = [r for r in records if "reconciled" not in r]
+        self.assertEqual([(r["user"], r["verb"]) for r in history], [
+            ("admin", "create"), ("ann", "patch"), ("admin", "patch"), ("admin", "delete")])
+        self.assertIn({"path": "spec.template.spec.containers[web].image", "op": "replace",
+                       "before": "web:1", "after": "web:2"}, history[1]["changes"])
+        self.assertRegex(self.cluster.ctl("history", "deploy/web", "-n", self.ns),
+                         r"admin +patch +spec.replicas +0 -> 1")
+        self.assert_no_value()
+
+    def test_readers_see_only_what_they_may(self):
+        self.grant("bob", "view")
+        self.call("POST", f"{self.core}/configmaps", named("c"))
+        history = f"/tutti/v1/history?namespace={self.ns}&resource="
+        self.assertNotIn("source", self.call("GET", f"{history}configmaps&name=c", user="bob").text)
+        for user, path, code in (
+                ("bob", f"{history}secrets&name=db", 403),
+                ("ann", f"{history}secrets&name=db", 200),
+                ("bob", f"{history}configmaps", 400),
+                ("bob", f"/tutti/v1/audit?namespace={self.ns}", 403),
+                ("ann", f"/tutti/v1/audit?namespace={self.ns}", 200),
+                ("ann", "/tutti/v1/audit?namespace=default", 403), ("ann", "/tutti/v1/audit", 403),
+                ("ann", "/tutti/v1/audit/verify", 403), ("admin", "/tutti/v1/audit?since=x", 400)):
+            self.assertEqual(self.send("GET", path, user=user).code, code, (user, path))
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/bob")
+        self.grant("bob", "tutti:auditor")
+        self.call("PATCH", f"{self.core}/configmaps/c", {"metadata": {"labels": {"a": "b"}}})
+        search = f"/tutti/v1/audit?namespace={self.ns}&verb=patch"
+        for user, has_changes in (("ann", True), ("bob", False)):
+            self.assertEqual("changes" in self.call("GET", search, user=user).json["items"][0],
+                             has_changes)
+
+    def test_denials_are_counted_for_the_real_caller(self):
+        secret = f"{self.core}/secrets/db?token={VALUE}"
+        for _ in range(5):
+            self.assertEqual(self.send("GET", secret, user="bob").code, 403)
+        self.send("GET", secret, user="bob", headers={"Impersonate-User": "framed"})
+        self.send("GET", secret, user="", headers={"Authorization": f"Bearer {VALUE}"})
+        wait_for("six denials", lambda: sum(
+            r.get("count", 1) for r in self.records("secret/db", "--denied", "-u", "bob")) >= 6)
+        wait_for("the failed authentication",
+                 lambda: "Denied" in self.cluster.ctl("audit", "--user", "system:anonymous"))
+        self.assertEqual(self.records("--user", "framed"), [])
+        self.assert_no_value()
+
+    def test_sessions_tokens_approvals_and_states(self):
+        self.send("POST", f"{self.core}/pods/p/exec?command=psql&command={VALUE}&container=c",
+                  user="ann")
+        self.assertEqual([r["detail"] for r in self.records("pod/p") if r["outcome"] == "Allowed"],
+                         ["command=psql container=c arguments=1"])
+        self.call("POST", f"{self.core}/serviceaccounts", named("ci"))
+        self.call("POST", f"{self.core}/serviceaccounts/ci/token", {"spec": {}}, "ann")
+        self.assertEqual(self.records("sa/ci", "-u", "ann")[0]["object"]["subresource"], "token")
+        approvals = f"/apis/workflow.tutti.dev/v1/namespaces/{self.ns}/approvals"
+        self.call("POST", approvals, named("a", spec={"title": "t"}))
+        self.call("PATCH", f"{approvals}/a/status", {"status": {"decision": "Approved"}}, "ann")
+        self.assertIn({"path": "status.decision", "op": "add", "after": "Approved"},
+                      self.records("approval/a", "-u", "ann")[0]["changes"])
+        state = f"/tutti/v1/terraform/state/{self.ns}/net"
+        content = {"version": 4, "serial": 1, "lineage": "l", "outputs": {"a": {"value": VALUE}}}
+        self.call("POST", state, content, "ann")
+        self.assertIn(VALUE, self.call("GET", state, user="ann").text)
+        records = self.records("terraformstate/net", "-u", "ann")
+        self.assertEqual([(r["verb"], r["api"]) for r in records],
+                         [("update", "terraform"), ("get", "terraform")])
+        self.assert_no_value()
+
+    def test_export_follows_in_kubernetes_format(self):
+        command = [f"{self.cluster.build}/tuttictl", "audit", "export", "secret/db", "-n", self.ns,
+                   "--user", "ann", "--follow",
+                   "--kubeconfig", f"{self.cluster.dir}/admin.kubeconfig"]
+        self.call("GET", f"{self.core}/secrets/db", headers={"Impersonate-User": "ann"})
+        with subprocess.Popen(["timeout", str(int(HANG_S)), *command],
+                              stdout=subprocess.PIPE) as follower:
+            try:
+                event = json.loads(follower.stdout.readline())
+                self.call("DELETE", f"{self.core}/secrets/db", user="ann")
+                self.assertEqual(json.loads(follower.stdout.readline())["verb"], "delete")
+            finally:
+                follower.terminate()
+        self.assertRegex(event.pop("auditID"), r"^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")
+        for name in ("requestReceivedTimestamp", "stageTimestamp"):
+            self.assertRegex(event.pop(name), r"^[-0-9]{10}T[:0-9]{8}\.\d{6}Z$")
+        self.assertEqual(event.pop("annotations")["authorization.k8s.io/decision"], "allow")
+        self.assertEqual(event, {  # as kube-apiserver 1.34 logs it, apart from groups and userAgent
+            "kind": "Event", "apiVersion": "audit.k8s.io/v1", "level": "Metadata",
+            "stage": "ResponseComplete", "requestURI": f"{self.core}/secrets/db", "verb": "get",
+            "user": {"username": "admin"}, "impersonatedUser": {"username": "ann"},
+            "sourceIPs": ["127.0.0.1"], "responseStatus": {"metadata": {}, "code": 200},
+            "objectRef": {"resource": "secrets", "namespace": self.ns, "name": "db",
+                          "apiVersion": "v1"}})
+
+
+class Faults(unittest.TestCase):
+    def test_secret_is_withheld_without_a_quorum(self):
+        with Cluster(count=3) as cluster:
+            core = "/api/v1/namespaces/default"
+            wait_for("the audit log", lambda: cluster.call(
+                "GET", "/tutti/v1/audit", codes=(200, 404)).get("items") is not None)
+            for resource in ("secrets", "configmaps"):
+                cluster.call("POST", f"{core}/{resource}", named("db", data={"p": ENCODED}),
+                             codes=(201, 409))
+            output = wait_for("verification", lambda: "Checkpoint" in (
+                text := cluster.ctl("audit", "verify", code=None))
+                              and text.count("intact") == 3 and text)
+            cluster.ctl("audit", "verify", "--one-server", "--expect", output.split()[-1])
+            survivor, *others = cluster.running()
+            self.assertEqual(survivor.client().call("GET", f"{core}/configmaps/db").code, 200)
+            for server in others:
+                server.kill()
+            with survivor.client() as client:
+                query = "?resourceVersion=0&timeout=200ms"
+                self.assertEqual(client.call("GET", f"{core}/configmaps/db{query}").code, 200)
+                for path in (f"/db{query}", query, f"{query}&watch=1"):
+                    response = client.call("GET", f"{core}/secrets{path}")
+                    self.assertEqual(response.code, 503, response.text)
+                    self.assertIn("audit record could not be committed", response.text)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
