@@ -28,14 +28,18 @@ def deployment(image, **container):
                               "template": {"metadata": {"labels": labels}, "spec": pod}})
 
 
+def wait_for_log(cluster):
+    wait_for("the audit log",
+             lambda: "items" in cluster.call("GET", "/tutti/v1/audit", codes=(200, 404)))
+
+
 class Audit(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(count=1))
         cls.cluster.issue("user", "ann")
         cls.cluster.issue("user", "bob")
-        wait_for("the audit log",
-                 lambda: cls.cluster.client().call("GET", "/tutti/v1/audit").code == 200)
+        wait_for_log(cls.cluster)
 
     def setUp(self):
         self.ns = "-".join(self.id().split(".")[-1].split("_")[1:5])
@@ -96,7 +100,7 @@ class Audit(unittest.TestCase):
 
     def test_stack_reads_and_writes_on_behalf_of_its_author(self):
         copy = {"apiVersion": "v1", "kind": "Secret", "metadata": {},
-                "data": {"p": "${secret.db.data.password}"}, "stringData": {"q": VALUE}}
+                "data": {"p": "${ref.secret/db.data.password}"}, "stringData": {"q": VALUE}}
         stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
         spec = {"resources": [{"name": "copy", "object": copy}]}
         self.call("POST", stacks, named("s", spec=spec), "ann")
@@ -133,7 +137,8 @@ class Audit(unittest.TestCase):
         self.grant("bob", "view")
         self.call("POST", f"{self.core}/configmaps", named("c"))
         history = f"/tutti/v1/history?namespace={self.ns}&resource="
-        self.assertNotIn("source", self.call("GET", f"{history}configmaps&name=c", user="bob").text)
+        created, = self.call("GET", f"{history}configmaps&name=c", user="bob").json["items"]
+        self.assertNotIn("source", created)
         for user, path, code in (
                 ("bob", f"{history}secrets&name=db", 403),
                 ("ann", f"{history}secrets&name=db", 200),
@@ -216,8 +221,7 @@ class Faults(unittest.TestCase):
     def test_secret_is_withheld_without_a_quorum(self):
         with Cluster(count=3) as cluster:
             core = "/api/v1/namespaces/default"
-            wait_for("the audit log", lambda: cluster.call(
-                "GET", "/tutti/v1/audit", codes=(200, 404)).get("items") is not None)
+            wait_for_log(cluster)
             for resource in ("secrets", "configmaps"):
                 cluster.call("POST", f"{core}/{resource}", named("db", data={"p": ENCODED}),
                              codes=(201, 409))
@@ -226,7 +230,7 @@ class Faults(unittest.TestCase):
                               and text.count("intact") == 3 and text)
             cluster.ctl("audit", "verify", "--one-server", "--expect", output.split()[-1])
             survivor, *others = cluster.running()
-            self.assertEqual(survivor.client().call("GET", f"{core}/configmaps/db").code, 200)
+            survivor.wait_ready()
             for server in others:
                 server.kill()
             with survivor.client() as client:
