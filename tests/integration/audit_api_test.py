@@ -100,14 +100,17 @@ class Audit(unittest.TestCase):
 
     def test_stack_reads_and_writes_on_behalf_of_its_author(self):
         copy = {"apiVersion": "v1", "kind": "Secret", "metadata": {},
-                "data": {"p": "${ref.secret/db.data.password}"}, "stringData": {"q": VALUE}}
+                "data": {"p": "${source.data.q}"}, "stringData": {"q": VALUE}}
         stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
-        spec = {"resources": [{"name": "copy", "object": copy}]}
+        source = {"apiVersion": "v1", "kind": "Secret", "stringData": {"q": VALUE}}
+        spec = {"resources": [{"name": "source", "object": source},
+                              {"name": "copy", "object": copy}]}
         self.call("POST", stacks, named("s", spec=spec), "ann")
         created = wait_for("the copy", lambda: self.records("secret/copy", "--verb", "create"))
         self.assertEqual((created[0]["onBehalfOf"], created[0]["reconciled"]),
                          ("ann", f"{self.ns}/s"))
-        self.assertIn("ann", [r.get("onBehalfOf") for r in self.records("secret/db")])
+        reads = self.records("secret/source", "--verb", "get")
+        self.assertIn("ann", [r.get("onBehalfOf") for r in reads])
         copy["stringData"]["q"] += "-new"
         self.call("PATCH", f"{stacks}/s", {"spec": spec}, "ann")
         changed = wait_for("the update", lambda: self.records("secret/copy", command="history")[1:])

@@ -8,6 +8,7 @@
 #include "api/routes/auth/oidc_provider.h"
 #include "api/routes/auth/signer.h"
 #include "api/routes/features.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 
@@ -115,6 +116,11 @@ static int step_done(struct api_request *rq, struct tt_version *version,
                                            .validity_s = result->ttl_s};
     if (r == TT_OK) {
         r = api_sign(rq, version, login->csr, &subject, &login->certificate, err);
+    }
+    if (r == TT_OK) {
+        const struct tt_audit_event event = {
+            .verb = TT_STR("login"), .user = result->identity.user, .code = 201};
+        api_audit_before_response(rq, &event);
     }
     return r != TT_OK ? r : respond(rq, err);
 }
