@@ -123,8 +123,7 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
          "Number of API threads (default: one per core)"},
         {"initial-feature-level", 0, TT_OPTION_U64, &o->initial_level, "N",
-         "Feature level of a new cluster, so that an earlier release can run it (default: the "
-         "highest)"},
+         "Feature level of a new cluster, for rolling back to a release (default: the highest)"},
         {"store-limit", 0, TT_OPTION_STRING, &o->store_limit, "SIZE",
          "Memory for stored objects, such as 4Gi; the smallest limit of all servers applies "
          "(default: a third of the memory beyond 64Mi)"},

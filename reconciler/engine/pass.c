@@ -789,13 +789,6 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
     return add_write(pass, &write, err);
 }
 
-void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms)
-{
-    if (ms > 0 && (pass->requeue_after_ms == 0 || ms < pass->requeue_after_ms)) {
-        pass->requeue_after_ms = ms;
-    }
-}
-
 struct tt_str tt_pass_written_name(const struct tt_pass *pass)
 {
     struct tt_object_ref ref;

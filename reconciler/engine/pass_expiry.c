@@ -23,3 +23,10 @@ int tt_pass_record_expiry(struct tt_pass *pass, const struct tt_view *view, stru
     tt_buf_str(&json, view->item->value.bytes);
     return tt_pass_put_row(pass, TT_STR(TT_EXPIRED_TABLE), tt_buf_view(&id), &json, err);
 }
+
+void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms)
+{
+    if (ms > 0 && (pass->requeue_after_ms == 0 || ms < pass->requeue_after_ms)) {
+        pass->requeue_after_ms = ms;
+    }
+}

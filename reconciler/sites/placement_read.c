@@ -2,6 +2,7 @@
 
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
+#include "reconciler/engine/audit/record.h"
 #include "reconciler/sites/placement_decide.h"
 
 #define GROUP "site.tutti.dev"
@@ -139,4 +140,13 @@ bool placement_is_same_text(yyjson_val *stored, yyjson_mut_val *desired)
     tt_json_mut_write(&now, desired);
     return tt_buf_ok(&before) && tt_buf_ok(&now) &&
            tt_str_eq(tt_buf_view(&before), tt_buf_view(&now));
+}
+
+void placement_audit_copy(struct tt_pass *pass, const struct tt_view *placement,
+                          const char *resource, struct tt_str name)
+{
+    if (strcmp(resource, "secrets") == 0) {
+        tt_pass_audit_secret(pass, placement->ref.ns, name,
+                             tt_view_str(placement, "status.author.username"));
+    }
 }

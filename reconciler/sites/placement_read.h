@@ -30,6 +30,9 @@ struct placement_rows {
  * PLACEMENT_ROWS_MAX. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
+/* Records a read in the audit log if the object that the Placement delivers is a Secret. */
+void placement_audit_copy(struct tt_pass *pass, const struct tt_view *placement,
+                          const char *resource, struct tt_str name);
 /* Reports whether two manifests exist and serialize identically, as equal manifests do. */
 bool placement_is_same_text(yyjson_val *stored, yyjson_mut_val *desired);
 

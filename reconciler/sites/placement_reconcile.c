@@ -14,7 +14,6 @@
 #include "lib/json/build.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
-#include "reconciler/engine/audit/record.h"
 #include "reconciler/sites/delivery_share.h"
 #include "reconciler/sites/hold.h"
 #include "reconciler/sites/pause.h"
@@ -250,16 +249,6 @@ static yyjson_val *local_of(const struct placement_pass *run,
                : NULL;
 }
 
-/* Records that the pass copies a Secret to a site, on behalf of the Placement's author. */
-static void audit_copy(const struct placement_pass *run, const struct placement_binding *binding)
-{
-    yyjson_val *placement = run->rows.placements.items[binding->placement];
-    if (strcmp(binding->resource, "secrets") == 0) {
-        tt_pass_audit_secret(run->pass, run->ns, binding->name,
-                             tt_json_get_str(placement, "status.author.username"));
-    }
-}
-
 static int create(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
@@ -275,7 +264,6 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     yyjson_mut_doc_set_root(doc, root);
-    audit_copy(run, binding);
     return tt_pass_create(run->pass, kind, ref->ns, doc, err);
 }
 
@@ -326,7 +314,6 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     }
     yyjson_mut_doc *doc = object.doc;
     record_failover(run, binding, &delivery->view);
-    audit_copy(run, binding);
     (void)tt_json_remove_path(object.root, "spec.moved"); /* may be absent */
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
@@ -482,6 +469,7 @@ static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
                                                              placement, &run->is_over_share))) {
         return r;
     }
+    placement_audit_copy(run->pass, placement, binding->resource, binding->name);
     r = delivery.view.item == NULL ? create(run, binding, &delivery, err)
                                    : update(run, binding, &delivery, err);
     if (r == TT_EFORBIDDEN || r == TT_EINVALID) {
