@@ -63,7 +63,7 @@ static void padding_does_not_hide_a_change(void **state)
     }
     tt_buf_c(&padded, "},'replicas':2}");
     check(
-        false, "{'pad':{},'replicas':1}", padded.ptr,
+        false, "{'pad':{'first':0},'replicas':1}", padded.ptr,
         "[{'path':'pad','op':'replace'},{'path':'replicas','op':'replace','before':1,'after':2}]");
 }
 
