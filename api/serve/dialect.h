@@ -15,6 +15,7 @@
 #include "api/serve/request.h"
 
 struct api_dialect {
+    const char *name; /* in audit records */
     /* Starts a request that is authenticated (rq->subject) but not otherwise examined. */
     int (*begin)(struct api_request *rq, struct tt_err *err);
     /* Receives the response to the last subrequest as an API client would, or an error from before

@@ -241,7 +241,7 @@ static void free_state(void *state)
 }
 
 const struct api_dialect tt_states_dialect = {
-    .begin = begin, .on_response = on_response, .free = free_state};
+    .name = "stepfunctions", .begin = begin, .on_response = on_response, .free = free_state};
 
 /* ---- request and response fields ---- */
 

@@ -6,6 +6,7 @@
  * turn it into a token for this API. */
 #include "api/auth/jwt.h"
 #include "api/auth/login_token.h"
+#include "api/serve/audit/audit.h"
 #include "api/vault/call.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -30,17 +31,16 @@ static int64_t ttl_of(const struct vault_call *call, const struct tt_subject *su
     return (int64_t)((tt_u64_max(subject->expires_ms, now_ms) - now_ms) / 1000);
 }
 
-static void respond_auth(struct vault_call *call, const struct tt_subject *subject,
-                         struct tt_str token)
+static yyjson_mut_val *auth_of(const struct vault_call *call, const struct tt_subject *subject,
+                               struct tt_str token)
 {
-    vault_respond(call, 200,
-                  TT_JSON_BUILD(call->doc,
-                                "{auth: {client_token: %, accessor: %, policies: [%],"
-                                " token_policies: [%], metadata: {username: %}, lease_duration: %,"
-                                " renewable: %, token_type: %, orphan: true}}",
-                                TT_IN(token), TT_IN(""), TT_IN("default"), TT_IN("default"),
-                                TT_IN(subject->user), TT_IN(ttl_of(call, subject)),
-                                TT_IN((bool)false), TT_IN("service")));
+    return TT_JSON_BUILD(call->doc,
+                         "{auth: {client_token: %, accessor: %, policies: [%],"
+                         " token_policies: [%], metadata: {username: %}, lease_duration: %,"
+                         " renewable: %, token_type: %, orphan: true}}",
+                         TT_IN(token), TT_IN(""), TT_IN("default"), TT_IN("default"),
+                         TT_IN(subject->user), TT_IN(ttl_of(call, subject)), TT_IN((bool)false),
+                         TT_IN("service"));
 }
 
 /* ---- login ---- */
@@ -63,6 +63,21 @@ static int verify_jwt(struct api_request *rq, struct tt_version *version, struct
     return tt_token_is_login(ret_token)
                ? TT_FAIL(err, TT_EUNAUTHORIZED, "a token from a login cannot be used to log in")
                : TT_OK;
+}
+
+/* Returns the store key of the token's ServiceAccount, or "" if the arena is full. */
+static struct tt_str account_key(const struct api_request *rq, const struct tt_account_token *token)
+{
+    return tt_str_c(tt_arena_printf(rq->arena, "o/core/serviceaccounts/%.*s/%.*s",
+                                    TT_STR_ARG(token->ns), TT_STR_ARG(token->account.name)));
+}
+
+static int respond_login(struct api_request *rq, struct tt_err *err)
+{
+    struct vault_call *call = rq->dialect_op;
+    (void)err;
+    vault_respond(call, 200, call->state);
+    return TT_OK;
 }
 
 static int exchange(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -91,10 +106,13 @@ static int exchange(struct api_request *rq, struct tt_version *version, struct t
         return api_no_memory(err);
     }
     r = tt_account_token_sign(key, &token, &text, err);
-    if (r == TT_OK) {
-        respond_auth(call, &subject, tt_buf_view(&text));
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    call->state = auth_of(call, &subject, tt_buf_view(&text));
+    const struct tt_audit_event event = {
+        .verb = TT_STR("login"), .user = subject.user, .key = account_key(rq, &token)};
+    return api_audit_commit(rq, &event, respond_login, err);
 }
 
 static void login(struct vault_call *call)
@@ -125,7 +143,7 @@ static void lookup_self(struct vault_call *call)
 /* Reports the remaining lifetime, as Vault does for a token that has reached its maximum TTL. */
 static void renew_self(struct vault_call *call)
 {
-    respond_auth(call, &call->rq->subject, caller_token(call));
+    vault_respond(call, 200, auth_of(call, &call->rq->subject, caller_token(call)));
 }
 
 static int on_revoked(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
@@ -170,7 +188,8 @@ static int propose_revocation(struct api_request *rq, struct tt_version *version
         (struct tt_txn_op){.kind = TT_OP_PUT,
                            .key = tt_buf_view(&rq->worker->key),
                            .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("{}")}};
-    r = tt_txn_encode(&txn, &command, err);
+    const struct tt_audit_event event = {.verb = TT_STR("logout"), .key = account_key(rq, token)};
+    r = api_audit_encode(rq, &txn, &event, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, on_revoked);
     }

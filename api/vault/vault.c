@@ -199,5 +199,8 @@ static int begin(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-const struct api_dialect tt_vault_dialect = {
-    .begin = begin, .on_response = on_response, .prefix = PREFIX, .is_public = is_public};
+const struct api_dialect tt_vault_dialect = {.name = "vault",
+                                             .begin = begin,
+                                             .on_response = on_response,
+                                             .prefix = PREFIX,
+                                             .is_public = is_public};

@@ -81,6 +81,11 @@ class Vault(Cluster):
     def is_ready(self, name):
         return Session(self, name).succeeds("GET", "/v1/sys/seal-status")
 
+    def has_audited(self, _):
+        with open(os.path.join(self.dir, "audit.log"), "rb") as file:
+            file.seek(-20_000, os.SEEK_END)
+            return b'"operation":"read"' in file.read()
+
     def set_up(self):
         """Returns the leader, a session that may write, and a token that may read."""
         self.start()
@@ -108,6 +113,10 @@ class Vault(Cluster):
 
 
 class TuttiVault(Tutti):
+    def has_audited(self, name):
+        query = "user=system:serviceaccount:default:reader&verb=get&limit=1"
+        return Session(self, name).call("GET", f"/tutti/v1/audit?{query}")["items"]
+
     def set_up(self):
         """Returns the leader, a session that may write, and a token that may read."""
         self.start_fresh()
@@ -132,10 +141,13 @@ def read_secrets(cluster, quick):
     reports = [load(cluster, "vault-get", [cluster.endpoints[leader]], objects=objects,
                     authorization=f"Bearer {token}", outstanding=OUTSTANDING, connections=4,
                     warmup=1, seconds=seconds) for _ in range(rounds)]
+    memory = cluster.rss_kib(leader) / 1024
+    if not cluster.has_audited(leader):
+        raise BenchError(f"{cluster.kind} did not audit the reads")
     for report in reports:
         if report["errors"]:
             raise BenchError(f"{cluster.kind}: {report['errors']} errors: {report['first_error']}")
-    return reports, cluster.rss_kib(leader) / 1024
+    return reports, memory
 
 
 def measure(arguments, results):

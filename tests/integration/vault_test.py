@@ -232,6 +232,30 @@ class Access(VaultTest):
             found = admin.call("GET", "/v1/secret/data/other").json
         self.assertEqual(found["data"]["data"], {"a": "b"})
 
+    def test_the_audit_log_has_logins_reads_and_denials_but_no_value(self):
+        def records(*words):
+            text = self.cluster.ctl("audit", *words, "-n", self.ns, "-o", "json")
+            return [(each["verb"], each.get("api")) for each in json.loads(text)["items"]]
+
+        user = f"system:serviceaccount:{self.ns}:app"
+        self.token = self.login(self.token)[1]["auth"]["client_token"]
+        for value in ("old-hidden-value", "new-hidden-value"):
+            self.call("PUT", "secret/data/db", {"data": {"password": value}})
+        before = records("secret/db", "--user", user)
+        self.assertLessEqual({("create", "vault"), ("update", "vault")}, set(before))
+        self.call("GET", "secret/data/db?version=1")
+        self.assertEqual(records("secret/db", "--user", user), [*before, ("get", "vault")])
+        self.call("GET", "secret/data/db", namespace="kube-system")
+        wait_for("the denial", lambda: "Denied" in self.cluster.ctl(
+            "audit", "--user", user, "-n", "kube-system"))
+        self.call("PUT", "auth/token/revoke-self")
+        self.assertEqual(records("serviceaccount/app", "--user", user),
+                         [("login", "vault"), ("logout", "vault")])  # fmt: skip
+        stored = self.cluster.call("GET", f"{self.core}/secrets/db")["data"]
+        everything = self.cluster.ctl("audit", "export") + self.cluster.first[0].log()
+        for text in ("hidden-value", self.token, *(value[:24] for value in stored.values())):
+            self.assertNotIn(text, everything)
+
     def test_login_grants_no_more_than_the_presented_token(self):
         header, claims, _ = self.token.split(".")
         none = base64.urlsafe_b64encode(b'{"alg":"none"}').decode().rstrip("=")
@@ -255,6 +279,19 @@ class Access(VaultTest):
             server = self.cluster.first[0]
             server.kill()
             server.start(wait=True)
+
+
+class WithoutQuorum(unittest.TestCase):
+    def test_a_secret_is_not_returned(self):
+        with Cluster(count=3) as cluster:
+            cluster.call("PUT", "/v1/secret/data/db", {"data": {"password": "hidden-value"}})
+            leader = cluster.leader()
+            for server in cluster.running():
+                if server is not leader:
+                    server.kill()
+            with leader.client() as client:
+                response = client.call("GET", "/v1/secret/data/db")
+            self.assertEqual((response.code, list(response.json)), (503, ["errors"]))
 
 
 @unittest.skipIf(skip_reason(), skip_reason())

@@ -6,6 +6,7 @@
  * while new events are counted for the next. */
 #include "api/serve/audit/event.h"
 
+#include "api/serve/dialect.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "store/usage.h"
@@ -51,7 +52,7 @@ static struct tt_str key_of(struct api_request *rq)
 static struct tt_str api_of(const struct api_request *rq)
 {
     if (rq->dialect != NULL) {
-        return TT_STR("stepfunctions");
+        return tt_str_c(rq->dialect->name);
     }
     if (rq->subject.kind == TT_SUBJECT_SITE) {
         return TT_STR("site");
@@ -60,7 +61,7 @@ static struct tt_str api_of(const struct api_request *rq)
     if (tt_str_starts(path, TT_STR("/tutti/v1/terraform/"))) {
         return TT_STR("terraform");
     }
-    return tt_str_starts(path, TT_STR("/v1/")) ? TT_STR("vault") : TT_STR("");
+    return TT_STR("");
 }
 
 /* Returns the host of "host:port" or "[host]:port". */

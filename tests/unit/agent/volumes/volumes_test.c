@@ -67,7 +67,9 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
         return REF_UNKNOWN;
     }
     json = kind == POD_SECRET
-               ? tt_arena_printf(f->arena, "{\"data\":{\"token\":\"%s\"}}", f->secret)
+               ? tt_arena_printf(f->arena,
+                                 "{\"data\":{\"token\":\"%s\",\".vault-versions\":\"e30=\"}}",
+                                 f->secret)
                : tt_arena_printf(f->arena, "{\"data\":{\"word\":\"plain\"}}");
     assert_non_null(json);
     assert_int_equal(tt_json_read(f->arena, tt_str_c(json), &doc, NULL), TT_OK);
@@ -173,6 +175,8 @@ static void secrets_are_kept_in_memory(void **state)
     assert_holds(f, "keys/token", "one");
     assert_holds(f, "both/token", "one");
     assert_holds(f, "both/word", "plain");
+    path_of(f, "keys/.vault-versions", path);
+    assert_int_equal(lstat(path, &st), -1);
     path_of(f, "keys/token", path);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0400);
