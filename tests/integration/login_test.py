@@ -205,6 +205,9 @@ class Exchange(Base):
         self.assertIn("signed in as ci:job@acme.example",
                       self.run_client("login", *self.where, "--token-file", f"{self.dir}/token"))
         self.assertIn("ci:job@acme.example", self.run_client("get", "pods", code=4))
+        self.assertIn("127.0.0.1", wait_for("the audit record", lambda: json.dumps(json.loads(
+            self.cluster.ctl("audit", "--user", "ci:job@acme.example", "--verb", "login",
+                             "-o", "json"))["items"]).strip("[]"), HANG_S, 0.2))
         self.allow("ci:dev")
         self.run_client("logout")
         self.run_client("get", "pods", program=KUBECTL)  # the plugin signs in again
