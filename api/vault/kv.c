@@ -229,25 +229,41 @@ static bool destroy_version(const struct vault_call *call, yyjson_mut_val *versi
     return tt_json_set(call->doc, version, "destroyed", yyjson_mut_true(call->doc));
 }
 
-/* Applies `change` to each of the version numbers that exists. */
-static void change_versions(struct vault_call *call, struct operation *op, yyjson_mut_val *numbers,
+static int compare_numbers(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* Applies `change` once to each version that `list` names. The client controls the size of both the
+ * list and the record, so the versions are visited in one pass. */
+static void change_versions(struct vault_call *call, struct operation *op, yyjson_mut_val *list,
                             bool (*change)(const struct vault_call *, yyjson_mut_val *))
 {
-    yyjson_mut_val *item;
-    size_t i, count;
-    if (yyjson_mut_arr_size(numbers) == 0) {
+    yyjson_mut_val *item, *key, *version;
+    size_t i, count, size = yyjson_mut_arr_size(list);
+    if (size == 0) {
         vault_fail(call, 400, "no version number provided");
         return;
     }
-    yyjson_mut_arr_foreach(numbers, i, count, item)
+    int64_t *numbers = tt_arena_alloc(call->arena, size * sizeof *numbers), number = 0;
+    if (numbers == NULL) {
+        vault_respond_json(call, 413, NULL);
+        return;
+    }
+    yyjson_mut_arr_foreach(list, i, count, item)
     {
-        int64_t number = 0;
-        if (!vault_integer(item, &number)) {
+        if (!vault_integer(item, &numbers[i])) {
             vault_fail(call, 400, "versions must be a list of integers");
             return;
         }
-        yyjson_mut_val *version = vault_record_version(&op->record, number);
-        if (version != NULL && !change(call, version)) {
+    }
+    qsort(numbers, size, sizeof *numbers, compare_numbers);
+    yyjson_mut_obj_foreach(op->record.versions, i, count, key, version)
+    {
+        if (yyjson_mut_is_obj(version) && vault_integer(key, &number) &&
+            bsearch(&number, numbers, size, sizeof *numbers, compare_numbers) != NULL &&
+            !change(call, version)) {
             vault_respond_json(call, 413, NULL);
             return;
         }

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <openssl/sha.h>
 
+#include "lib/json/members.h"
 #include "model/kinds/core/secret_versions.h"
 
 enum {
@@ -150,7 +151,7 @@ static yyjson_mut_val *project(const struct vault_record *record)
 {
     yyjson_mut_val *values = vault_version_data(vault_record_version(record, record->current));
     yyjson_mut_val *data = yyjson_mut_obj(record->doc), *key, *value;
-    yyjson_mut_obj_iter old = yyjson_mut_obj_iter_with(yyjson_mut_obj_get(record->secret, "data"));
+    struct tt_json_members old = tt_json_members_of(yyjson_mut_obj_get(record->secret, "data"));
     size_t i, count;
     yyjson_mut_obj_foreach(values, i, count, key, value)
     {
@@ -158,13 +159,14 @@ static yyjson_mut_val *project(const struct vault_record *record)
         if (!is_secret_key(name)) {
             continue;
         }
-        struct tt_str before =
-            tt_json_mut_str_of(yyjson_mut_obj_iter_getn(&old, name.ptr, name.len));
+        struct tt_str before = tt_json_mut_str_of(tt_json_members_get(&old, name));
         if (!yyjson_mut_obj_add(data, yyjson_mut_strn(record->doc, name.ptr, name.len),
                                 to_data(record, value, before))) {
-            return NULL;
+            data = NULL;
+            break;
         }
     }
+    tt_json_members_fini(&old);
     return data;
 }
 
