@@ -22,7 +22,7 @@ static void trust_cas(SSL_CTX *context, struct tt_str pem)
     X509_STORE *store = SSL_CTX_get_cert_store(context);
     BIO *text = BIO_new_mem_buf(pem.ptr, (int)pem.len);
     X509 *ca;
-    while (text != NULL && (ca = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL) {
+    while (text != NULL && (ca = PEM_read_bio_X509(text, NULL, NULL, (char[]){""})) != NULL) {
         TT_IGNORE(X509_STORE_add_cert(store, ca)); /* a CA that fails to load is not trusted */
         X509_free(ca);
     }

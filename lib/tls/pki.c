@@ -384,7 +384,8 @@ static int bundle_add(struct tt_str pem, struct tt_buf *ret_pem, struct tt_err *
     int r = bio != NULL ? 0 : TT_FAIL_SSL(err, TT_ENOMEM, "read PEM");
     int count = 0;
     while (r == 0) {
-        TT_PKI_AUTO_CERT cert = PEM_read_bio_X509(bio, NULL, NULL, NULL);
+        /* Without a passphrase, OpenSSL prompts for one if the text claims to be encrypted. */
+        TT_PKI_AUTO_CERT cert = PEM_read_bio_X509(bio, NULL, NULL, (char[]){""});
         TT_AUTO_BUF struct tt_buf text = {0};
         if (cert == NULL) {
             /* Any error other than the end of the text means a broken certificate. Never trust part

@@ -102,7 +102,7 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
     }
     ERR_clear_error(); /* the peer will reject an unusable certificate */
     BIO *bio = BIO_new_file(ca_path, "r");
-    X509 *ca = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+    X509 *ca = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, (char[]){""}) : NULL;
     int r = ca != NULL ? tt_identity_domain_of_ca(ca, out, err)
                        : TT_FAIL_SSL(err, TT_ETLS, "read the CA");
     X509_free(ca);

@@ -29,7 +29,7 @@ static bool add_trusted(X509_STORE *trusted, struct tt_str bundle_pem)
     BIO *bio = BIO_new_mem_buf(bundle_pem.ptr, (int)bundle_pem.len);
     X509 *ca = NULL;
     bool ok = bio != NULL;
-    while (ok && (ca = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
+    while (ok && (ca = PEM_read_bio_X509(bio, NULL, NULL, (char[]){""})) != NULL) {
         ok = X509_STORE_add_cert(trusted, ca) == 1;
         X509_free(ca);
     }
