@@ -38,6 +38,7 @@ struct login {
     struct tt_arena *arena;
     const char *dir;
     bool keeps_kubeconfig; /* another program has edited it */
+    bool is_plugin;        /* a client started the sign-in, possibly in the background */
     struct ctl_session *session;
     struct tt_buf csr, key;
     struct ctl_response response; /* of the last step */
@@ -135,6 +136,22 @@ static void random_text(char out[SECRET_SIZE])
     (void)tt_base64url_encode(bytes, sizeof bytes, out);
 }
 
+/* Shows the URL. A plugin opens no browser while an earlier prompt is unanswered, because a client
+ * that retries in the background would otherwise open tabs without limit. */
+static int show_url(struct login *login, const char *url, struct tt_err *err)
+{
+    if (login->is_plugin && tt_path_exists(path_of(login, "unanswered"))) {
+        prompt("The previous sign-in was not completed. To sign in, visit:", url);
+        return TT_OK;
+    }
+    int r = tt_file_write_atomic(path_of(login, "unanswered"), TT_STR(""), 0600, err);
+    if (r == TT_OK) {
+        prompt("Sign in with your browser. If it does not open, visit:", url);
+        ctl_browser_open(url);
+    }
+    return r;
+}
+
 static int browser_flow(struct login *login, struct tt_err *err)
 {
     char verifier[SECRET_SIZE], challenge[SECRET_SIZE], state[SECRET_SIZE], nonce[SECRET_SIZE];
@@ -156,9 +173,13 @@ static int browser_flow(struct login *login, struct tt_err *err)
     struct tt_str code = TT_STR("");
     r = send_step(login, "Authorize", first, err);
     if (r == TT_OK) {
-        prompt("Sign in with your browser. If it does not open, visit:", member(login, "url"));
-        ctl_browser_open(member(login, "url"));
+        r = show_url(login, member(login, "url"), err);
+    }
+    if (r == TT_OK) {
         r = ctl_redirect_receive(fd, state, login->arena, &code, err);
+    }
+    if (r == TT_OK) {
+        (void)unlink(path_of(login, "unanswered")); /* if it stays, only the URL is shown */
     }
     (void)close(fd);
     const char *second[] = {"code",
@@ -369,6 +390,7 @@ static int print_credential(struct login *login, struct tt_err *err)
     yyjson_val *root = read_json(login, "credential.json");
     if (!tt_time_parse(tt_json_get_str(root, "status.expirationTimestamp"), &expires_ms) ||
         expires_ms <= tt_clock_wall_ms(tt_clock_real())) {
+        login->is_plugin = true;
         int r = load_settings(login, err);
         if (r == TT_OK && login->token_file != NULL && strcmp(login->token_file, "-") == 0) {
             r = TT_FAIL(err, TT_EUNAUTHORIZED,

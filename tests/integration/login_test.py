@@ -226,6 +226,17 @@ class Exchange(Base):
         self.assertIn("other contents", self.run_client(
             "login", *self.where, "--kubeconfig", f"{self.dir}/admin.kubeconfig", code=6))
 
+    def test_encrypted_pem_causes_no_passphrase_prompt(self):
+        def encrypted(label):
+            return (f"-----BEGIN {label}-----\nProc-Type: 4,ENCRYPTED\n"
+                    f"DEK-Info: AES-128-CBC,{'0' * 32}\n\n{'A' * 64}\n-----END {label}-----\n")
+
+        body = {"bundle": encrypted("CERTIFICATE"), "certificate": encrypted("CERTIFICATE"),
+                "csr": encrypted("CERTIFICATE REQUEST")}
+        self.cluster.call("POST", "/tutti/v1/certificates/status", body)
+        self.cluster.call("POST", "/tutti/v1/certificates/reissue", body, codes=range(400, 500))
+        self.assertNotIn("pass phrase", self.cluster.first[0].log())
+
     def test_server_stops_while_the_provider_hangs(self):
         with socket.create_server(("127.0.0.1", self.port)) as listener:
             listener.settimeout(HANG_S)
@@ -290,7 +301,11 @@ class Interactive(Base):
         self.run_client("get", "pods")
 
         self.run_client("logout")
+        abandoned = self.start(self.tuttictl, "credential")
+        self.assertIn("with your browser", abandoned.stdout.readline())
+        abandoned.kill()
         client = self.start(KUBECTL or self.tuttictl, "get", "serviceaccounts")
+        self.assertIn("was not completed", client.stdout.readline())
         browse(self.prompt(client), "ann")
         self.finish(client, "NAME")
 
