@@ -40,6 +40,10 @@ static int decrypt(struct writer *writer, struct tt_err *err)
 /* Adds a key with a string as it is, or with any other value as JSON. */
 static int add_key(struct writer *writer, struct tt_str key, yyjson_val *value, struct tt_err *err)
 {
+    enum { KEYS_MAX = 1000 }; /* adding a key searches the others */
+    if (yyjson_mut_obj_size(writer->data) >= KEYS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "a connection Secret may have at most %d keys", KEYS_MAX);
+    }
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&json, TT_EFFECT_RESULT_SIZE_MAX);
     if (!yyjson_is_str(value)) {

@@ -51,12 +51,14 @@ class Syncing:
         self.wait_values("db", {})
 
     def test_members_are_selected_and_a_missing_one_changes_nothing(self):
-        self.put("nested", {"db": {"password": "p"}, "tls.crt": "c", "not a key": "x"})
+        self.put("nested", {"db": {"password": "p"}, "tls.crt": "c", "not a key": "x",
+                            "many": {f"k{i}": 1 for i in range(1001)}})  # fmt: skip
         path = self.sync("nested", keys={"PASSWORD": f"{self.attribute}.db.password",
                                          "crt": f"{self.attribute}[tls.crt]"})  # fmt: skip
         self.wait_values("nested", {"PASSWORD": "p", "crt": "c"})
         for change, problem in [({"extract": self.attribute}, "not a key"),
                                 ({"extract": f"{self.attribute}[tls.crt]"}, "not a JSON object"),
+                                ({"extract": f"{self.attribute}.many"}, "at most 1000 keys"),
                                 ({"extract": None, "keys": {"x": "missing"}}, "unknown")]:
             patch = {"spec": {"writeConnectionSecretToRef": change}}
             self.cluster.call("PATCH", path, patch, MERGE)
