@@ -195,17 +195,22 @@ class KeyValue(VaultTest):
         self.assertEqual(sorted(versions), list(range(2, 26)))
 
     def test_work_is_not_quadratic(self):
-        """One search of the record for each number or key would exceed the client's timeout."""
+        def cpu_s():
+            with open(f"/proc/{self.cluster.first[0].pid}/stat", encoding="ascii") as handle:
+                return sum(map(int, handle.read().split()[13:15])) / 100
+
+        before = cpu_s()
         record = {"current_version": 0, "versions": {str(n): {} for n in range(10_000, 50_000)}}
         self.create(f"{self.core}/secrets", "a",
                     stringData={".vault-versions": json.dumps(record, separators=(",", ":"))})
-        body = {"versions": [49_999, 99_999] * 30_000}
+        body = {"versions": [49_999, 99_999] * 100_000}
         self.assertEqual(self.call("PUT", "secret/destroy/a", body), (204, {}))
         response = self.call("GET", "secret/data/a?version=49999")[1]
         self.assertTrue(response["data"]["metadata"]["destroyed"])
         self.create(f"{self.core}/secrets", "b", data={f"a{n:05}": "" for n in range(15_000)})
         body = {"data": {f"b{n:05}": "" for n in range(15_000)}}
         self.assertEqual(self.call("PUT", "secret/data/b", body)[0], 200)
+        self.assertLess(cpu_s() - before, 10)
 
     def test_bad_input_changes_nothing(self):
         large = {"data": {"a": "x" * 300_000}}
