@@ -8,6 +8,7 @@ import base64
 import hashlib
 import hmac
 import html
+import http.client
 import http.cookiejar
 import http.server
 import json
@@ -15,6 +16,7 @@ import os
 import re
 import shutil
 import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -74,7 +76,14 @@ class Documents(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(json.dumps(
             {"keys": [{"kty": "OKP"}, *(key.jwk for key in self.server.keys)]}
-            if self.path == "/keys" else {"issuer": url, "jwks_uri": f"{url}/keys"}).encode())
+            if self.path == "/keys"
+            else {"issuer": url, "jwks_uri": f"{url}/keys", "token_endpoint": url}).encode())
+
+    def do_POST(self):
+        if b"slow" in self.rfile.read(int(self.headers["Content-Length"])):
+            self.rfile.read()  # until the server disconnects
+        else:
+            self.send_error(400)
 
     def log_message(self, *_):
         pass
@@ -225,6 +234,29 @@ class Exchange(Base):
         self.assertNotIn(token, self.cluster.first[0].log())
         self.assertIn("other contents", self.run_client(
             "login", *self.where, "--kubeconfig", f"{self.dir}/admin.kubeconfig", code=6))
+
+    def test_one_address_cannot_block_other_sign_ins(self):
+        self.serve()
+        self.create("corp", clientID="a")
+        context = ssl.create_default_context(cafile=f"{self.cluster.pki}/ca.crt")
+
+        def send(source, code):
+            connection = http.client.HTTPSConnection(
+                "127.0.0.1", self.cluster.first[0].api_port, timeout=HANG_S, context=context,
+                source_address=(source, 0))
+            self.addCleanup(connection.close)
+            body = {"step": "DeviceCode", "deviceCode": code, "csr": "x"}
+            connection.request("POST", "/tutti/v1/login", json.dumps(body),
+                               {"Content-Type": "application/json"})
+            return connection
+
+        def is_refused():
+            send("127.0.0.2", "slow")
+            return send("127.0.0.2", "fast").getresponse().status == 429
+
+        wait_for("the limit", is_refused, HANG_S, 0)
+        for _ in range(16):  # each worker has its own limit
+            self.assertEqual(send("127.0.0.1", "fast").getresponse().status, 401)
 
     def test_encrypted_pem_causes_no_passphrase_prompt(self):
         def encrypted(label):

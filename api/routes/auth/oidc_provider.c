@@ -21,7 +21,8 @@ enum {
     RETRY_MS = 5000,
     FETCH_INTERVAL_MS = 1000, /* between fetches that requests cause */
     CALL_TIMEOUT_MS = 10000,
-    POSTS_MAX = 32, /* for each provider */
+    POSTS_MAX = 32,        /* for each provider */
+    ADDRESS_POSTS_MAX = 8, /* for each provider and client address */
     CALLS_MAX = 1024,
     DOCUMENTS_SIZE_MAX = 8 << 20,
 };
@@ -46,6 +47,7 @@ struct oidc_call {
     struct provider *provider;
     struct tt_web_call *web;
     struct tt_buf form; /* empty for a fetch */
+    char *address;      /* of the client that caused a post; owned */
 };
 
 struct providers {
@@ -89,6 +91,7 @@ static void call_end(struct oidc_call *call)
     }
     tt_list_remove(&call->link);
     tt_pki_buf_wipe(&call->form);
+    tt_free(call->address);
     tt_free(call);
 }
 
@@ -293,15 +296,29 @@ static void posted(void *ctx, const struct tt_web_result *end)
     call_end(call);
 }
 
+static unsigned posts_from(const struct provider *provider, struct tt_str address)
+{
+    const struct tt_list *calls = &provider->owner->calls;
+    unsigned count = 0;
+    for (struct tt_list *node = calls->next; node != calls; node = node->next) {
+        const struct oidc_call *call = TT_CONTAINER_OF(node, struct oidc_call, link);
+        count += call->provider == provider && call->address && tt_str_eq_c(address, call->address);
+    }
+    return count;
+}
+
 int oidc_post(struct oidc_wait *wait, yyjson_mut_val *issuer, struct tt_str url, struct tt_str form,
               struct tt_str basic, struct tt_err *err)
 {
     struct provider *provider = provider_of(api_state(wait->rq->worker, &api_oidc_feature), issuer);
-    if (provider->post_count == POSTS_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "Too many requests: %d sign-ins are waiting for %s",
-                       POSTS_MAX, provider->url);
+    const char *remote = tt_http_remote(wait->rq->ex), *colon = strrchr(remote, ':');
+    struct tt_str address = tt_str(remote, colon != NULL ? (size_t)(colon - remote) : 0);
+    if (provider->post_count == POSTS_MAX || posts_from(provider, address) == ADDRESS_POSTS_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "Too many requests: other sign-ins are waiting for %s",
+                       provider->url);
     }
     struct oidc_call *call = call_new(provider);
+    call->address = tt_str_xdup(address);
     tt_buf_str(&call->form, form);
     int r = call_send(call, url, basic, posted, err);
     if (r != TT_OK) {
