@@ -6,6 +6,7 @@
 
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/ownership.h"
 
@@ -141,15 +142,9 @@ static void observe_primary(struct tt_controller *controller, const struct tt_ch
     }
 }
 
-struct enqueuer {
-    struct tt_observer *observer;
-    uint32_t delay_ms;
-};
-
-static void enqueue_key(void *ctx, struct tt_str key)
+static void enqueue_key(void *observer, struct tt_str key)
 {
-    const struct enqueuer *enqueuer = ctx;
-    tt_observe_add(enqueuer->observer, key, enqueuer->delay_ms);
+    tt_observe_add(observer, key, 0);
 }
 
 static void observe_owned(struct tt_controller *controller, const struct tt_owned_resource *owned,
@@ -162,24 +157,24 @@ static void observe_owned(struct tt_controller *controller, const struct tt_owne
         }
         tt_observe_owner(observer, change->item, controller->resource.kind);
     } else if (tt_ownership_observe(controller->ownership, change, observer)) {
-        struct enqueuer enqueuer = {.observer = observer};
-        tt_index_each(controller->primary_keys, ref->ns, enqueue_key, &enqueuer);
+        tt_observe_each(observer, controller->primary_keys, ref->ns, enqueue_key, 0);
     }
 }
 
-static void enqueue_field(const struct tt_controller *controller, const char *field,
-                          const struct tt_item *item, struct enqueuer *enqueuer)
+static void enqueue_field(const struct tt_controller *controller,
+                          const struct tt_watched_resource *watch, const struct tt_item *item,
+                          struct tt_observer *observer)
 {
     struct tt_view view;
-    if (!tt_observe_view(enqueuer->observer, item, &view)) {
+    if (!tt_observe_view(observer, item, &view)) {
         return;
     }
-    struct tt_str name = tt_view_str(&view, field);
+    struct tt_str name = tt_view_str(&view, watch->field);
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
     write_key(controller, view.ref.ns, name, &key);
     if (name.len > 0 && tt_buf_ok(&key)) {
-        enqueue_key(enqueuer, tt_buf_view(&key));
+        tt_observe_add(observer, tt_buf_view(&key), watch->delay_ms);
     }
 }
 
@@ -201,23 +196,23 @@ static void observe_watched(const struct tt_controller *controller,
         (watch->predicate != NULL && !watch->predicate(change, ref, observer))) {
         return;
     }
-    struct enqueuer enqueuer = {.observer = observer, .delay_ms = watch->delay_ms};
     switch (watch->enqueue) {
     case TT_ENQUEUE_KEY:
-        enqueue_key(&enqueuer, tt_str_c(watch->key));
+        tt_observe_add(observer, tt_str_c(watch->key), watch->delay_ms);
         break;
     case TT_ENQUEUE_NAMESPACE:
-        enqueue_key(&enqueuer, ref->ns);
+        tt_observe_namespace(observer, ref->ns, watch->delay_ms);
         break;
     case TT_ENQUEUE_FIELD:
-        enqueue_field(controller, watch->field, change->item != NULL ? change->item : change->prev,
-                      &enqueuer);
+        enqueue_field(controller, watch, change->item != NULL ? change->item : change->prev,
+                      observer);
         break;
     case TT_ENQUEUE_ALL_IN_NAMESPACE:
-        tt_index_each(controller->primary_keys, ref->ns, enqueue_key, &enqueuer);
+        tt_observe_each(observer, controller->primary_keys, ref->ns, enqueue_key, watch->delay_ms);
         break;
     case TT_ENQUEUE_ALL:
-        tt_index_each(controller->primary_keys, TT_STR(ALL_TERM), enqueue_key, &enqueuer);
+        tt_observe_each(observer, controller->primary_keys, TT_STR(ALL_TERM), enqueue_key,
+                        watch->delay_ms);
         break;
     }
 }

@@ -22,6 +22,7 @@
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/recorder.h"
 
@@ -436,7 +437,7 @@ static void follow_wall_clock(struct tt_engine *engine)
 static void arm_timer(struct tt_engine *engine)
 {
     uint64_t now = now_ms(engine);
-    uint64_t due = UINT64_MAX;
+    uint64_t due = tt_key_queue_next_due_ms(engine->fanouts, now);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
         if (can_run(engine, lane)) {
@@ -470,16 +471,35 @@ static bool step(struct tt_engine *engine, struct lane *lane)
     return true;
 }
 
-/* Runs the lanes round-robin, one pass each, for one time slice. The next call resumes at the
- * following lane. */
+/* Runs one fan-out if one is due, and charges it like a pass. Returns whether it ran one. */
+static bool step_fanout(struct tt_engine *engine)
+{
+    struct tt_str key;
+    uint64_t now = now_ms(engine);
+    if (!tt_key_queue_take(engine->fanouts, now, &key)) {
+        return false;
+    }
+    tt_loop_mark(engine->loop, "reconcile: fan out");
+    struct tt_cpu_step fanout = tt_cpu_share_begin(engine->cpu, account_of(key));
+    engine->resync_due |= !tt_fanout_run(key, now, tt_clock_wall_ms(engine->config.clock));
+    tt_cpu_share_end(engine->cpu, fanout);
+    tt_key_queue_done(engine->fanouts, key, TT_KEY_DONE, now);
+    return true;
+}
+
+/* Runs the lanes round-robin, one pass each, for one time slice. The fan-outs take the turn after
+ * the last lane. The next call resumes at the following turn. */
 static void dispatch(struct tt_engine *engine)
 {
-    size_t count = engine->config.controller_count;
+    size_t count = engine->config.controller_count + 1;
     uint64_t until_ms = now_ms(engine) + TIME_SLICE_MS;
     size_t idle = 0; /* consecutive lanes without work */
     follow_wall_clock(engine);
     while (engine->term != 0 && idle < count && now_ms(engine) < until_ms) {
-        idle = step(engine, &engine->lanes[engine->next_lane]) ? 0 : idle + 1;
+        bool has_run = engine->next_lane + 1 < count
+                           ? step(engine, &engine->lanes[engine->next_lane])
+                           : step_fanout(engine);
+        idle = has_run ? 0 : idle + 1;
         engine->next_lane = (engine->next_lane + 1) % count;
     }
     arm_timer(engine);
@@ -654,6 +674,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
                                                .backoff_ms_max = BACKOFF_MS_MAX,
                                                .wait_ms = namespace_wait_ms,
                                                .ctx = engine->cpu};
+    engine->fanouts = tt_key_queue_new(&limits);
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
         engine->lanes[i].controller = config->controllers[i];
@@ -706,6 +727,7 @@ void tt_engine_free(struct tt_engine *engine)
         tt_share_pool_free(engine->lanes[i].waiting_shares);
         tt_quarantine_set_fini(&engine->lanes[i].quarantined);
     }
+    tt_key_queue_free(engine->fanouts);
     tt_version_unref(engine->seen);
     tt_buf_fini(&engine->listed);
     tt_arena_free(engine->scratch);

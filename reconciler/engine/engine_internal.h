@@ -29,6 +29,7 @@ struct tt_engine {
     struct tt_engine_config config;           /* immutable */
     struct tt_loop *loop;                     /* owned */
     struct lane *lanes;                       /* owned; one per controller, in the config's order */
+    struct tt_key_queue *fanouts;             /* owned; see fanout.h */
     size_t next_lane;                         /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
     struct tt_contention_table *contention;   /* owned */

@@ -62,6 +62,8 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
     /* Every write runs this loop for every controller, so it sets only the fields that differ. */
     struct tt_observer observer = {.change_cache = &engine->change_cache,
                                    .version = engine->seen,
+                                   .fanouts = engine->fanouts,
+                                   .ns = ref.ns,
                                    .now_ms = now,
                                    .wall_ms = tt_clock_wall_ms(engine->config.clock)};
     tt_crash_enter((struct tt_crash_site){.object = key, .revision = change->revision});
@@ -82,6 +84,7 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
 static void restart_controllers(struct tt_engine *engine, const struct tt_crash_site *unrecorded,
                                 uint64_t now)
 {
+    tt_key_queue_clear(engine->fanouts); /* they borrow the indexes that the reset frees */
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
         tt_quarantine_set_load(&lane->quarantined, lane->controller, engine->seen, unrecorded);

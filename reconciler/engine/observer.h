@@ -31,10 +31,12 @@ void tt_change_cache_clear(struct tt_change_cache *cache);
 struct tt_observer {
     struct tt_key_queue *queue;           /* of the observing controller */
     struct tt_change_cache *change_cache; /* of the current change */
-    struct tt_version *version; /* borrowed; contains the change and possibly later ones */
-    uint64_t now_ms;            /* monotonic */
-    uint64_t wall_ms;           /* Unix time at now_ms */
-    bool overflow;              /* the queue rejected a key */
+    struct tt_version *version;   /* borrowed; contains the change and possibly later ones */
+    uint64_t now_ms;              /* monotonic */
+    uint64_t wall_ms;             /* Unix time at now_ms */
+    struct tt_key_queue *fanouts; /* see fanout.h; NULL: they run immediately */
+    struct tt_str ns;             /* of the changed object */
+    bool overflow;                /* the queue rejected a key */
 };
 
 #endif

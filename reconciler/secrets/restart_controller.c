@@ -1,11 +1,12 @@
 /* The restart controller starts a rolling update of an annotated workload when the data of a Secret
- * or ConfigMap that it uses changes. Its keys are namespaces.
+ * or ConfigMap that it uses changes. Its keys are "<namespace>/".
  *
  * The workload's own metadata records a checksum of the references and one of their data. Only a
  * change of the second copies it into the pod template: opting in restarts nothing, and an edit of
  * the references is already a rolling update. A change during a failover is not lost. */
 #include <openssl/evp.h>
 
+#include "base/map.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/secrets/consumers.h"
 #include "reconciler/secrets/credentials.h"
@@ -13,11 +14,22 @@
 #define OPT_IN   TT_SECRETS_GROUP "/restart-on-change"
 #define CHECKSUM TT_SECRETS_GROUP "/checksum"
 enum { DELAY_MS = 200, DIGEST_SIZE = 32, SHOWN_SIZE = 8, PART_LEN = 2 * SHOWN_SIZE };
+/* The work of a pass, in bytes read. A reference and a key of an object each cost ENTRY_COST. */
+enum { BUDGET = 128 << 20, ENTRY_COST = 1024 };
 
-struct checksums {
+struct source { /* a Secret or ConfigMap, which a pass reads once */
+    uint8_t digest[DIGEST_SIZE];
+    bool is_read;
+    bool is_ignored; /* a CredentialClaim owns it, and restarts its consumers */
+};
+struct restart_pass {
     struct tt_pass *pass;
-    struct tt_str ns;
-    struct tt_arena *scratch;
+    struct tt_map *sources; /* owned; store key to struct source */
+    size_t budget;          /* what remains of BUDGET */
+};
+struct checksums {
+    struct restart_pass *rec;
+    bool is_over_budget;
     uint8_t names[DIGEST_SIZE], data[DIGEST_SIZE];
     bool is_incomplete; /* a required object is missing or unreadable */
     struct tt_err *err;
@@ -35,8 +47,8 @@ static int extend(uint8_t digest[DIGEST_SIZE], struct tt_str text, struct tt_err
     return ok ? TT_OK : TT_FAIL(err, TT_EINTERNAL, "compute SHA-256");
 }
 
-/* Adds the entries of a map to the checksum, independently of their order. */
-static int add_entries(struct checksums *sums, yyjson_val *map)
+/* Adds the entries of a map to `digest`, independently of their order. */
+static int add_entries(uint8_t digest[DIGEST_SIZE], yyjson_val *map, struct tt_err *err)
 {
     uint8_t total[DIGEST_SIZE] = {0};
     size_t i, n;
@@ -45,47 +57,83 @@ static int add_entries(struct checksums *sums, yyjson_val *map)
     {
         uint8_t entry[DIGEST_SIZE] = {0};
         int r;
-        if ((r = extend(entry, tt_json_str_of(key), sums->err)) != TT_OK ||
-            (r = extend(entry, tt_json_str_of(value), sums->err)) != TT_OK) {
+        if ((r = extend(entry, tt_json_str_of(key), err)) != TT_OK ||
+            (r = extend(entry, tt_json_str_of(value), err)) != TT_OK) {
             return r;
         }
         for (size_t at = 0; at < DIGEST_SIZE; at++) {
             total[at] ^= entry[at];
         }
     }
-    return extend(sums->data, tt_str((const char *)total, sizeof total), sums->err);
+    return extend(digest, tt_str((const char *)total, sizeof total), err);
+}
+
+/* Deducts `cost` from the budget of the pass, or returns false if too little is left. */
+static bool spend(struct checksums *sums, size_t cost)
+{
+    sums->is_over_budget |= cost > sums->rec->budget;
+    sums->rec->budget -= sums->is_over_budget ? sums->rec->budget : cost;
+    return !sums->is_over_budget;
+}
+
+static int read_source(struct checksums *sums, const struct tt_item *item, bool is_secret,
+                       struct source *source)
+{
+    struct tt_str text, kind, name, uid;
+    yyjson_doc *doc = NULL;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
+    if (!spend(sums, item->value.bytes.len) ||
+        !tt_item_json(sums->rec->pass->seal, item, scratch, &text) ||
+        tt_json_read(scratch, text, &doc, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    const struct tt_view view = {.item = item, .root = yyjson_doc_get_root(doc)};
+    yyjson_val *data = yyjson_obj_get(view.root, "data");
+    yyjson_val *binary = yyjson_obj_get(view.root, "binaryData");
+    source->is_read = spend(sums, (yyjson_obj_size(data) + yyjson_obj_size(binary)) * ENTRY_COST);
+    source->is_ignored =
+        tt_view_controller(&view, &kind, &name, &uid) && tt_str_eq_c(kind, "CredentialClaim");
+    if (!source->is_read || source->is_ignored) {
+        return TT_OK;
+    }
+    /* Users who can read only the workload do not know the uid, so they cannot test guesses. */
+    int r = is_secret ? extend(source->digest, tt_view_uid(&view), sums->err) : TT_OK;
+    r = r == TT_OK ? add_entries(source->digest, data, sums->err) : r;
+    return r == TT_OK ? add_entries(source->digest, binary, sums->err) : r;
 }
 
 static int add_reference(void *ctx, const struct consumer_reference *reference)
 {
     struct checksums *sums = ctx;
-    const struct tt_object_ref ref = {TT_STR(""), tt_str_c(reference->plural), sums->ns,
+    struct restart_pass *rec = sums->rec;
+    const struct tt_object_ref ref = {TT_STR(""), tt_str_c(reference->plural), rec->pass->ns,
                                       reference->name};
-    struct tt_str text, kind, name, uid;
-    yyjson_doc *doc = NULL;
+    if (!spend(sums, ENTRY_COST)) {
+        return TT_OK;
+    }
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX + 1);
     const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(sums->pass->version, tt_buf_view(&key))
+                                     ? tt_version_get(rec->pass->version, tt_buf_view(&key))
                                      : NULL;
     int r = extend(sums->names, tt_buf_view(&key), sums->err);
-    tt_arena_reset(sums->scratch);
-    if (r != TT_OK || !tt_item_json(sums->pass->seal, item, sums->scratch, &text) ||
-        tt_json_read(sums->scratch, text, &doc, NULL) != TT_OK) {
-        sums->is_incomplete |= item != NULL || !reference->is_optional;
+    if (r != TT_OK || item == NULL) {
+        sums->is_incomplete |= !reference->is_optional;
         return r;
     }
-    const struct tt_view view = {.item = item, .root = yyjson_doc_get_root(doc)};
-    if (tt_view_controller(&view, &kind, &name, &uid) && tt_str_eq_c(kind, "CredentialClaim")) {
-        return TT_OK; /* the claim restarts its consumers */
+    struct source *source = tt_map_get(rec->sources, item->key);
+    if (source == NULL) {
+        source = TT_NEW(struct source);
+        if ((r = read_source(sums, item, tt_str_eq_c(ref.resource, "secrets"), source)) != TT_OK ||
+            (r = tt_map_set(rec->sources, item->key, source, sums->err)) != TT_OK) {
+            tt_free(source);
+            return r;
+        }
     }
-    /* Users who can read only the workload do not know the uid, so they cannot test guesses. */
-    if (tt_str_eq_c(ref.resource, "secrets") &&
-        (r = extend(sums->data, tt_view_uid(&view), sums->err)) != TT_OK) {
-        return r;
-    }
-    r = add_entries(sums, yyjson_obj_get(view.root, "data"));
-    return r == TT_OK ? add_entries(sums, yyjson_obj_get(view.root, "binaryData")) : r;
+    sums->is_incomplete |= !source->is_read;
+    return source->is_ignored
+               ? TT_OK
+               : extend(sums->data, tt_str((const char *)source->digest, DIGEST_SIZE), sums->err);
 }
 
 static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_err *err)
@@ -95,18 +143,24 @@ static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_er
         tt_view_is_deleting(workload)) {
         return TT_OK;
     }
-    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
-    struct checksums sums = {.pass = ctx, .ns = workload->ref.ns, .scratch = scratch, .err = err};
+    struct checksums sums = {.rec = ctx, .err = err};
+    struct tt_pass *pass = sums.rec->pass;
     struct tt_str recorded = tt_json_str_of(yyjson_obj_get(annotations, CHECKSUM));
     char text[2 * PART_LEN + 1];
     struct tt_str checksum = tt_str(text, sizeof text - 1);
     struct tt_object edited;
     int r = consumer_each_reference(tt_json_get(workload->root, "spec.template.spec"),
                                     add_reference, &sums);
+    if (r == TT_OK && sums.is_over_budget) {
+        tt_pass_event(pass, workload, TT_EVENT_WARNING, "TooManyReferences",
+                      "the workload is not restarted on changes, because the annotated workloads "
+                      "of this namespace refer to too much data in Secrets and ConfigMaps");
+        return TT_OK;
+    }
     tt_hex_encode(sums.names, SHOWN_SIZE, text);
     tt_hex_encode(sums.data, SHOWN_SIZE, text + PART_LEN);
     if (r != TT_OK || sums.is_incomplete || tt_str_eq(recorded, checksum) ||
-        (r = tt_pass_edit(sums.pass, workload, &edited, err)) != TT_OK) {
+        (r = tt_pass_edit(pass, workload, &edited, err)) != TT_OK) {
         return r;
     }
     bool restarts = tt_str_starts(recorded, tt_str_head(checksum, PART_LEN));
@@ -115,21 +169,23 @@ static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_er
          !consumer_annotate(&edited, "spec.template.metadata", TT_STR(CHECKSUM), checksum))) {
         return TT_TOO_LARGE(err, "the workload");
     }
-    r = tt_pass_update(sums.pass, workload, &edited, TT_PART_MAIN, err);
+    r = tt_pass_update(pass, workload, &edited, TT_PART_MAIN, err);
     if (r == TT_OK && restarts) {
-        tt_pass_event(sums.pass, workload, TT_EVENT_NORMAL, "Restarting",
+        tt_pass_event(pass, workload, TT_EVENT_NORMAL, "Restarting",
                       "a Secret or ConfigMap that the pods use has changed");
     }
     return r;
 }
 
-static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str ns,
+static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
-    const struct tt_pass_search search = {NULL, TT_STR(OPT_IN), sync_workload, pass};
-    (void)self; /* the controller has no state */
-    pass->ns = ns;
-    return consumer_search(pass, ns, search, err);
+    struct restart_pass rec = {pass, tt_map_new(BUDGET / ENTRY_COST, tt_free), BUDGET};
+    const struct tt_pass_search search = {NULL, TT_STR(OPT_IN), sync_workload, &rec};
+    (void)self, (void)key; /* the controller has no state, and pass->ns is the key's namespace */
+    int r = consumer_search(pass, pass->ns, search, err);
+    tt_map_free(rec.sources);
+    return r;
 }
 
 static bool has_opted_in(const struct tt_change *change, const struct tt_object_ref *ref,

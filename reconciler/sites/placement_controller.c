@@ -5,6 +5,7 @@
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/sites/placement_reconcile.h"
@@ -34,20 +35,6 @@ static void enqueue_namespace(void *ctx, struct tt_str key)
     if (tt_object_key_split(key, &ns, &name)) {
         tt_observe_add(ctx, ns, 0);
     }
-}
-
-static void enqueue_namespace_later(void *ctx, struct tt_str key)
-{
-    struct tt_str ns, name;
-    if (tt_object_key_split(key, &ns, &name)) {
-        tt_observe_add(ctx, ns, BATCH_MS);
-    }
-}
-
-static void set_found(void *ctx, struct tt_str key)
-{
-    (void)key; /* only existence matters */
-    *(bool *)ctx = true;
 }
 
 /* Writes the parts of a Site that affect placement: its readiness, labels and annotations
@@ -127,7 +114,7 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     const struct tt_placed *placed = tt_placed_plural(ref->resource);
-    bool is_site_group = tt_str_eq_c(ref->group, GROUP), is_placed = false;
+    bool is_site_group = tt_str_eq_c(ref->group, GROUP);
     if (is_site_group && tt_str_eq_c(ref->resource, "placements")) {
         observe_placement(self, change, ref, observer);
     } else if (is_site_group && tt_str_eq_c(ref->resource, "deliveries")) {
@@ -136,13 +123,12 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
                 has_site_changed(change, observer)) ||
                (tt_str_eq_c(ref->resource, "namespaces") &&
                 tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE)))) {
-        tt_index_each(self->placements, ALL, enqueue_namespace, observer);
+        tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
     } else if (tt_predicate_revokes(change, ref, observer)) {
-        tt_index_each(self->placements, ALL, enqueue_namespace_later, observer);
+        tt_observe_each(observer, self->placements, ALL, enqueue_namespace, BATCH_MS);
     } else if ((placed != NULL && tt_str_eq_c(ref->group, placed->group)) ||
                tt_predicate_account_deleted(change, ref, observer)) {
-        tt_index_each(self->placements, ref->ns, set_found, &is_placed);
-        if (is_placed) {
+        if (tt_index_count(self->placements, ref->ns) > 0) {
             tt_observe_add(observer, ref->ns, self->delay_ms);
         }
     }

@@ -13,6 +13,7 @@
 #include "lib/json/build.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/workflow/function.h"
 #include "reconciler/workflow/step.h"
@@ -249,15 +250,12 @@ static struct http_controller *self_of(struct tt_controller *base)
     return TT_CONTAINER_OF(base, struct http_controller, base);
 }
 
-struct enqueuer {
-    struct tt_observer *observer; /* borrowed */
-    struct tt_str ns;
-};
-
 static void enqueue_task(void *ctx, struct tt_str task)
 {
-    const struct enqueuer *enqueuer = ctx;
-    tt_observe_object(enqueuer->observer, enqueuer->ns, task);
+    struct tt_object_ref ref;
+    if (tt_key_parse(task, &ref)) {
+        tt_observe_object(ctx, ref.ns, ref.name);
+    }
 }
 
 /* Indexes and enqueues an HTTP or function task. Most Tasks are for other workers, which a text
@@ -274,7 +272,7 @@ static void observe_task(const struct http_controller *self, const struct tt_cha
     }
     bool is_unclaimed = change->item != NULL && function_task_of(&task).name.len > 0 &&
                         tt_view_str(&task, "status.phase").len == 0;
-    (is_unclaimed ? tt_index_add : tt_index_remove)(self->unclaimed, task.ref.ns, task.ref.name);
+    (is_unclaimed ? tt_index_add : tt_index_remove)(self->unclaimed, task.ref.ns, item->key);
     if (change->item != NULL) {
         tt_observe_object(observer, task.ref.ns, task.ref.name);
     }
@@ -289,8 +287,7 @@ static void http_observe(struct tt_controller *base, const struct tt_change *cha
     if (tt_str_eq_c(ref->resource, "tasks")) {
         observe_task(self_of(base), change, observer);
     } else if (tt_str_eq_c(ref->resource, "functions") && change->item != NULL) {
-        struct enqueuer enqueuer = {observer, ref->ns};
-        tt_index_each(self_of(base)->unclaimed, ref->ns, enqueue_task, &enqueuer);
+        tt_observe_each(observer, self_of(base)->unclaimed, ref->ns, enqueue_task, 0);
     }
 }
 

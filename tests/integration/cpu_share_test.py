@@ -129,6 +129,45 @@ class CpuShare(unittest.TestCase):
 
         wait_for("a closed watch", is_any_closed, step_s=0)
 
+    def test_pod_reaches_more_budgets_than_are_enqueued_immediately(self):
+        path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+        for i in range(20):
+            budget = {"metadata": {"name": f"b{i}"}, "spec": {"minAvailable": 1, "selector": {}}}
+            self.cluster.call("POST", path, budget, codes=(201,))
+
+        def expected():
+            budgets = self.cluster.call("GET", path)["items"]
+            return {(b["status"].get("observedGeneration"), b["status"].get("expectedPods"))
+                    for b in budgets if b.get("status")}  # fmt: skip
+
+        wait_for("the statuses", lambda: expected() == {(1, 0)})
+        pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+        self.cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
+        wait_for("the pod in every status", lambda: expected() == {(1, 1)})
+
+    def test_restart_controller_reads_a_config_map_once_and_has_a_budget(self):
+        path = "/apis/apps/v1/namespaces/default/deployments"
+
+        def create(name, sources):
+            uses = [{"configMapRef": {"name": source}} for source in sources]
+            template = {
+                "metadata": {"labels": {"app": name}},
+                "spec": {"containers": [{"name": "c", "image": "i", "envFrom": uses}]},
+            }
+            spec = {"replicas": 0, "selector": {"matchLabels": {"app": name}}, "template": template}
+            opt_in = {"secrets.tutti.dev/restart-on-change": "true"}
+            metadata = {"name": name, "annotations": opt_in}
+            self.cluster.call("POST", path, {"metadata": metadata, "spec": spec}, codes=(201,))
+
+        for name in ("b", "c"):
+            other = {**wide(name), "metadata": {"name": name}}
+            self.cluster.call("POST", f"{NS}/configmaps", other, codes=(201,))
+        create("first", ["wide"] * 5000)
+        create("second", ["b", "c"])
+        wait_for("the checksum", lambda: "/checksum" in str(self.cluster.call("GET", path)))
+        wait_for("the Event",
+                 lambda: "TooManyReferences" in str(self.cluster.call("GET", f"{NS}/events")))
+
 
 if __name__ == "__main__":
     run_tests(__doc__)

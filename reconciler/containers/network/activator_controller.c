@@ -12,6 +12,7 @@
 #include "model/cost/scaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 
 #define GROUP           "network.tutti.dev"
@@ -388,17 +389,9 @@ static int write_bounds(struct activator_pass *rec, struct tt_err *err)
     return r;
 }
 
-static void set_flag(void *ctx, struct tt_str key)
-{
-    (void)key;
-    *(bool *)ctx = true;
-}
-
 static bool has_enablers(const struct activator_controller *self, struct tt_str ns)
 {
-    bool is_found = false;
-    tt_index_each(self->enablers, ns, set_flag, &is_found);
-    return is_found;
+    return tt_index_count(self->enablers, ns) > 0;
 }
 
 /* Reports whether nodes route TCP connections for the Service. */
@@ -501,7 +494,7 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
         is_relevant = has_enablers(self, ref->ns) && changes(change, observer, targeting);
     }
     if (is_relevant) {
-        tt_index_each(self->services, ref->ns, enqueue_service, observer);
+        tt_observe_each(observer, self->services, ref->ns, enqueue_service, 0);
     }
 }
 

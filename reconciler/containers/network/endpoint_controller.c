@@ -12,6 +12,7 @@
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/mirror.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 
 enum {
@@ -347,7 +348,8 @@ static void observe_pod(struct endpoint_controller *self, const struct tt_item *
     }
     yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(pod.root, "metadata.labels"));
     while ((pair = yyjson_obj_iter_next(&iter)) != NULL) {
-        tt_index_each(self->services, term_of(pod.ref.ns, pair, term), enqueue_service, observer);
+        tt_observe_each(observer, self->services, term_of(pod.ref.ns, pair, term), enqueue_service,
+                        0);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/network_policy.h"
+#include "reconciler/engine/fanout.h"
 #include "reconciler/engine/index.h"
 
 enum {
@@ -38,7 +39,7 @@ struct entry {
 };
 struct isolation_pass {
     struct tt_pass *pass;     /* borrowed */
-    struct tt_str ns;         /* the key */
+    struct tt_str ns;         /* of the key */
     struct entry *first;      /* list of all policies */
     struct entry **end;       /* tail of the list */
     size_t text_size;         /* total bytes of the policies */
@@ -248,13 +249,15 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
 static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
+    struct tt_str ns = tt_str_head(key, key.len - 1);
+    pass->ns = TT_STR(""); /* policies must take effect even if the namespace's share is full */
     struct isolation_pass rec = {.pass = pass,
-                                 .ns = key,
+                                 .ns = ns,
                                  .others_cost_left = COST_MAX,
                                  .pool = {.arena = pass->arena, .left = RANGES_MAX}};
-    const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), key,
+    const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), ns,
                                            TT_STR("")};
-    const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), key,
+    const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), ns,
                                       TT_STR("policies")};
     struct tt_view old;
     (void)base; /* its index only selects the keys to enqueue */
@@ -299,14 +302,14 @@ static void observe_policy(struct isolation_controller *self, const struct tt_ch
     if (change->item != NULL && may_be_cross_ns(change->item, observer)) {
         tt_index_add(self->policies, TT_STR(OUTSIDE), key);
     }
-    tt_observe_add(observer, ns, 0);
+    tt_observe_namespace(observer, ns, 0);
 }
 
 static void enqueue_namespace(void *ctx, struct tt_str key)
 {
     struct tt_object_ref ref;
     if (tt_key_parse(key, &ref)) {
-        tt_observe_add(ctx, ref.ns, 0);
+        tt_observe_namespace(ctx, ref.ns, 0);
     }
 }
 
@@ -348,8 +351,10 @@ static void observe_pod(struct isolation_controller *self, const struct tt_chang
                                            tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
         return;
     }
-    tt_index_each(self->policies, term_of(ns, text), enqueue_namespace, observer);
-    tt_index_each(self->policies, TT_STR(OUTSIDE), enqueue_namespace, observer);
+    if (tt_index_count(self->policies, term_of(ns, text)) > 0) {
+        tt_observe_namespace(observer, ns, 0);
+    }
+    tt_observe_each(observer, self->policies, TT_STR(OUTSIDE), enqueue_namespace, 0);
 }
 
 static void observe_isolation(struct tt_controller *base, const struct tt_change *change,
@@ -359,11 +364,11 @@ static void observe_isolation(struct tt_controller *base, const struct tt_change
     if (tt_str_eq_c(ref->group, POLICY_GROUP) && tt_str_eq_c(ref->resource, "networkpolicies")) {
         observe_policy(self, change, ref->ns, observer);
     } else if (tt_str_eq_c(ref->group, ISOLATION_GROUP)) {
-        tt_observe_add(observer, ref->ns, 0);
+        tt_observe_namespace(observer, ref->ns, 0);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
         observe_pod(self, change, ref->ns, observer);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces")) {
-        tt_index_each(self->policies, TT_STR(OUTSIDE), enqueue_namespace, observer);
+        tt_observe_each(observer, self->policies, TT_STR(OUTSIDE), enqueue_namespace, 0);
     }
 }
 

@@ -18,7 +18,8 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 
-#define KEY "all"
+/* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
+#define KEY "*/all"
 enum {
     OBJECTS_MAX = 1 << 20,
     RETRY_MS = 30000,
@@ -723,8 +724,9 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
                               .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
                               .searched = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL)};
-    (void)self; /* the controller has no state */
-    (void)key;  /* there is only one key */
+    (void)self;            /* the controller has no state */
+    (void)key;             /* there is only one key */
+    pass->ns = TT_STR(""); /* the pass serves all namespaces */
     rec.last_claim = &rec.claims;
     rec.last_volume = &rec.volumes;
     rec.last_unclaimed = &rec.unclaimed;

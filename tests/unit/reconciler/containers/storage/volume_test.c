@@ -480,11 +480,18 @@ static void deleted_claims_are_held_only_by_their_own_pods(void **state)
     }
 }
 
+static void the_shared_pass_has_a_cpu_account(void **state)
+{
+    struct world *world = *state;
+    assert_true(tt_key_queue_namespace(tt_str_c(world->controllers[0]->watches[0].key)).len > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(deleted_claims_are_held_only_by_their_own_pods, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(the_shared_pass_has_a_cpu_account, setup, teardown),
         cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),
