@@ -33,7 +33,7 @@ static void enqueue_namespace(void *ctx, struct tt_str key)
 {
     struct tt_str ns, name;
     if (tt_object_key_split(key, &ns, &name)) {
-        tt_observe_add(ctx, ns, 0);
+        tt_observe_namespace(ctx, ns, 0);
     }
 }
 
@@ -92,7 +92,7 @@ static void observe_placement(struct placement_controller *self, const struct tt
         tt_index_remove(self->placements, ref->ns, ref->name);
         tt_index_remove(self->placements, ALL, tt_buf_view(&key));
     }
-    tt_observe_add(observer, ref->ns, has_spec_changed(change, observer) ? 0 : BATCH_MS);
+    tt_observe_namespace(observer, ref->ns, has_spec_changed(change, observer) ? 0 : BATCH_MS);
 }
 
 /* Enqueues the source namespace, which prefixes the Delivery's name. The delay affects only
@@ -105,7 +105,7 @@ static void observe_delivery(struct placement_controller *self, const struct tt_
     }
     struct tt_str rest = ref->name, ns;
     if (tt_str_cut(&rest, '.', &ns) && ns.len > 0 && rest.len > 0) {
-        tt_observe_add(observer, ns, BATCH_MS);
+        tt_observe_namespace(observer, ns, BATCH_MS);
     }
 }
 
@@ -129,7 +129,7 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
     } else if ((placed != NULL && tt_str_eq_c(ref->group, placed->group)) ||
                tt_predicate_account_deleted(change, ref, observer)) {
         if (tt_index_count(self->placements, ref->ns) > 0) {
-            tt_observe_add(observer, ref->ns, self->delay_ms);
+            tt_observe_namespace(observer, ref->ns, self->delay_ms);
         }
     }
 }
@@ -141,8 +141,8 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     struct placement_cache *cache = &self->cache;
     cache->since_ms = cache->since_ms > 0 ? cache->since_ms : pass->now_ms;
-    pass->ns = key;
-    int r = placement_reconcile(cache, pass, key, err);
+    (void)tt_str_cut(&key, '/', &pass->ns); /* the key is "<namespace>/" */
+    int r = placement_reconcile(cache, pass, pass->ns, err);
     /* A change to many sites is often followed by others. Delaying those lets each site apply them
      * in one commit. The last pass of a series writes little, which shortens the delay again. */
     self->delay_ms = tt_u64_min(pass->write_count, DELAY_MS_MAX);

@@ -650,17 +650,21 @@ static int select_sites(struct decider *decider)
 
 /* Processes the current Placement. `is_claimed`, by workload index, marks workloads that an earlier
  * Placement claimed for all sites. A Placement with spec.siteNames does not, because its author may
- * lack permission for other sites. */
-static int process_placement(struct decider *decider, bool *is_claimed)
+ * lack permission for other sites. `kinds` holds the index of each workload's kind in tt_placed. */
+static int process_placement(struct decider *decider, bool *is_claimed, const uint8_t *kinds)
 {
     const struct placement_list *workloads = &decider->in->workloads;
     yyjson_val *selector = tt_json_get(decider->placement, "spec.selector");
     bool is_confined = yyjson_arr_size(tt_json_get(decider->placement, "spec.siteNames")) > 0;
+    bool applies[TT_PLACED_COUNT];
+    for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
+        applies[i] = placement_applies_to(decider->placement, &tt_placed[i]);
+    }
     int r = select_sites(decider);
     for (size_t w = 0; r == TT_OK && w < workloads->count; w++) {
         yyjson_val *workload = workloads->items[w];
         bool is_selected = false;
-        if (is_claimed[w] || !placement_applies_to(decider->placement, placed_of(workload))) {
+        if (is_claimed[w] || !applies[kinds[w]]) {
             continue;
         }
         r = selects(decider->in->arena, selector, workload, &is_selected, decider->err);
@@ -686,6 +690,7 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
     struct decider decider = {.in = input, .err = err};
     size_t bindings_size = PLACEMENT_BINDINGS_MAX * sizeof *decider.bindings.items;
     bool *is_claimed = tt_arena_alloc(input->arena, input->workloads.count + 1);
+    uint8_t *kinds = tt_arena_alloc(input->arena, input->workloads.count + 1);
     decider.selected =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.selected[0]);
     decider.waves =
@@ -697,12 +702,15 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
     decider.candidates =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.candidates[0]);
     decider.bindings.items = tt_arena_alloc(input->lists, bindings_size);
-    if (is_claimed == NULL || decider.candidates == NULL || decider.waves == NULL ||
-        decider.site_indexes == NULL || decider.reserved == NULL || decider.selected == NULL ||
-        decider.bindings.items == NULL) {
+    if (is_claimed == NULL || kinds == NULL || decider.candidates == NULL ||
+        decider.waves == NULL || decider.site_indexes == NULL || decider.reserved == NULL ||
+        decider.selected == NULL || decider.bindings.items == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     memset(is_claimed, 0, input->workloads.count + 1);
+    for (size_t i = 0; i < input->workloads.count; i++) {
+        kinds[i] = (uint8_t)(placed_of(input->workloads.items[i]) - tt_placed);
+    }
     memset(decider.reserved, 0, (input->sites.count + 1) * sizeof decider.reserved[0]);
     decider.seen = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     tt_buf_init(&decider.key, 2 * TT_OBJECT_KEY_SIZE_MAX);
@@ -711,7 +719,7 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
         decider.placement = input->placements.items[i];
         decider.placement_index = i;
         ret_bindings->processed = i;
-        r = process_placement(&decider, is_claimed);
+        r = process_placement(&decider, is_claimed, kinds);
     }
     tt_map_free(decider.seen);
     tt_buf_fini(&decider.key);

@@ -145,6 +145,13 @@ class CpuShare(unittest.TestCase):
         self.cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
         wait_for("the pod in every status", lambda: expected() == {(1, 1)})
 
+    def test_kinds_of_a_placement_are_limited(self):
+        path = "/apis/site.tutti.dev/v1/namespaces/default/placements"
+        for count, code in ((17, 422), (16, 201)):
+            spec = {"selector": {}, "sites": {}, "kinds": ["Stack"] * count}
+            placement = {"metadata": {"name": "p"}, "spec": spec}
+            self.cluster.call("POST", path, placement, codes=(code,))
+
     def test_restart_controller_reads_a_config_map_once_and_has_a_budget(self):
         path = "/apis/apps/v1/namespaces/default/deployments"
 

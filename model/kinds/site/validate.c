@@ -4,7 +4,7 @@
 #include "model/object/strategy.h"
 #include "model/schema/validation.h"
 
-enum { NAMESPACE_SIZE_MAX = 63 };
+enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 16 };
 
 /* Limits the name so that the site's namespace name is valid. */
 static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
@@ -114,6 +114,10 @@ static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "siteNames",
                    "Too many: must have at most %d items; select sites by label",
                    TT_PLACED_SITES_MAX);
+    }
+    if (yyjson_mut_arr_size(tt_json_mut_get(val, "kinds")) > KINDS_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "kinds", "Too many: must have at most %d items",
+                   KINDS_MAX);
     }
     check_local(ctx, val, path);
     check_replicas(ctx, val, path);
