@@ -6,7 +6,7 @@
 
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/engine.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/ownership.h"
 

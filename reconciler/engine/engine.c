@@ -22,7 +22,7 @@
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/recorder.h"
 

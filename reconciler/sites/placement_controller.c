@@ -5,7 +5,7 @@
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/sites/placement_reconcile.h"

@@ -13,7 +13,7 @@
 #include "lib/json/build.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/effects/effect.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/workflow/function.h"
 #include "reconciler/workflow/step.h"

@@ -12,7 +12,7 @@
 #include "model/cost/scaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 
 #define GROUP           "network.tutti.dev"

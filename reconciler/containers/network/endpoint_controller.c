@@ -12,7 +12,7 @@
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/mirror.h"
 #include "reconciler/containers/pods.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 
 enum {

@@ -11,7 +11,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/network_policy.h"
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* Tests that many changes with a large fan-out cost one visit of its keys. */
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,14 +1,14 @@
 /* Enqueues all keys of an index term for one change (ADR 0418).
  *
  * A tenant chooses both the number of keys and the rate of changes. A large fan-out is therefore
- * queued and deduplicated like a key, and runs on the CPU account of the changed object's namespace.
+ * queued and deduplicated like a key, and runs on the CPU account of the change's namespace.
  *
  * Ownership: a queued fan-out borrows the index and the controller's queue. A controller may free
  * the index only in its `reset`, before which the engine drops all queued fan-outs.
  * Thread: the engine's loop.
  * Errors: a full queue sets the observer's `overflow`. */
-#ifndef RECONCILER_ENGINE_FANOUT_H
-#define RECONCILER_ENGINE_FANOUT_H
+#ifndef RECONCILER_ENGINE_FANOUT_FANOUT_H
+#define RECONCILER_ENGINE_FANOUT_FANOUT_H
 
 #include "base/str.h"
 

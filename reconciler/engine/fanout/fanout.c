@@ -1,5 +1,5 @@
 /* The key of a queued fan-out is "<namespace>/", a struct fanout and the term. */
-#include "reconciler/engine/fanout.h"
+#include "reconciler/engine/fanout/fanout.h"
 
 #include <string.h>
 
