@@ -10,6 +10,7 @@
 
 #include "base/cell.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "base/metrics.h"
 #include "base/work.h"
 #include "model/kinds/area.h"
@@ -18,12 +19,15 @@
 #include "server/cost_metrics.h"
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
+enum { FAILING_SOURCES_MAX = 10000 };
 
 enum state {
     STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
     STATE_NOT_READY,
     STATE_NOT_JOINED,    /* a Site */
     STATE_UNSCHEDULABLE, /* a Pod */
+    STATE_SOURCE_FAILED, /* a CredentialSource or CredentialLease whose last call failed */
+    STATE_NOT_REVOKED,   /* a CredentialLease whose revocation failed */
     STATE_RUNNING,       /* this and the following: an Execution */
     STATE_FAILED,
     STATE_TIMED_OUT,
@@ -37,6 +41,10 @@ static const char *const phases[STATE_COUNT] = {[STATE_READY] = "Succeeded",
                                                 [STATE_ABORTED] = "Aborted"};
 static const char *const site_statuses[STATE_COUNT] = {
     [STATE_READY] = "Ready", [STATE_NOT_READY] = "Unreachable", [STATE_NOT_JOINED] = "NotJoined"};
+static const char *const lease_states[STATE_COUNT] = {[STATE_READY] = "Issued",
+                                                      [STATE_NOT_READY] = "Pending",
+                                                      [STATE_SOURCE_FAILED] = "Failing",
+                                                      [STATE_NOT_REVOKED] = "RevocationFailed"};
 
 struct kind_count {
     char kind[40];
@@ -46,6 +54,7 @@ struct kind_count {
 };
 struct counts {
     uint64_t term; /* in which the count started */
+    size_t failing_source_count;
     size_t kind_count;
     struct kind_count kinds[KINDS_MAX];
 };
@@ -80,6 +89,7 @@ struct count {
     struct tt_arena *arena; /* holds one object */
     struct counts counts;
     struct object_states found;
+    struct tt_map *failing_sources; /* a set of names */
 };
 
 /* ---- counting ---- */
@@ -113,6 +123,19 @@ static enum state execution_state(struct tt_str phase)
     return STATE_RUNNING; /* it has no phase yet */
 }
 
+static enum state credential_state(yyjson_val *ready)
+{
+    struct tt_str reason = tt_json_get_str(ready, "reason");
+    if (tt_str_eq_c(reason, "RevocationFailed")) {
+        return STATE_NOT_REVOKED;
+    }
+    if (tt_str_eq_c(reason, "CheckFailed") || tt_str_eq_c(reason, "IssueFailed") ||
+        tt_str_eq_c(reason, "RenewalFailed")) {
+        return STATE_SOURCE_FAILED;
+    }
+    return ready_is_true(ready) ? STATE_READY : STATE_NOT_READY;
+}
+
 static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjson_val *root)
 {
     char missing[TT_MISSING_SIZE];
@@ -124,6 +147,9 @@ static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjs
     }
     if (tt_str_eq_c(label, "Site") && (reason.len == 0 || tt_str_eq_c(reason, "NotJoined"))) {
         return STATE_NOT_JOINED;
+    }
+    if (tt_str_eq_c(label, "CredentialSource") || tt_str_eq_c(label, "CredentialLease")) {
+        return credential_state(tt_condition_find(root, "Ready"));
     }
     if (tt_str_eq_c(label, "Pod")) {
         if (tt_str_eq_c(tt_json_get_str(tt_condition_find(root, "PodScheduled"), "reason"),
@@ -147,6 +173,20 @@ static int by_revision(const void *a, const void *b)
     return (x->revision > y->revision) - (x->revision < y->revision);
 }
 
+static bool has_failing_source(enum state state)
+{
+    return state == STATE_SOURCE_FAILED || state == STATE_NOT_REVOKED;
+}
+
+/* Records the source that `root`, a CredentialLease or CredentialSource, stands for. */
+static void add_failing_source(struct count *count, yyjson_val *root)
+{
+    struct tt_str name = tt_json_get_str(root, "spec.sourceName");
+    name = name.len > 0 ? name : tt_json_get_str(root, "metadata.name");
+    int r = tt_map_set(count->failing_sources, name, count, NULL);
+    TT_IGNORE(r); /* the count stops at FAILING_SOURCES_MAX */
+}
+
 static struct object_state read_state(struct count *count, const struct tt_kind *kind,
                                       struct tt_str label, const struct tt_item *item)
 {
@@ -158,7 +198,9 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
                 ? NULL
                 : bsearch(&object, collector->known.items, collector->known.count, sizeof object,
                           by_revision);
-        return known != NULL ? *known : object;
+        if (known == NULL || !has_failing_source(known->state)) { /* else its name is needed */
+            return known != NULL ? *known : object;
+        }
     }
     struct tt_str text;
     yyjson_doc *doc;
@@ -169,6 +211,9 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
         yyjson_val *ready = tt_condition_find(root, "Ready");
         uint64_t since_ms;
         object.state = state_of(kind, label, root);
+        if (has_failing_source(object.state)) {
+            add_failing_source(count, root);
+        }
         if (!ready_is_true(ready) &&
             tt_time_parse(tt_json_get_str(ready, "lastTransitionTime"), &since_ms)) {
             object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
@@ -241,6 +286,7 @@ static void count_all(struct tt_work *work)
     struct count count = {.collector = collector,
                           .version = version,
                           .arena = tt_arena_new(16 << 10, ARENA_MAX),
+                          .failing_sources = tt_map_new(FAILING_SOURCES_MAX, NULL),
                           .counts.term = collector->term};
     if (collector->kinds_generation != tt_kinds_generation(kinds)) {
         collector->kinds_generation = tt_kinds_generation(kinds);
@@ -253,6 +299,8 @@ static void count_all(struct tt_work *work)
         qsort(count.found.items, count.found.count, sizeof count.found.items[0], by_revision);
     }
     server_cost_metrics_update(collector->cost, version, &collector->is_cancelled);
+    count.counts.failing_source_count = tt_map_count(count.failing_sources);
+    tt_map_free(count.failing_sources);
     tt_cell_write(collector->counts, &count.counts);
     tt_arena_free(count.arena);
     tt_free(collector->known.items);
@@ -316,6 +364,10 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
     static const struct tt_metric sites = {"tutti_sites", "gauge", "Sites of this hub.", "status"};
     static const struct tt_metric unschedulable = {"tutti_unschedulable_pods", "gauge",
                                                    "Pods that fit on no node.", NULL};
+    static const struct tt_metric leases = {"tutti_credential_leases", "gauge", "CredentialLeases.",
+                                            "state"};
+    static const struct tt_metric sources = {"tutti_credential_sources_failing", "gauge",
+                                             "CredentialSources whose check or leases fail.", NULL};
     struct counts counts;
     tt_cell_read(collector->counts, &counts);
     if (counts.term == 0 || counts.term != leading_term(collector)) {
@@ -326,16 +378,20 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
         tt_metric_begin(buf, &by_kind[f]);
         for (size_t i = 0; i < counts.kind_count; i++) {
             const struct kind_count *row = &counts.kinds[i];
-            const uint64_t values[] = {row->total,
-                                       row->by_state[STATE_NOT_READY] +
-                                           row->by_state[STATE_NOT_JOINED] +
-                                           row->by_state[STATE_UNSCHEDULABLE],
-                                       tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
+            const uint64_t values[] = {
+                row->total,
+                row->by_state[STATE_NOT_READY] + row->by_state[STATE_NOT_JOINED] +
+                    row->by_state[STATE_SOURCE_FAILED] + row->by_state[STATE_NOT_REVOKED] +
+                    row->by_state[STATE_UNSCHEDULABLE],
+                tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
             tt_metric_write(buf, &by_kind[f], row->kind, values[f]);
         }
     }
     write_states(buf, &executions, row_of(&counts, TT_STR("Execution")), phases);
     write_states(buf, &sites, row_of(&counts, TT_STR("Site")), site_statuses);
+    write_states(buf, &leases, row_of(&counts, TT_STR("CredentialLease")), lease_states);
+    tt_metric_begin(buf, &sources);
+    tt_metric_write(buf, &sources, NULL, counts.failing_source_count);
     tt_metric_begin(buf, &unschedulable);
     tt_metric_write(buf, &unschedulable, NULL,
                     row_of(&counts, TT_STR("Pod"))->by_state[STATE_UNSCHEDULABLE]);

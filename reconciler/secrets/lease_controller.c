@@ -11,11 +11,10 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/secrets/credentials.h"
 
-#define FINALIZER TT_SECRETS_GROUP "/revoke"
-#define ISSUE     "issue credential"
-#define ACTIVATE  "activate credential"
-#define RENEW     "renew credential"
-#define REVOKE    "revoke credential"
+#define ISSUE    "issue credential"
+#define ACTIVATE "activate credential"
+#define RENEW    "renew credential"
+#define REVOKE   "revoke credential"
 enum { BLOCKED_POLL_MS = 5000, NAMESPACE_PART_MAX = 20 };
 
 struct lease_pass {
@@ -77,6 +76,9 @@ static int run(struct lease_pass *rec, const char *action, const char *failure, 
     }
     int64_t ttl_s = tt_credential_seconds(tt_view_str(&rec->view, "spec.ttl"));
     ttl_s = ttl_s > 0 ? ttl_s : tt_credential_seconds(tt_view_str(&rec->source, "spec.ttl"));
+    if (tt_json_get(rec->source.root, "spec.awsSts") != NULL && ttl_s < TT_STS_TTL_S_MIN) {
+        ttl_s = TT_STS_TTL_S_MIN;
+    }
     const struct credential_call call = {
         &rec->view, &rec->source, action, rec->object.doc,
         TT_JSON_BUILD(rec->object.doc,
@@ -243,6 +245,9 @@ static int maintain(struct lease_pass *rec, struct tt_err *err)
 static int finalize(struct lease_pass *rec, struct tt_err *err)
 {
     bool has_user = tt_view_str(&rec->view, "status.username").len > 0;
+    if (!tt_view_has_finalizer(&rec->view, TT_LEASE_FINALIZER)) { /* another finalizer keeps it */
+        return tt_effect_remove(rec->pass, &rec->view, CREDENTIAL_EFFECT, err);
+    }
     if (has_user && rec->is_database && !(last_was(rec, REVOKE) && rec->row.code == TT_OK)) {
         return run(rec, REVOKE, "RevocationFailed", err);
     }
@@ -251,7 +256,7 @@ static int finalize(struct lease_pass *rec, struct tt_err *err)
                       "the source no longer exists, so %.*s was not revoked",
                       TT_STR_ARG(username_of(rec)));
     }
-    int r = tt_pass_remove_finalizer(rec->pass, &rec->view, &rec->object, FINALIZER, err);
+    int r = tt_pass_remove_finalizer(rec->pass, &rec->view, &rec->object, TT_LEASE_FINALIZER, err);
     return r == TT_OK ? tt_effect_remove(rec->pass, &rec->view, CREDENTIAL_EFFECT, err) : r;
 }
 
@@ -299,7 +304,7 @@ static const struct tt_controller declaration = {
     .resource = {.group = TT_SECRETS_GROUP, .plural = "credentialleases"},
     .watches = {{TT_SECRETS_GROUP, "credentialsources", TT_ENQUEUE_ALL}},
     .reconcile_object = reconcile_lease,
-    .finalizer = FINALIZER,
+    .finalizer = TT_LEASE_FINALIZER,
 };
 
 struct tt_controller *tt_credential_lease_controller_new(void)

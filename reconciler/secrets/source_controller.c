@@ -17,7 +17,8 @@ static int count_lease(void *ctx, const struct tt_view *lease, struct tt_err *er
 {
     struct lease_count *leases = ctx;
     (void)err; /* cannot fail */
-    leases->count += tt_str_eq(tt_view_str(lease, "spec.sourceName"), leases->source);
+    leases->count += tt_str_eq(tt_view_str(lease, "spec.sourceName"), leases->source) &&
+                     tt_view_has_finalizer(lease, TT_LEASE_FINALIZER);
     return TT_OK;
 }
 

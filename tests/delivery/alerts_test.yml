@@ -107,3 +107,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod}
             exp_annotations: {summary: 2 Budgets of tutti-prod are spent.}
+  - name: a credential source keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'tutti_credential_sources_failing{job="tutti-prod", instance="s1"}', values: 2x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TuttiCredentialSourceFailing, exp_alerts: []}
+      - eval_time: 6m
+        alertname: TuttiCredentialSourceFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod}
+            exp_annotations: {summary: "2 CredentialSources of tutti-prod cannot issue, renew or revoke credentials."}

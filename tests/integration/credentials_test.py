@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Dynamic secrets against a real PostgreSQL, OpenSSL and moto, with leaders killed at each step.
+"""Dynamic secrets against a real PostgreSQL, OpenSSL and moto. See also credentials_long_test.py.
 
 There are no nodes: the test starts a pod by reading its Secret and reporting the pod as ready.
 """
 import base64
-import concurrent.futures
 import datetime
 import subprocess
 import sys
@@ -12,8 +11,8 @@ import tempfile
 import unittest
 
 from aws import Aws
-from cluster import HANG_S, SKIP, Cluster, Settings, run_tests, wait_for
-from postgres import ISSUER, Postgres, Proxy, skip_reason
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
+from postgres import ISSUER, Postgres, skip_reason
 
 API = "/apis/secrets.tutti.dev/v1"
 SOURCES = f"{API}/credentialsources"
@@ -21,7 +20,6 @@ MERGE = {"Content-Type": "application/merge-patch+json"}
 PREFIXES = {"credentialclaims": API, "credentialleases": API, "deployments": "/apis/apps/v1",
             "statefulsets": "/apis/apps/v1", "jobs": "/apis/batch/v1",
             "stacks": "/apis/infra.tutti.dev/v1"}  # fmt: skip
-EPOCH = "1970-01-02T00:00:00.000000Z"
 
 
 def condition(found, kind="Ready"):
@@ -145,6 +143,13 @@ class Base(unittest.TestCase):
         self.check_invariants()
         return self.secret("db")
 
+    def wait_metrics(self, *lines):
+        wait_for(str(lines), lambda: set(lines) <= set(self.metrics()), step_s=0.2)
+
+    def metrics(self):
+        with self.cluster.client() as client:
+            return client.call("GET", "/metrics").text.splitlines()
+
     def wait_revoked(self):
         wait_for("the revocation",
                  lambda: not self.items("credentialleases") and not self.db.users(self.ns),
@@ -181,28 +186,6 @@ class Credentials(Base):
             logs = log.read() + self.cluster.first[0].log() + str(self.items("events"))
         self.assertNotIn(secret["password"], logs)
 
-    def test_lease_is_renewed_on_request_and_revoked_when_it_expires(self):
-        self.database(maxTtl="2h")
-        self.request("credentialleases", "mine")
-        self.wait_reason("credentialleases", "mine", "Issued")
-        user = self.secret("mine")["username"]
-
-        def renew(ttl):
-            changed = self.patch("credentialleases", "mine", {"spec": {"ttl": ttl}})
-            return wait_for("the renewal", lambda: (
-                status := self.get("credentialleases", "mine")["status"]
-            )["observedGeneration"] == changed["metadata"]["generation"] and status)
-
-        status = renew("100h")
-        self.assertEqual(status["expireTime"], status["maxExpireTime"])
-        until = self.db.sql(f"SELECT extract(epoch FROM rolvaliduntil) FROM pg_roles "
-                            f"WHERE rolname = '{user}'")  # fmt: skip
-        self.assertEqual(float(until[0]),
-                         datetime.datetime.fromisoformat(status["expireTime"]).timestamp())
-        self.patch("credentialleases", "mine", {"spec": {"ttl": "3s"}})
-        self.wait_revoked()
-        wait_for("the Secret is deleted", lambda: not self.get("secrets", "mine"))
-
     def test_claim_renews_and_survives_an_outage_of_the_database(self):
         self.database(ttl="3s")
         secret = self.claim()
@@ -212,6 +195,8 @@ class Credentials(Base):
                           self.wait_reason("credentialclaims", "db", "RenewalFailed"))
             self.request("credentialclaims", "late")
             self.wait_reason("credentialclaims", "late", "NotIssued")
+            self.wait_metrics('tutti_credential_leases{state="Failing"} 2',
+                              "tutti_credential_sources_failing 1")  # fmt: skip
         finally:
             self.db.start()
         self.wait_reason("credentialclaims", "late", "Issued")
@@ -219,12 +204,6 @@ class Credentials(Base):
         self.delete("credentialsources", self.ns)
         self.wait_revoked()
         wait_for("the source is deleted", lambda: not self.get("credentialsources", self.ns))
-
-    def test_claim_rotates_before_the_maximum_lifetime(self):
-        self.database(ttl="6s", maxTtl="6s")
-        first = self.claim()
-        wait_for("the rotation", lambda: self.secret("db") != first, step_s=0.2)
-        self.delete("credentialsources", self.ns)
 
     def test_rotation_waits_for_unhealthy_consumers_and_old_pods(self):
         self.database()
@@ -285,6 +264,67 @@ class Credentials(Base):
         self.patch("credentialsources", self.ns, {"spec": {"namespaces": ["other"]}})
         self.wait_revoked()
 
+    def test_tenant_cannot_skip_or_prolong_a_revocation(self):
+        self.database()
+        bindings = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{self.ns}/rolebindings"
+        self.cluster.call("POST", bindings, {
+            "metadata": {"name": "tenant"}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
+            "subjects": [{"kind": "User", "name": "tenant"}]}, codes=(201,))
+        user, path = {"Impersonate-User": "tenant"}, self.path("credentialleases", "mine")
+        lease = {"metadata": {"name": "mine", "finalizers": ["example.com/hold"]},
+                 "spec": {"sourceName": self.ns},
+                 "status": {"username": "issuer", "maxExpireTime": "2100-01-01T00:00:00Z"}}
+        wait_for("the binding", lambda: self.cluster.call(
+            "POST", self.path("credentialleases"), lease, user, (201, 403))["kind"] != "Status")
+        self.wait_reason("credentialleases", "mine", "Issued")
+        self.assertTrue(self.db.accepts(self.secret("mine")))
+        self.cluster.call("PATCH", f"{path}/status", lease, {**MERGE, **user}, (403,))
+        removal = {"metadata": {"finalizers": None}}
+        self.assertIn("revokes the credential", self.cluster.call(
+            "PATCH", path, removal, {**MERGE, **user}, (403,))["message"])
+        self.cluster.call("PATCH", f"{path}?dryRun=All", removal, MERGE)
+        # The tenant's own finalizer neither repeats the revocation nor keeps the source.
+        self.delete("credentialleases", "mine")
+        wait_for("the revocation", lambda: self.get(
+            "credentialleases", "mine")["metadata"]["finalizers"] == ["example.com/hold"])
+        self.assertFalse(self.db.users(self.ns))
+
+        def calls():
+            return [line for line in self.metrics()
+                    if line.startswith('tutti_effect_duration_seconds_count{class="credentials"')]
+
+        wait_for("the calls have stopped", lambda: (before := calls()) and all(
+            calls() == before for _ in range(20)))
+        self.delete("credentialsources", self.ns)
+        wait_for("the source is deleted", lambda: not self.get("credentialsources", self.ns))
+        self.cluster.call("PATCH", path, removal, {**MERGE, **user})
+
+    def test_database_owner_cannot_keep_its_session(self):
+        self.database()
+        self.addCleanup(self.db.sql, "ALTER DATABASE shop RESET ALL")
+        for name, setting in (("a", "role = shop"), ("b", "default_transaction_read_only = on"),
+                              ("c", "local_preload_libraries = missing")):  # fmt: skip
+            self.request("credentialleases", name)
+            self.wait_reason("credentialleases", name, "Issued")
+            secret = self.secret(name)
+            hostile = f"BEGIN; ALTER DATABASE shop SET {setting}; COMMIT; SELECT pg_sleep(600)"
+            session = subprocess.Popen(self.db.command(self.db.login(secret), hostile),
+                                       stderr=subprocess.PIPE)  # fmt: skip
+            self.addCleanup(session.kill)
+            wait_for("the session", lambda: self.db.sql(
+                "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = 'shop'"))
+            self.delete("credentialleases", name)
+            wait_for("the end of the session", lambda: session.poll() is not None)
+            self.assertIn(b"terminating connection", session.communicate()[1])
+            if name == "c":  # the user cannot be dropped yet
+                self.wait_metrics('tutti_credential_leases{state="RevocationFailed"} 1',
+                                  "tutti_credential_sources_failing 1")  # fmt: skip
+                self.assertNotEqual(
+                    self.db.psql(self.db.login(secret, "postgres"), "SELECT 1").returncode, 0)
+                self.db.sql("ALTER DATABASE shop RESET ALL")
+            self.wait_revoked()
+            self.db.sql("ALTER DATABASE shop RESET ALL")
+
     def test_source_requires_permission_to_read_its_secret(self):
         rbac = "/apis/rbac.authorization.k8s.io/v1"
         meta = {"metadata": {"name": "sources"}}
@@ -312,43 +352,6 @@ class Credentials(Base):
         self.assertEqual(self.secret("issuer")["password"], ISSUER["password"])
         self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}", codes=(200, 202))
         self.wait_revoked()
-
-    def test_many_leases_expire_together(self):
-        count = 20 * Settings.rounds
-        self.database(self.db.port, maxLeasesPerNamespace=count)
-        for i in range(count):
-            self.request("credentialleases", f"l{i}")
-        wait_for("the users", lambda: len(self.db.users(self.ns)) == count, HANG_S, 0.5)
-        self.patch("credentialsources", self.ns, {"spec": {"ttl": "3s"}})
-        for i in range(count):
-            self.patch("credentialleases", f"l{i}", {"spec": {"renewTime": EPOCH}})
-        self.wait_revoked()
-
-    def test_stack_keeps_the_restart_and_rotate_waits_for_it(self):
-        self.database()
-        labels = {"app": "web"}
-        main = {"name": "main", "image": "none",
-                "envFrom": [{"secretRef": {"name": "${db.spec.secretName}"}}]}  # fmt: skip
-        self.create("stacks", "shop", spec={"resources": [
-            {"name": "db", "object": {
-                "apiVersion": "secrets.tutti.dev/v1", "kind": "CredentialClaim", "spec": {
-                    "sourceName": self.ns, "consumerRef": {"kind": "Deployment", "name": "web"}}}},
-            {"name": "web", "object": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {
-                "selector": {"matchLabels": labels},
-                "template": {"metadata": {"labels": labels}, "spec": {"containers": [main]}}}}}]})
-        wait_for("the Stack", lambda: self.start_pods() or condition(
-            self.get("stacks", "shop")).get("status") == "True")
-        old = self.secret("db")
-        self.cluster.ctl("rotate", "credentialclaim/db", "-n", self.ns, "--timeout=1s", code=7)
-        self.assertTrue(self.db.accepts(old))
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            old = self.finish_rotation(old)
-            command = pool.submit(self.cluster.ctl, "rotate", "credentialclaim/db", "-n", self.ns)
-            wait_for("the command", lambda: self.start_pods() or command.done())
-            self.assertIn("rotated", command.result())
-        self.assertFalse(self.db.accepts(old))
-        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 3)
-        self.cluster.ctl("drift", "-n", self.ns)
 
     def test_source_reports_what_is_wrong(self):
         self.source(ISSUER, postgres={"host": "127.0.0.1", "port": self.db.port, "database": "shop",
@@ -399,6 +402,13 @@ class Credentials(Base):
                              "eu-central-1/sts/aws4_request, Signature=0"})  # fmt: skip
         lease, = self.items("credentialleases")
         self.assertIn(f"assumed-role/uploads/{lease['status']['username']}", identity.body.decode())
+        for name, ttl, expected_s in (("short", "3s", 900), ("long", "12h", 3600)):
+            self.request("credentialleases", name, ttl=ttl)
+            self.wait_reason("credentialleases", name, "Issued")
+            status = self.get("credentialleases", name)["status"]
+            start, end = (datetime.datetime.fromisoformat(status[field])
+                          for field in ("issueTime", "expireTime"))  # fmt: skip
+            self.assertEqual((end - start).total_seconds(), expected_s)
         self.cluster.call("PATCH", f"{SOURCES}/{self.ns}", {"spec": {"ttl": "2h"}}, MERGE, (422,))
 
     def test_annotated_workload_restarts_when_data_changes(self):
@@ -428,59 +438,6 @@ class Credentials(Base):
         self.assertEqual(generations(), [1, 2, 2])
         self.create("configmaps", "settings", data={"a": "2"})
         wait_for("a restart", lambda: generations() == [1, 3, 3])
-
-
-class KilledLeader(Base):
-    @classmethod
-    def setUpClass(cls):
-        cls.db = cls.enterClassContext(Postgres())
-        cls.proxy = Proxy(cls.db.port)
-        cls.cluster = cls.enterClassContext(Cluster())
-
-    def kill_leader(self):
-        leader = self.cluster.leader()
-        leader.kill()
-        self.check_invariants()
-        leader.start(wait=True)
-
-    def kill_at(self, *steps):
-        """Yields once the first trap is set, and then kills the leader at each step in turn."""
-        sprung = self.proxy.trap(*steps[0])
-        yield
-        for step, following in zip(steps, (*steps[1:], None)):
-            wait_for(str(step), lambda: self.start_pods() or sprung.is_set(), step_s=0.1)
-            sprung = following and self.proxy.trap(*following)
-            self.kill_leader()
-
-    def test_at_each_statement(self):
-        self.database(self.proxy.port)
-        for _ in self.kill_at(("CREATE ROLE", False), ("CREATE ROLE", True), ("COMMIT", True),
-                              ("VALID UNTIL", True)):  # fmt: skip
-            self.request("credentialclaims", "db")
-        old = self.secret("db")
-        self.consumer()
-        for _ in self.kill_at(("COMMIT", True), ("NOLOGIN", False), ("NOLOGIN", True),
-                              ("REASSIGN OWNED", True), ("DROP ROLE", True)):  # fmt: skip
-            self.rotate(1)
-        self.finish_rotation(old)
-        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 2)
-
-    def test_at_each_step_of_a_rotation(self):
-        self.database()
-        old = self.claim()
-        self.consumer()
-        first = set(self.running)
-        self.rotate(1)
-        for step, reached in (
-            ("the new lease", lambda: len(self.items("credentialleases")) == 2),
-            ("the new Secret", lambda: self.secret("db") != old),
-            ("the new pod", lambda: self.pods() - first),
-            ("the old pod's end", lambda: self.start_pods() or not self.pods() & first),
-        ):
-            wait_for(step, reached, step_s=0.002)
-            self.kill_leader()
-        self.finish_rotation(old)
-        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 2)
 
 
 if __name__ == "__main__":

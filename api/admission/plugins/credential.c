@@ -1,8 +1,9 @@
 /* Rejects a CredentialClaim or CredentialLease whose source is not granted to its namespace, and a
  * lease beyond the namespace's limit. The lease controller enforces both too, because a source can
- * be created or changed later. */
+ * be created or changed later. Also protects the finalizer that revokes a lease's credential. */
 #include "model/kinds/secrets/credential.h"
 #include "api/admission/plugin.h"
+#include "model/object/deletion.h"
 
 struct lease_count {
     struct tt_str needle; /* the stored form of spec.sourceName */
@@ -36,6 +37,29 @@ static int check_limit(struct tt_admission *admission, const struct tt_object *l
                    admission_title(lease, admission->arena), TT_STR_ARG(name));
 }
 
+/* Rejects the removal of a lease's finalizer unless the user may update the source. The credential
+ * would stay valid without a lease, beyond the source's grant and limit. */
+static int check_finalizer(struct tt_admission *admission, const struct tt_object *lease,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    const struct tt_rbac_request update = {.verb = TT_STR("update"),
+                                           .group = TT_STR(TT_SECRETS_GROUP),
+                                           .resource = TT_STR("credentialsources"),
+                                           .subresource = TT_STR(""),
+                                           .ns = TT_STR(""),
+                                           .name =
+                                               tt_json_mut_get_text(old->root, "spec.sourceName")};
+    if (!tt_object_has_finalizer(old, TT_STR(TT_LEASE_FINALIZER)) ||
+        tt_object_has_finalizer(lease, TT_STR(TT_LEASE_FINALIZER)) ||
+        (admission->subject != NULL && tt_admission_allows(admission, &update))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: the finalizer " TT_LEASE_FINALIZER " revokes the credential; "
+                   "removing it requires permission to update CredentialSource %.*s",
+                   admission_title(lease, admission->arena), TT_STR_ARG(update.name));
+}
+
 static int request_update(struct tt_admission *admission, struct tt_object *object,
                           const struct tt_object *old, struct tt_err *err)
 {
@@ -44,11 +68,12 @@ static int request_update(struct tt_admission *admission, struct tt_object *obje
                                       tt_json_mut_get_text(object->root, "spec.sourceName")};
     struct tt_str ns = tt_object_namespace(object);
     yyjson_val *source = NULL;
-    if (admission_key(admission, &ref).len == 0 ||
+    int r = old != NULL ? check_finalizer(admission, object, old, err) : TT_OK;
+    if (r != TT_OK || admission_key(admission, &ref).len == 0 ||
         (old != NULL && tt_str_eq(ref.name, tt_json_mut_get_text(old->root, "spec.sourceName")))) {
-        return TT_OK;
+        return r;
     }
-    int r = admission_find(admission, &ref, &source, err);
+    r = admission_find(admission, &ref, &source, err);
     if (r != TT_OK || source == NULL) {
         return r;
     }

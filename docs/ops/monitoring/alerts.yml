@@ -98,6 +98,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} sites of {{ $labels.job }} have stopped sending heartbeats."
+      - alert: TuttiCredentialSourceFailing
+        expr: max by (job) (tutti_credential_sources_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} CredentialSources of {{ $labels.job }} cannot issue, renew or revoke credentials."
       - alert: TuttiAutoscalerFailing
         expr: max by (job) (tutti_horizontalpodautoscalers{state="Failing"}) > 0
         for: 15m

@@ -8,7 +8,6 @@
 enum {
     TTL_S_MIN = 3,
     DAY_S = 86400,
-    STS_TTL_S_MIN = 900,  /* AWS's minimum */
     STS_TTL_S_MAX = 3600, /* a session cannot be revoked */
     IDENTIFIER_MAX = 63,  /* PostgreSQL truncates longer names */
     NAMES_MAX = 32,
@@ -107,7 +106,7 @@ static void validate_source(struct rule_check *ctx, yyjson_mut_val *val,
     } else if (has(val, "maxTtl") && seconds_of(val, "maxTtl") < ttl_s) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "maxTtl", "Invalid value: must be at least ttl");
     }
-    if (has(val, "awsSts") && (ttl_s < STS_TTL_S_MIN || ttl_s > STS_TTL_S_MAX)) {
+    if (has(val, "awsSts") && (ttl_s < TT_STS_TTL_S_MIN || ttl_s > STS_TTL_S_MAX)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "ttl",
                    "Invalid value: must be between 15m and 1h for awsSts");
     }

@@ -13,6 +13,9 @@
 #include "lib/json/json.h"
 
 #define TT_SECRETS_GROUP "secrets.tutti.dev"
+/* Keeps a deleted lease until its credential is revoked. */
+#define TT_LEASE_FINALIZER TT_SECRETS_GROUP "/revoke"
+enum { TT_STS_TTL_S_MIN = 900 }; /* AWS's minimum */
 
 /* Reports whether the CredentialSource `source` allows claims from the namespace `ns`. */
 bool tt_credential_source_grants(yyjson_val *source, struct tt_str ns);

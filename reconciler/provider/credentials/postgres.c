@@ -97,13 +97,18 @@ static void disown(struct pq *pq, const struct user *user)
     pq_run(pq, "REASSIGN OWNED BY %s TO %s; DROP OWNED BY %s", user->id, user->owner_id, user->id);
 }
 
-static void drop(struct pq *pq, const struct user *user)
+static void lock_out(struct pq *pq, const struct user *user)
 {
     /* A session can lock its own role and so block NOLOGIN. */
     pq_run(pq, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s",
            user->literal);
     pq_run(pq, "ALTER ROLE %s NOLOGIN", user->id);
     terminate_sessions(pq, user);
+}
+
+static void drop(struct pq *pq, const struct user *user)
+{
+    lock_out(pq, user);
     disown(pq, user);
     for (int i = 0; i < DATABASES_MAX; i++) { /* DROP OWNED covers only one database */
         struct pq other;
@@ -121,6 +126,19 @@ static void drop(struct pq *pq, const struct user *user)
         pq->code = other.code;
     }
     pq_run(pq, "DROP ROLE %s", user->id);
+}
+
+/* Locks the user out through the database "postgres", after a failed revocation. A user that owns
+ * the source's database can keep the administrator from connecting to it. */
+static void lock_out_elsewhere(struct issuer_job *job)
+{
+    struct tt_str name = tt_json_get_str(job->input, "username");
+    struct tt_err ignored; /* the revocation reports its own error and is retried */
+    struct pq pq;
+    tt_err_init(&ignored);
+    pq_open(&pq, job, "postgres", &ignored);
+    lock_out(&pq, &(struct user){.id = pq_identifier(&pq, name), .literal = pq_literal(&pq, name)});
+    pq_close(&pq);
 }
 
 /* Runs an action on a user. Returns false if a renewal found that it does not exist. */
@@ -162,6 +180,9 @@ int issuer_run_postgres(struct issuer_job *job, struct tt_err *err)
         is_found = act(&pq, &user);
     }
     pq_close(&pq);
+    if (pq.code != TT_OK && tt_str_eq_c(job->action, "revoke credential")) {
+        lock_out_elsewhere(job);
+    }
     if (pq.code == TT_OK && !is_found) {
         job->result = TT_STR("{\"gone\":true}");
         return TT_OK;

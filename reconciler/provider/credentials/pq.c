@@ -15,8 +15,11 @@
 #define LIBRARY    "libpq.so.5" /* from the libpq5 package */
 #define SYSTEM_CAS "/etc/ssl/certs/ca-certificates.crt"
 #define NO_FILE    "/nonexistent"
-/* The search path keeps users' functions out of the administrator's statements. */
-#define OPTIONS "-c search_path=pg_catalog,pg_temp -c statement_timeout=10s -c lock_timeout=3s"
+/* These override the database's defaults, which its owner can set. The search path keeps users'
+ * functions out of the administrator's statements. */
+#define OPTIONS                                                                                    \
+    "-c search_path=pg_catalog,pg_temp -c statement_timeout=10s -c lock_timeout=3s -c role=none "  \
+    "-c default_transaction_read_only=off"
 enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64 };
 
 static void fail(struct pq *pq, int code, const char *message)

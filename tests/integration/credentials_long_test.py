@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""The slow tests of dynamic secrets: expiry, Stacks, and leaders that are killed at each step."""
+import concurrent.futures
+import datetime
+import sys
+
+from cluster import HANG_S, SKIP, Cluster, Settings, run_tests, wait_for
+from credentials_test import Base, condition
+from postgres import Postgres, Proxy, skip_reason
+
+EPOCH = "1970-01-02T00:00:00.000000Z"
+
+
+class Lifetimes(Base):
+    @classmethod
+    def setUpClass(cls):
+        cls.db = cls.enterClassContext(Postgres())
+        cls.cluster = cls.enterClassContext(Cluster(1))
+
+    def test_lease_is_renewed_on_request_and_revoked_when_it_expires(self):
+        self.database(maxTtl="2h")
+        self.request("credentialleases", "mine")
+        self.wait_reason("credentialleases", "mine", "Issued")
+        user = self.secret("mine")["username"]
+
+        def renew(ttl):
+            changed = self.patch("credentialleases", "mine", {"spec": {"ttl": ttl}})
+            return wait_for("the renewal", lambda: (
+                status := self.get("credentialleases", "mine")["status"]
+            )["observedGeneration"] == changed["metadata"]["generation"] and status)
+
+        status = renew("100h")
+        self.assertEqual(status["expireTime"], status["maxExpireTime"])
+        until = self.db.sql(f"SELECT extract(epoch FROM rolvaliduntil) FROM pg_roles "
+                            f"WHERE rolname = '{user}'")  # fmt: skip
+        self.assertEqual(float(until[0]),
+                         datetime.datetime.fromisoformat(status["expireTime"]).timestamp())
+        self.patch("credentialleases", "mine", {"spec": {"ttl": "3s"}})
+        self.wait_revoked()
+        wait_for("the Secret is deleted", lambda: not self.get("secrets", "mine"))
+
+    def test_claim_rotates_before_the_maximum_lifetime(self):
+        self.database(ttl="6s", maxTtl="6s")
+        first = self.claim()
+        wait_for("the rotation", lambda: self.secret("db") != first, step_s=0.2)
+        self.delete("credentialsources", self.ns)
+
+    def test_many_leases_expire_together(self):
+        count = 20 * Settings.rounds
+        self.database(self.db.port, maxLeasesPerNamespace=count)
+        for i in range(count):
+            self.request("credentialleases", f"l{i}")
+        wait_for("the users", lambda: len(self.db.users(self.ns)) == count, HANG_S, 0.5)
+        self.patch("credentialsources", self.ns, {"spec": {"ttl": "3s"}})
+        for i in range(count):
+            self.patch("credentialleases", f"l{i}", {"spec": {"renewTime": EPOCH}})
+        self.wait_revoked()
+
+    def test_stack_keeps_the_restart_and_rotate_waits_for_it(self):
+        self.database()
+        labels = {"app": "web"}
+        main = {"name": "main", "image": "none",
+                "envFrom": [{"secretRef": {"name": "${db.spec.secretName}"}}]}  # fmt: skip
+        self.create("stacks", "shop", spec={"resources": [
+            {"name": "db", "object": {
+                "apiVersion": "secrets.tutti.dev/v1", "kind": "CredentialClaim", "spec": {
+                    "sourceName": self.ns, "consumerRef": {"kind": "Deployment", "name": "web"}}}},
+            {"name": "web", "object": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {
+                "selector": {"matchLabels": labels},
+                "template": {"metadata": {"labels": labels}, "spec": {"containers": [main]}}}}}]})
+        wait_for("the Stack", lambda: self.start_pods() or condition(
+            self.get("stacks", "shop")).get("status") == "True")
+        old = self.secret("db")
+        self.cluster.ctl("rotate", "credentialclaim/db", "-n", self.ns, "--timeout=1s", code=7)
+        self.assertTrue(self.db.accepts(old))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            old = self.finish_rotation(old)
+            command = pool.submit(self.cluster.ctl, "rotate", "credentialclaim/db", "-n", self.ns)
+            wait_for("the command", lambda: self.start_pods() or command.done())
+            self.assertIn("rotated", command.result())
+        self.assertFalse(self.db.accepts(old))
+        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 3)
+        self.cluster.ctl("drift", "-n", self.ns)
+
+
+class KilledLeader(Base):
+    @classmethod
+    def setUpClass(cls):
+        cls.db = cls.enterClassContext(Postgres())
+        cls.proxy = Proxy(cls.db.port)
+        cls.cluster = cls.enterClassContext(Cluster())
+
+    def kill_leader(self):
+        leader = self.cluster.leader()
+        leader.kill()
+        self.check_invariants()
+        leader.start(wait=True)
+
+    def kill_at(self, *steps):
+        """Yields once the first trap is set, and then kills the leader at each step in turn."""
+        sprung = self.proxy.trap(*steps[0])
+        yield
+        for step, following in zip(steps, (*steps[1:], None)):
+            wait_for(str(step), lambda: self.start_pods() or sprung.is_set(), step_s=0.1)
+            sprung = following and self.proxy.trap(*following)
+            self.kill_leader()
+
+    def test_at_each_statement(self):
+        self.database(self.proxy.port)
+        for _ in self.kill_at(("CREATE ROLE", False), ("CREATE ROLE", True), ("COMMIT", True),
+                              ("VALID UNTIL", True)):  # fmt: skip
+            self.request("credentialclaims", "db")
+        old = self.secret("db")
+        self.consumer()
+        for _ in self.kill_at(("COMMIT", True), ("NOLOGIN", False), ("NOLOGIN", True),
+                              ("REASSIGN OWNED", True), ("DROP ROLE", True)):  # fmt: skip
+            self.rotate(1)
+        self.finish_rotation(old)
+        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 2)
+
+    def test_at_each_step_of_a_rotation(self):
+        self.database()
+        old = self.claim()
+        self.consumer()
+        first = set(self.running)
+        self.rotate(1)
+        for step, reached in (
+            ("the new lease", lambda: len(self.items("credentialleases")) == 2),
+            ("the new Secret", lambda: self.secret("db") != old),
+            ("the new pod", lambda: self.pods() - first),
+            ("the old pod's end", lambda: self.start_pods() or not self.pods() & first),
+        ):
+            wait_for(step, reached, step_s=0.002)
+            self.kill_leader()
+        self.finish_rotation(old)
+        self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 2)
+
+
+if __name__ == "__main__":
+    if skip_reason():
+        print(f"skipped: {skip_reason()}")
+        sys.exit(SKIP)
+    run_tests(__doc__)
