@@ -57,6 +57,9 @@ struct tt_audit_report {
 };
 /* Returns "users", "system" or "overflow". */
 const char *tt_audit_chain_name(enum tt_audit_chain chain);
+/* Parses a checkpoint: "COUNT:HASH" for each chain, separated by commas. */
+bool tt_audit_checkpoint_parse(struct tt_str text,
+                               struct tt_audit_head heads[TT_AUDIT_CHAIN_COUNT]) TT_MUST_USE;
 /* Hashes every retained record and compares the chains with their heads in the replicated state.
  * `expected` is NULL, or one head per chain from an old report (count 0: none), which the chains
  * must still contain. An edited, truncated or reordered log is a problem in the report, not an

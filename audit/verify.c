@@ -160,6 +160,20 @@ static void verify_chain(struct verifier *v)
     }
 }
 
+bool tt_audit_checkpoint_parse(struct tt_str text, struct tt_audit_head heads[TT_AUDIT_CHAIN_COUNT])
+{
+    for (size_t i = 0; i < TT_AUDIT_CHAIN_COUNT; i++) {
+        struct tt_str hash, count;
+        if (text.len == 0 || !tt_str_cut(&text, ',', &hash) || !tt_str_cut(&hash, ':', &count) ||
+            !tt_str_to_u64(count, &heads[i].count) ||
+            (heads[i].count > 0 &&
+             tt_hex_decode(hash, heads[i].hash, TT_AUDIT_HASH_SIZE) != TT_AUDIT_HASH_SIZE)) {
+            return false;
+        }
+    }
+    return text.len == 0;
+}
+
 int tt_audit_verify(struct tt_audit_log *log, const struct tt_audit_head *expected,
                     struct tt_audit_report *ret_report, struct tt_err *err)
 {

@@ -11,6 +11,7 @@
  * missing stack. */
 #include "api/routes/features.h"
 #include "api/serve/audit/audit.h"
+#include "model/audit/secrets.h"
 
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/stack.h"
@@ -56,7 +57,7 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
                     struct tt_str *ret_text)
 {
     const struct planning *planning = ctx;
-    api_audit_secret_read(planning->rq, item->key);
+    api_audit_secret_read(planning->rq, item->key, TT_STR(""));
     return tt_item_text(item, planning->rq->worker->api->config.sealer, arena, ret_text, NULL) ==
            TT_OK;
 }
@@ -156,6 +157,31 @@ static yyjson_val *plan_of(struct tt_arena *arena, const struct tt_preview_item 
                : NULL;
 }
 
+static void on_preview_secret(void *ctx, struct tt_str ns, struct tt_str name)
+{
+    const struct planning *planning = ctx;
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ns, name};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX + 1);
+    if (tt_key_object(&key, &ref, NULL) == TT_OK &&
+        tt_version_get(planning->admission.version, tt_buf_view(&key)) != NULL) {
+        api_audit_secret_read(planning->rq, tt_buf_view(&key), TT_STR("passed to a provider"));
+    }
+}
+
+/* Notes the Secrets that the provider will receive for `item`, a preview in the namespace `ns`. */
+static int audit_preview(void *ctx, const struct tt_preview_item *item, struct tt_str ns,
+                         struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(PLAN_CHUNK, PLAN_MEMORY_MAX);
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(arena, item->request, &doc, err);
+    if (r == TT_OK) {
+        tt_request_secrets(yyjson_doc_get_root(doc), ns, on_preview_secret, ctx);
+    }
+    return r;
+}
+
 /* Returns the result of the change's preview from an earlier round, or adds the preview. */
 static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val **ret_plan,
                        struct tt_err *err)
@@ -184,9 +210,11 @@ static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val
     }
     item = pending->preview->last;
     int r = previewer ? previewer->add(previewer, pending->preview, &subject, err) : TT_OK;
-    return r || pending->preview->last == item
-               ? r
-               : tt_map_set(pending->items, tt_buf_view(&key), pending->preview->last, err);
+    if (r || pending->preview->last == item) {
+        return r;
+    }
+    r = audit_preview(ctx, pending->preview->last, ref->ns, err);
+    return r ? r : tt_map_set(pending->items, tt_buf_view(&key), pending->preview->last, err);
 }
 
 static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_err *err)
@@ -297,8 +325,9 @@ static void cleanup(struct api_request *rq)
     }
 }
 
-static int submit_preview(struct api_request *rq, struct pending *pending, struct tt_err *err)
+static int submit_preview(struct api_request *rq, struct tt_err *err)
 {
+    struct pending *pending = rq->op;
     struct tt_previewer *previewer = rq->worker->api->config.previewer;
     struct tt_preview *preview = pending->preview;
     struct tt_str user = rq->subject.actor;
@@ -366,7 +395,10 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
         r = api_no_memory(err);
     }
     if (!r && pending->preview->first) {
-        return submit_preview(rq, pending, err);
+        /* A provider may send a Secret elsewhere, whether or not the plan is returned. */
+        return rq->lacks_record    ? api_no_memory(err)
+               : rq->audit != NULL ? api_audit_commit(rq, NULL, submit_preview, err)
+                                   : submit_preview(rq, err);
     }
     return r ? r : respond(rq, plan, err);
 }

@@ -196,7 +196,7 @@ static int load_credentials(struct source_pass *run, struct tt_str name, struct 
     if (r != TT_OK) {
         return r;
     }
-    tt_pass_audit_secret(run->pass, ref.ns, name, TT_STR(""));
+    tt_pass_audit_secret(run->pass, ref.ns, name, run->identity.deputy->subject.user);
     web->ca_pem = secret_value(run, &secret, "ca.crt");
     web->user = secret_value(run, &secret, "username");
     web->secret = secret_value(run, &secret, web->user.len > 0 ? "password" : "token");

@@ -1,5 +1,6 @@
-/* Fuzzes the audit log's decoders: the input is read as a segment, as a record and as the events of
- * a transaction. A decoded record must encode to one that decodes again. */
+/* Fuzzes the audit log's decoders: the input is read as a segment, as a record, as a checkpoint and
+ * as the events of a transaction. A decoded record must encode to one that decodes again. */
+#include "audit/reader.h"
 #include "audit/segment.h"
 #include "store/store.h"
 
@@ -34,6 +35,8 @@ static void apply_events(struct tt_str events)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct tt_str rest = tt_str((const char *)data, size), records, record;
+    struct tt_audit_head heads[TT_AUDIT_CHAIN_COUNT] = {{0}};
+    TT_IGNORE(tt_audit_checkpoint_parse(rest, heads));
     check_record(rest);
     apply_events(rest);
     TT_AUTO(audit_codec) codec = audit_codec_new();

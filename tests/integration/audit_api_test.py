@@ -98,6 +98,43 @@ class Audit(unittest.TestCase):
         self.assertEqual(self.records("--user", "ann", "--until", "2001-01-01"), [])
         self.assertEqual(self.records("--user", "ann", "--since", "2999-01-01"), [])
 
+    def test_rejected_json_patch_is_a_read(self):
+        copy = [{"op": "copy", "from": "/data/password", "path": "/type"},
+                {"op": "copy", "from": "/data/password", "path": "/metadata/name"}]
+        for patch in (copy[:1], copy[1:]):
+            response = self.send("PATCH", f"{self.core}/secrets/db?dryRun=All", patch, "ann",
+                                 {"Content-Type": "application/json-patch+json"})
+            self.assertIn(response.code, (400, 422))
+        reads = self.records("secret/db", "--user", "ann", "--verb", "get")
+        self.assertEqual([r["detail"] for r in reads], ["JSON Patch"] * 2)
+
+    def test_node_reads_are_recorded(self):
+        self.cluster.issue("agent", "n1")
+        container = {"name": "c", "image": "c:1", "envFrom": [{"secretRef": {"name": "db"}}]}
+        wait_for("the pod", lambda: self.send("POST", f"{self.core}/pods", named(
+            "p", spec={"nodeName": "n1", "containers": [container]})).code in (201, 409))
+        wait_for("the node's read",
+                 lambda: self.send("GET", f"{self.core}/secrets/db", user="n1").code == 200)
+        reads = self.records("secret/db", "--user", "system:node:n1")
+        self.assertIn(("get", "Allowed"), [(r["verb"], r["outcome"]) for r in reads])
+
+    def test_plan_reads_are_recorded(self):
+        secret = {"apiVersion": "v1", "kind": "Secret", **named("db", stringData={"a": "b"})}
+        self.call("POST", "/tutti/v1/plan", {"namespace": self.ns, "objects": [secret]}, "ann")
+        self.assertEqual([(r["verb"], r["detail"]) for r in self.records("secret/db", "-u", "ann")],
+                         [("get", "/tutti/v1/plan")])
+
+    def test_effect_reads_are_recorded(self):
+        self.call("POST", f"{self.core}/secrets",
+                  named("key", stringData={"keyname": "k", "secret": ENCODED}))
+        spec = {"zone": "example.test", "name": "a", "type": "A", "values": ["10.0.0.1"],
+                "server": "127.0.0.1:9", "tsigSecretRef": {"name": "key"}}
+        self.call("POST", f"/apis/dns.tutti.dev/v1/namespaces/{self.ns}/dnsrecordsets",
+                  named("a", spec=spec))
+        wait_for("the read", lambda: f"{self.ns}/a" in [
+            r.get("reconciled") for r in self.records("secret/key", "--verb", "get")])
+        self.assert_no_value()
+
     def test_stack_reads_and_writes_on_behalf_of_its_author(self):
         copy = {"apiVersion": "v1", "kind": "Secret", "metadata": {},
                 "data": {"p": "${source.data.q}"}, "stringData": {"q": VALUE}}

@@ -110,6 +110,9 @@ class Faults(MembershipTest):
                     for path, content in files.items():
                         path.write_bytes(content)
                     self.assertIn(next(iter(files)).name, " ".join(problems(server)))
+                    output = cluster.ctl("audit", "verify", code=9)
+                    self.assertIn("s1: DAMAGED", output)
+                    self.assertNotIn("Checkpoint", output)
                     server.kill()
                     server.start(wait=True)
                     self.assertNotEqual(problems(server), [])

@@ -150,6 +150,10 @@ class StatesTasksTest(StatesCase):
         made = json.loads(call("http-post", self.api, Method="POST", RequestBody=body)["output"])
         self.assertEqual(made["StatusCode"], 201)
         self.assertEqual(made["ResponseBody"]["data"], {"by": "a workflow"})
+        created, = self.audit("statemachine/http-post", "--verb", "create")
+        self.assertEqual(created["api"], "stepfunctions")
+        self.assertIn(created["user"],
+                      [r.get("onBehalfOf") for r in self.audit("secret/api", "--verb", "get")])
         query = {"fieldSelector": "metadata.name=made"}
         found = json.loads(
             call("http-get", self.api, Method="GET", QueryParameters=query)["output"]
@@ -160,6 +164,9 @@ class StatesTasksTest(StatesCase):
         for host in ("other.example.org", f"{self.api}@other.example.org", "example.com"):
             self.assertEqual(call("http-other", host, Method="GET")["error"], "States.Permissions")
             self.states.good("DeleteStateMachine", stateMachineArn=self.machine_arn("http-other"))
+
+    def audit(self, *args):
+        return json.loads(self.cluster.ctl("audit", *args, "-o", "json"))["items"]
 
     def test_functions_are_called_at_their_endpoints(self):
         path = "/apis/workflow.tutti.dev/v1/namespaces/default/functions"

@@ -313,6 +313,18 @@ class Providers(ProvidersTest):
                     self.assertNotIn(SECRET.encode(), stored.read(), name)
         self.remove(path)
 
+    def test_secrets_of_previews_are_audited(self):
+        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "previewed"}, "stringData": {"word": SECRET}},
+            codes=(201,))  # fmt: skip
+        action, _ = self.plan("FixtureFile", "previewed", {"name": "previewed", "content": "open"},
+                              argumentSecrets=[{"argument": "secret", "secret": "previewed",
+                                                "key": "word"}])  # fmt: skip
+        self.assertEqual(action, "create")
+        for name in ("previewed", "hidden"):  # of the argument and of the Provider
+            self.assertRegex(self.cluster.ctl("audit", f"secret/{name}", "--user", "admin"),
+                             "admin +get .*passed to a provider")
+
     def test_resource_is_deleted_after_its_secret(self):
         secrets = "/api/v1/namespaces/default/secrets"
         self.cluster.call("POST", secrets, {

@@ -1,12 +1,18 @@
 /* Declares the audit routes. Each waits for a read barrier, so that it sees every committed record
- * and the current roles. The pool also serves snapshots, so a worker runs few jobs at a time, and
- * one caller only half of them. */
+ * and the current roles. A search can read the whole log, so jobs have their own threads, at a low
+ * priority. A worker accepts few jobs at a time, and only half of them from one tenant. */
 #include "api/routes/audit/job.h"
 
 #include "api/routes/features.h"
 #include "api/serve/audit/audit.h"
+#include "api/serve/audit/event.h"
 
-enum { JOBS_MAX = 4 };
+enum { JOBS_MAX = 4, THREADS = 2, NICE = 5 };
+
+struct jobs {
+    struct tt_list running;
+    struct tt_pool *pool; /* owned; NULL until the first job */
+};
 
 bool audit_allows(struct api_request *rq, const char *verb, const struct tt_object_ref *ref)
 {
@@ -82,29 +88,33 @@ static int check_capacity(const struct tt_list *jobs, uint64_t account, struct t
 
 int audit_job_start(struct api_request *rq, struct audit_job *job, struct tt_err *err)
 {
-    struct tt_list *jobs = api_state(rq->worker, &api_audit_feature);
+    struct jobs *jobs = api_state(rq->worker, &api_audit_feature);
     job->item = (struct tt_work){
         .work = on_work, .done = on_done, .reply = tt_loop_mailbox(rq->worker->loop)};
     job->worker = rq->worker;
     job->rq = rq;
-    job->account = tt_str_hash(rq->subject.impersonator.len > 0 ? rq->subject.impersonator
-                                                                : rq->subject.actor);
+    const struct tt_audit_event caller = api_audit_event(rq, NULL);
+    char tenant[TT_AUDIT_TENANT_SIZE];
+    job->account = tt_str_hash(tt_audit_tenant(&caller, tenant));
     tt_err_init(&job->err);
-    int r = check_capacity(jobs, job->account, err);
+    int r = check_capacity(&jobs->running, job->account, err);
     if (r == TT_OK &&
         (rq->worker->api->config.audit_log == NULL || !api_audit_is_enabled(rq->worker))) {
         r = TT_FAIL(err, TT_ENOTFOUND,
                     "this cluster has no audit log yet: upgrade all servers and run \"tuttictl "
                     "cluster finalize-upgrade\"");
     }
-    if (r == TT_OK && tt_pool_submit(rq->worker->api->config.pool, &job->item) != TT_OK) {
+    if (r == TT_OK && jobs->pool == NULL) {
+        jobs->pool = tt_pool_new(THREADS, NICE, JOBS_MAX);
+    }
+    if (r == TT_OK && tt_pool_submit(jobs->pool, &job->item) != TT_OK) {
         r = TT_FAIL(err, TT_EBUSY, "the server is too busy to read the audit log");
     }
     if (r != TT_OK) {
         job_free(job);
         return r;
     }
-    tt_list_push_back(jobs, &job->link);
+    tt_list_push_back(&jobs->running, &job->link);
     api_worker_hold(rq->worker);
     rq->op = job;
     rq->cleanup = on_disconnect;
@@ -114,10 +124,19 @@ int audit_job_start(struct api_request *rq, struct audit_job *job, struct tt_err
 static int open_jobs(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {
     (void)worker, (void)err;
-    struct tt_list *jobs = TT_NEW(struct tt_list);
-    tt_list_init(jobs);
+    struct jobs *jobs = TT_NEW(struct jobs);
+    tt_list_init(&jobs->running);
     *ret_state = jobs;
     return TT_OK;
+}
+
+static void free_jobs(void *state)
+{
+    struct jobs *jobs = state;
+    if (jobs != NULL && jobs->pool != NULL) {
+        tt_pool_free(jobs->pool);
+    }
+    tt_free(jobs);
 }
 
 static int handle(struct api_request *rq, struct tt_err *err)
@@ -135,4 +154,4 @@ static const struct api_route routes[] = {
     {"/tutti/v1/history", TT_HTTP_GET, TT_ACCESS_AUTHENTICATED, handle},
 };
 const struct api_feature api_audit_feature = {
-    .name = "audit", API_ROUTES(routes), .open = open_jobs, .free = tt_free};
+    .name = "audit", API_ROUTES(routes), .open = open_jobs, .free = free_jobs};

@@ -13,21 +13,6 @@ struct verification {
     struct tt_audit_report report;
 };
 
-/* Parses "COUNT:HASH" for each chain, separated by commas. */
-static bool parse_checkpoint(struct tt_str text, struct tt_audit_head *heads)
-{
-    for (size_t i = 0; i < TT_AUDIT_CHAIN_COUNT; i++) {
-        struct tt_str hash, count;
-        if (text.len == 0 || !tt_str_cut(&text, ',', &hash) || !tt_str_cut(&hash, ':', &count) ||
-            !tt_str_to_u64(count, &heads[i].count) ||
-            (heads[i].count > 0 &&
-             tt_hex_decode(hash, heads[i].hash, TT_AUDIT_HASH_SIZE) != TT_AUDIT_HASH_SIZE)) {
-            return false;
-        }
-    }
-    return text.len == 0;
-}
-
 static int verify(struct audit_job *job, struct tt_audit_log *log, struct tt_err *err)
 {
     struct verification *self = (struct verification *)job;
@@ -115,7 +100,7 @@ int audit_verify_from(struct api_request *rq, struct tt_version *version, struct
         return r;
     }
     const struct tt_str *checkpoint = tt_query_get(&query, "expect");
-    if (checkpoint != NULL && !parse_checkpoint(*checkpoint, expected)) {
+    if (checkpoint != NULL && !tt_audit_checkpoint_parse(*checkpoint, expected)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "expect must be the checkpoint that an earlier verification printed");
     }

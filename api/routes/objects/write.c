@@ -207,6 +207,7 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
             r = respond(rq, op, &view, err);
         }
     } else if (op->text.len > 0) {
+        rq->is_recorded = false; /* a retry commits no record, but returns the current values */
         r = respond_result(rq, op, revision, err);
     } else {
         api_respond_success(rq, op->http_status, rq->path.name, op->uid);

@@ -8,6 +8,7 @@
 #include "api/serve/audit/event.h"
 #include "api/serve/worker.h"
 #include "lib/http/uri.h"
+#include "model/object/object.h"
 #include "store/usage.h"
 
 enum { EVENTS_SIZE_MAX = 192 << 10, PENDING_MAX = TT_AUDIT_EVENTS_MAX - 8, WORD_SIZE_MAX = 63 };
@@ -124,13 +125,14 @@ void api_audit_before_response(struct api_request *rq, const struct tt_audit_eve
     audit->size += encoded.len;
 }
 
-void api_audit_secret_read(struct api_request *rq, struct tt_str key)
+void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_str detail)
 {
     const struct tt_str prefix = TT_STR("o/core/secrets/");
     if (tt_str_starts(key, prefix)) {
         bool is_full = rq->audit != NULL && rq->audit->count >= PENDING_MAX - 1;
         const struct tt_audit_event event = {.verb = is_full ? TT_STR("list") : TT_STR("get"),
-                                             .key = is_full ? prefix : key};
+                                             .key = is_full ? prefix : key,
+                                             .detail = detail};
         api_audit_before_response(rq, &event);
     }
 }
@@ -257,6 +259,16 @@ static bool exists(const struct api_request *rq)
     return tt_version_get(version, rq->key) != NULL;
 }
 
+/* Reports whether the request is a JSON Patch. Even a rejected one can disclose the object: `test`
+ * compares a value, and `copy` puts it in a field that the error message quotes. */
+static bool is_json_patch(const struct api_request *rq)
+{
+    enum tt_patch_type type;
+    return rq->verb == TT_VERB_PATCH &&
+           tt_patch_type_parse(rq->kind, rq->http->content_type, &type, NULL) == TT_OK &&
+           type == TT_PATCH_JSON;
+}
+
 /* Reports whether a successful response contains a secret or a new credential. */
 static bool returns_secret(const struct api_request *rq)
 {
@@ -276,6 +288,9 @@ int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err
     } else if (rq->verb == TT_VERB_LIST || rq->verb == TT_VERB_WATCH) {
         is_first = is_sealed(rq);
     } else if (rq->path.subresource.len > 0 && is_session(rq, &event.detail)) {
+        is_first = true;
+    } else if (is_sealed(rq) && is_json_patch(rq)) {
+        event = (struct tt_audit_event){.verb = TT_STR("get"), .detail = TT_STR("JSON Patch")};
         is_first = true;
     } else { /* saves the read barrier; a missing object discloses nothing */
         is_first = rq->verb == TT_VERB_GET && is_sealed(rq) && exists(rq);

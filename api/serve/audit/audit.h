@@ -31,7 +31,7 @@ int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
  * Several events commit together; repeated ones are recorded once. */
 void api_audit_before_response(struct api_request *rq, const struct tt_audit_event *event);
 /* Calls api_audit_before_response for a read of the object `key`, if it is a Secret. */
-void api_audit_secret_read(struct api_request *rq, struct tt_str key);
+void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_str detail);
 /* Commits a record of `event`, and then calls `next`, possibly before returning. The commit also
  * serves as a read barrier: api_read_version does not wait for another. The handler must return the
  * result of this function. */
