@@ -50,7 +50,7 @@ tt_integration_test(cost 10)
 # Replication, security and upgrades
 tt_integration_test(abuse 40)
 tt_integration_test(audit_storage 10)
-tt_integration_test(audit_volume 30 FULL)
+tt_integration_test(audit_volume 60 FULL)
 tt_integration_test(backups 30 NEEDS moto)
 tt_integration_test(ca_rotation 40)
 tt_integration_test(clocks 30)

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Tests the audit log with thousands of writes: a join through a snapshot, and a flood.
+"""Tests the audit log with many writes: a join through a snapshot, a flood, and a late retry.
 
 Usage: audit_volume_test.py [--seed N] [unittest arguments]
 """
 import os
+import unittest
 
 from audit_storage_test import (FILL_LOG, SNAPSHOT_ALL, create, created, get, problems, records,
                                 segments, wait_enabled)
@@ -61,6 +62,28 @@ class Volume(MembershipTest):
             counts = created(server)
             self.assertEqual((counts["quiet-1"], counts["quiet-2"]), (1, 1))
             self.assertEqual(problems(server), [])
+
+
+class Retries(unittest.TestCase):
+    def test_a_retry_that_returns_a_newer_secret_is_recorded(self):
+        with Cluster(count=1) as cluster:
+            wait_enabled(cluster)
+            core = "/api/v1/namespaces/default"
+            secret, merge = f"{core}/secrets/db", {"Content-Type": "application/merge-patch+json"}
+            keyed = {**merge, "Tutti-Request-Id": "0123456789abcdef"}
+            for resource in ("secrets", "configmaps"):
+                cluster.call("POST", f"{core}/{resource}", {"metadata": {"name": "db"}},
+                             codes=(201, 409))
+            cluster.call("PATCH", secret, {"data": {"a": "MQ=="}}, keyed)
+            cluster.call("PATCH", secret, {"data": {"b": "Mg=="}}, merge)
+            query = "/tutti/v1/audit?verb=get&resource=secrets&namespace=default&name=db"
+            for i in range(1000):  # until the first response has left the store's history
+                cluster.call("PATCH", f"{core}/configmaps/db", {"data": {"a": f"{i:03}" * 300000}},
+                             merge)
+                before = cluster.call("GET", query)["items"]
+                if "b" in cluster.call("PATCH", secret, {"data": {"c": "Mw=="}}, keyed)["data"]:
+                    break
+            self.assertGreater(len(cluster.call("GET", query)["items"]), len(before))
 
 
 if __name__ == "__main__":
