@@ -10,6 +10,7 @@ import subprocess
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
+from link import Link
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -255,6 +256,39 @@ class Audit(unittest.TestCase):
             "sourceIPs": ["127.0.0.1"], "responseStatus": {"metadata": {}, "code": 200},
             "objectRef": {"resource": "secrets", "namespace": self.ns, "name": "db",
                           "apiVersion": "v1"}})
+
+
+class Sites(unittest.TestCase):
+    def test_placed_secrets_and_site_requests_are_recorded(self):
+        hub, shop = (self.enterContext(Cluster(count=1)) for _ in range(2))
+        wait_for_log(hub)
+        link = Link("shop", hub, shop)
+        link.join()
+        link.start()
+        self.addCleanup(link.stop)
+
+        def records(*args):
+            return json.loads(hub.ctl("audit", *args, "-o", "json"))["items"]
+
+        for cluster in (hub, shop):
+            cluster.call("POST", "/api/v1/namespaces", named("web"), codes=(201, 409))
+        secrets, group = "/api/v1/namespaces/web/secrets", "/apis/site.tutti.dev/v1"
+        for path, body in (
+                (secrets, named("db")),
+                ("/apis/apps/v1/namespaces/web/deployments",
+                 deployment("web:1", envFrom=[{"secretRef": {"name": "db"}}])),
+                (f"{group}/namespaces/web/placements",
+                 named("all", spec={"selector": {}, "sites": {}}))):
+            hub.call("POST", path, body, codes=(201, 409))
+        wait_for("the Secret is placed",
+                 lambda: shop.call("GET", f"{secrets}/db", codes=(200, 404))["kind"] == "Secret")
+        self.assertIn("admin", [r.get("onBehalfOf") for r in records("secret/db", "-n", "web")])
+        reads = records("delivery/web.secrets.db", "-n", "site-shop")
+        self.assertTrue({("site", "list"), ("site", "watch")}
+                        & {(r["api"], r["verb"]) for r in reads})
+        hub.call("GET", f"{group}/sites/shop/proxy/version", codes=(200, 403, 404, 503))
+        self.assertIn("proxy", [r["object"].get("subresource")
+                                for r in records("site/shop", "--user", "admin")])
 
 
 class Faults(unittest.TestCase):

@@ -585,26 +585,6 @@ class Sites(unittest.TestCase):
         for delivery in ("mixed.stacks.net", "mixed.statemachines.flow", "mixed.services.db"):
             wait_for(f"{delivery} is settled", functools.partial(self.is_settled, delivery))
 
-    def test_placed_secrets_and_site_requests_are_audited(self):
-        def records(*args):
-            return json.loads(self.hub.ctl("audit", *args, "-o", "json"))["items"]
-
-        self.begin("audited", {})
-        secrets = "/api/v1/namespaces/audited/secrets"
-        self.hub.call("POST", secrets, {"metadata": {"name": "db"}}, codes=(201,))
-        work = deployment("web:1")
-        work["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [
-            {"secretRef": {"name": "db"}}]
-        self.hub.call("POST", DEPLOYMENTS.replace("shop", "audited"), work, codes=(201,))
-        wait_for("the Secret is placed", lambda: self.at_shop(f"{secrets}/db"))
-        reads = records("secret/db", "-n", "audited", "--verb", "get")
-        self.assertIn("admin", [r.get("onBehalfOf") for r in reads])
-        reads = records("delivery/audited.secrets.db", "-n", "site-shop-7")
-        self.assertIn(("site", "watch"), [(r["api"], r["verb"]) for r in reads])
-        self.hub.call("GET", f"{SITES}/shop-7/proxy/version", codes=(200, 403, 404, 503))
-        self.assertIn("proxy", [r["object"].get("subresource")
-                                for r in records("site/shop-7", "--user", "admin")])
-
     def is_settled(self, delivery):
         path = "/apis/site.tutti.dev/v1/namespaces/site-shop-7/deliveries"
         return self.hub.call("GET", f"{path}/{delivery}")["status"].get("settled", False)
