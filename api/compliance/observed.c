@@ -2,6 +2,8 @@
  * its spec, in status.drift. */
 #include "api/compliance/observed.h"
 
+#include "lib/json/members.h"
+
 /* Removes null members, which providers report for unset attributes and manifests omit. */
 static void remove_nulls(yyjson_mut_val *value)
 {
@@ -27,14 +29,17 @@ static bool observe_attributes(struct tt_object *object)
         yyjson_mut_obj_size(attributes) > 0 ? tt_json_copy_values(object->doc, attributes) : NULL;
     bool ok = observed != NULL;
     size_t i, n;
+    struct tt_json_members reported = tt_json_members_of(attributes);
     remove_nulls(observed);
     yyjson_mut_obj_foreach(tt_json_mut_get(object->root, "spec.arguments"), i, n, key, value)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        if (ok && tt_json_member(attributes, name) == NULL) {
-            ok = tt_json_put(object->doc, observed, name, tt_json_copy_values(object->doc, value));
+        if (ok && tt_json_members_get(&reported, name) == NULL) {
+            ok = yyjson_mut_obj_add(observed, yyjson_mut_strn(object->doc, name.ptr, name.len),
+                                    tt_json_copy_values(object->doc, value));
         }
     }
+    tt_json_members_fini(&reported);
     return ok && tt_json_set(object->doc, object->root, "spec.arguments", observed);
 }
 

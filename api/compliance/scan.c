@@ -3,7 +3,11 @@
  * evaluated again in that state. Each report is built anew, so it cannot keep the result of an
  * object or a policy that no longer exists.
  *
- * Limit: once the findings exceed FINDINGS_SIZE_MAX, further violations have no message. */
+ * Limits: once the findings exceed FINDINGS_SIZE_MAX, further violations have no message. Once the
+ * unusually expensive objects of a namespace have used NAMESPACE_STEPS_MAX, its other objects are
+ * left to the next scan, so that one tenant cannot delay the reports of the others.
+ *
+ * Failure: an object that is not evaluated has the result "error". */
 #include "api/compliance/scan.h"
 
 #include <stdlib.h>
@@ -14,6 +18,8 @@
 #include "api/compliance/observed.h"
 #include "base/hash.h"
 #include "base/intmath.h"
+#include "base/map.h"
+#include "lib/json/find.h"
 #include "model/kinds/policy/exception.h"
 #include "model/patch/three_way.h"
 
@@ -24,6 +30,9 @@ enum {
     OWNER_SIZE_MAX = 256,
     VIOLATIONS_MAX = 256, /* per object */
     FINDINGS_SIZE_MAX = 128 << 20,
+    OBJECT_STEPS_FREE = 5000, /* of expressions; an ordinary object needs fewer */
+    NAMESPACE_STEPS_MAX = 10000000,
+    BYTES_PER_STEP = 16,
 };
 
 struct scan {
@@ -35,9 +44,12 @@ struct scan {
     size_t capacity;                             /* of report->findings */
     size_t size;                                 /* of the findings */
     const struct tt_kind *kind;                  /* being visited */
+    uint32_t first_binding;                      /* the first scanned one that names the kind */
     struct tt_str ns;                            /* of the latest object */
     const struct tt_item *ns_item;               /* NULL if there is none */
     struct tt_str param_name;                    /* being hashed; empty: all objects */
+    struct tt_map *spent;                        /* namespace → steps beyond the free ones */
+    uint64_t steps;                              /* of the object being evaluated */
     bool is_observed;                            /* the state being evaluated */
     size_t violation_count;
     struct tt_compliance_violation violations[VIOLATIONS_MAX];
@@ -256,8 +268,9 @@ static int read_rules(struct scan *scan, struct tt_err *err)
     return r != TT_OK ? r : admission_each(&admission, &exceptions, hash_exception, scan, err);
 }
 
-/* Encrypted objects are not scanned, because a message could quote them. */
-static bool is_scanned(const struct scan *scan, const struct tt_kind *kind)
+/* Encrypted objects are not scanned, because a message could quote them. Sets
+ * scan->first_binding. */
+static bool is_scanned(struct scan *scan, const struct tt_kind *kind)
 {
     const struct tt_policy_binding *binding = scan->input->policies->policies.bindings;
     if (kind->is_other_version || tt_kind_is_sealed(kind)) {
@@ -265,6 +278,7 @@ static bool is_scanned(const struct scan *scan, const struct tt_kind *kind)
     }
     for (size_t i = 0; binding != NULL; binding = binding->next, i++) {
         if (scan->report->bindings[i].skip_reason.len == 0 && may_match(binding->policy, kind)) {
+            scan->first_binding = (uint32_t)i;
             return true;
         }
     }
@@ -372,7 +386,10 @@ static int evaluate_state(struct scan *scan, const struct tt_review *review, boo
     struct tt_admission admission = admission_of(scan);
     scan->is_observed = is_observed;
     tt_reviews_begin(&scan->reviews, scan->input->policies);
-    return admission_policies(&admission, review, err);
+    uint64_t budget = scan->reviews.budget;
+    int r = admission_policies(&admission, review, err);
+    scan->steps += budget - scan->reviews.budget;
+    return r;
 }
 
 static int evaluate(struct scan *scan, const struct tt_item *item, const struct tt_object_ref *ref,
@@ -420,12 +437,74 @@ static int evaluate(struct scan *scan, const struct tt_item *item, const struct 
     return TT_OK;
 }
 
+/* Returns an object that holds the item's uid, which is found without parsing the item. */
+static yyjson_mut_val *read_metadata(struct scan *scan, const struct tt_item *item)
+{
+    struct tt_str metadata = tt_json_find_value(item->value.bytes, TT_STR("metadata"));
+    struct tt_str uid = metadata.len > 0 ? tt_json_find_value(metadata, TT_STR("uid")) : metadata;
+    yyjson_mut_doc *doc = tt_json_new(scan->arena);
+    yyjson_mut_val *root = yyjson_mut_obj(doc);
+    return uid.len > 2 && root != NULL &&
+                   tt_json_set_str(doc, root, "metadata.uid", tt_str(uid.ptr + 1, uid.len - 2))
+               ? root
+               : NULL;
+}
+
+/* Reports an object that was not evaluated as an error of the first policy that names its kind. */
+static void add_unevaluated(struct scan *scan, const struct tt_item *item, const char *why,
+                            bool is_deferred)
+{
+    scan->violations[0] = (struct tt_compliance_violation){
+        .message = tt_str_c(why), .binding = scan->first_binding, .result = TT_COMPLIANCE_ERROR};
+    scan->violation_count = 1;
+    tt_arena_reset(scan->arena);
+    struct tt_compliance_finding *finding =
+        finding_new(scan, item->key, read_metadata(scan, item), TT_STR(""));
+    finding->is_deferred = is_deferred;
+    scan->report->deferred_count += is_deferred;
+    add_finding(scan, finding);
+}
+
+static void evaluate_fairly(struct scan *scan, const struct tt_item *item,
+                            const struct tt_object_ref *ref)
+{
+    uint64_t *spent = tt_map_get(scan->spent, ref->ns);
+    if (spent != NULL && *spent > NAMESPACE_STEPS_MAX) {
+        add_unevaluated(scan, item,
+                        "not scanned yet, because other objects in its namespace are expensive to "
+                        "check: retry later",
+                        true);
+        return;
+    }
+    scan->steps = item->value.bytes.len / BYTES_PER_STEP;
+    if (evaluate(scan, item, ref, NULL) != TT_OK) {
+        add_unevaluated(scan, item, "not scanned: the object is too large or unreadable", false);
+    }
+    if (scan->steps <= OBJECT_STEPS_FREE) {
+        return;
+    }
+    if (spent == NULL) {
+        spent = tt_xcalloc(1, sizeof *spent);
+        int r = tt_map_set(scan->spent, ref->ns, spent, NULL);
+        TT_ASSERT(r == TT_OK); /* a store cannot hold that many namespaces */
+    }
+    *spent += scan->steps - OBJECT_STEPS_FREE;
+}
+
 static void find_namespace(struct scan *scan, struct tt_str ns)
 {
     char key[TT_OBJECT_KEY_SIZE_MAX + 32];
     int size = snprintf(key, sizeof key, "o/core/namespaces//%.*s", TT_STR_ARG(ns));
     scan->ns = ns;
     scan->ns_item = tt_version_get(scan->input->version, tt_str(key, (size_t)size));
+}
+
+static struct tt_compliance_finding *find_finding(const struct tt_compliance_report *report,
+                                                  struct tt_str key)
+{
+    size_t at = tt_compliance_report_seek(report, key);
+    return at < report->count && tt_str_eq(report->findings[at]->key, key) ? report->findings[at]
+                                                                           : NULL;
 }
 
 static int visit(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -443,14 +522,13 @@ static int visit(void *ctx, const struct tt_item *item, struct tt_err *err)
         find_namespace(scan, ref.ns);
     }
     scan->report->object_count++;
-    if (old == NULL || item->mod_revision > old->revision ||
-        (scan->ns_item != NULL && scan->ns_item->mod_revision > old->revision)) {
-        int r = evaluate(scan, item, &ref, err);
-        return r == TT_OK ? r : TT_WRAP(err, r, "scan %.*s", TT_STR_ARG(item->key));
-    }
-    size_t at = tt_compliance_report_seek(old, item->key);
-    if (at < old->count && tt_str_eq(old->findings[at]->key, item->key)) {
-        add_finding(scan, old->findings[at]);
+    bool is_current = old != NULL && item->mod_revision <= old->revision &&
+                      (scan->ns_item == NULL || scan->ns_item->mod_revision <= old->revision);
+    struct tt_compliance_finding *found = is_current ? find_finding(old, item->key) : NULL;
+    if (!is_current || (found != NULL && found->is_deferred)) {
+        evaluate_fairly(scan, item, &ref);
+    } else if (found != NULL) {
+        add_finding(scan, found);
     }
     return TT_OK;
 }
@@ -500,7 +578,9 @@ int tt_compliance_scan(const struct tt_compliance_input *input,
     if (old != NULL && old->rules_hash == report->rules_hash && old->revision <= report->revision) {
         scan.reusable = old;
     }
+    scan.spent = tt_map_new(UINT32_MAX, tt_free);
     r = visit_kinds(&scan, err);
+    tt_map_free(scan.spent);
     if (r == TT_OK) {
         *ret_report = TT_TAKE(report);
     }

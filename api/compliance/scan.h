@@ -43,6 +43,7 @@ struct tt_compliance_finding {
     size_t size; /* of the allocation, which includes the strings */
     struct tt_str key, api_version, kind, uid, created;
     struct tt_str owner, stack; /* may be empty */
+    bool is_deferred;           /* not evaluated yet, which its only violation says */
     size_t count;               /* at least 1 */
     struct tt_compliance_violation violations[];
 };
@@ -58,6 +59,7 @@ struct tt_compliance_report {
     uint64_t valid_until_ms;             /* the next expiry of a PolicyException, or UINT64_MAX */
     uint64_t rules_hash;                 /* of the policies, parameters and exceptions */
     uint64_t object_count;               /* of the kinds that the policies name */
+    uint64_t deferred_count;             /* objects that are left to the next scan */
     uint64_t evaluated_count;            /* objects whose result was not reused */
 };
 struct tt_compliance_report *tt_compliance_report_ref(struct tt_compliance_report *report);

@@ -103,14 +103,15 @@ void tt_scanner_free(struct tt_scanner *scanner)
     tt_free(scanner);
 }
 
-/* Reports whether the report includes `revision`; if not, starts a scan once the pause is over. The
- * caller holds the mutex. */
+/* Reports whether the report includes `revision`. If not, or if it has deferred objects, starts a
+ * scan once the pause is over. The caller holds the mutex. */
 static bool refresh(struct tt_scanner *scanner, uint64_t revision, uint64_t pause_factor)
 {
     const struct tt_compliance_report *report = scanner->report;
-    if (report != NULL && report->revision >= revision &&
-        report->kinds_generation == tt_registry_generation(scanner->registry) &&
-        tt_clock_wall_ms(scanner->clock) < report->valid_until_ms) {
+    bool is_current = report != NULL && report->revision >= revision &&
+                      report->kinds_generation == tt_registry_generation(scanner->registry) &&
+                      tt_clock_wall_ms(scanner->clock) < report->valid_until_ms;
+    if (is_current && report->deferred_count == 0) {
         return true;
     }
     uint64_t pause_ms = tt_u64_min(scanner->cpu_ms * pause_factor, PAUSE_MS_MAX);
@@ -118,7 +119,7 @@ static bool refresh(struct tt_scanner *scanner, uint64_t revision, uint64_t paus
         scanner->work = (struct tt_work){.work = run};
         scanner->is_running = tt_pool_submit(scanner->pool, &scanner->work) == TT_OK;
     }
-    return false;
+    return is_current;
 }
 
 void tt_scanner_tick(struct tt_scanner *scanner)

@@ -256,7 +256,8 @@ static int eval_select(struct cel_run *run, const struct cel_node *node, struct 
         return cel_spend(run, steps);
     }
     struct tt_cel_value of;
-    int r = eval(run, node->first, &of);
+    int r = cel_spend(run, steps); /* each field of a chain repeats a shortcut that fails */
+    r = r ? r : eval(run, node->first, &of);
     return r ? r : find(run, &of, &node->literal, node->op == CEL_OPT_SELECT, ret);
 }
 
@@ -270,7 +271,8 @@ static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_
     }
     struct tt_cel_value of, found;
     bool is_present = false;
-    int r = eval(run, node->first, &of);
+    int r = cel_spend(run, steps);
+    r = r ? r : eval(run, node->first, &of);
     r = r ? r : find_member(run, &of, &node->literal, &found, &is_present);
     *ret = cel_bool(is_present);
     return r;

@@ -48,6 +48,9 @@ static int fn_int(const struct cel_call *call, struct tt_cel_value *ret)
         }
         ret->i = (int64_t)of->d;
     }
+    if (of->type == TT_CEL_STRING && cel_spend(call->run, of->text.len / CEL_BYTES_PER_STEP)) {
+        return TT_ETOOLARGE; /* it may have any number of leading zeros */
+    }
     if (of->type == TT_CEL_STRING && !tt_str_to_i64(of->text, &ret->i)) {
         return cel_fail(call->run, "cannot convert the string to int");
     }
@@ -64,6 +67,9 @@ static int fn_uint(const struct cel_call *call, struct tt_cel_value *ret)
             return cel_fail(call->run, "unsigned integer overflow");
         }
         ret->u = (uint64_t)of->d;
+    }
+    if (of->type == TT_CEL_STRING && cel_spend(call->run, of->text.len / CEL_BYTES_PER_STEP)) {
+        return TT_ETOOLARGE;
     }
     if (of->type == TT_CEL_STRING && !tt_str_to_u64(of->text, &ret->u)) {
         return cel_fail(call->run, "cannot convert the string to uint");

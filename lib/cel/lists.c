@@ -190,6 +190,9 @@ int cel_sort_pairs(struct cel_run *run, struct tt_cel_value pairs, struct tt_cel
     struct cel_list out = {0};
     int order;
     for (size_t i = 0; i < pairs.count; i += 2) {
+        if (cel_spend(run, pairs.items[i].text.len / 64) != TT_OK) {
+            return TT_ETOOLARGE;
+        }
         if (!cel_compare(&pairs.items[i], &pairs.items[0], &order)) {
             return cel_fail(run, "list elements must be comparable");
         }

@@ -91,12 +91,14 @@ static int add_overload(struct parser *p, const struct cel_function *function, b
     return TT_OK;
 }
 
-/* Compiles a literal pattern once. Any other pattern is compiled, or fails, on each evaluation. */
+/* Compiles a literal pattern once. Any other pattern is compiled, or fails, on each evaluation,
+ * which pays for it. That includes the patterns of Stacks, whose expressions are compiled for each
+ * evaluation. */
 static void compile_pattern(struct parser *p, struct cel_node *call)
 {
     const struct cel_node *text = call->first->next;
     struct tt_regex *pattern;
-    if (text->op != CEL_LITERAL || text->literal.type != TT_CEL_STRING ||
+    if (p->has_library || text->op != CEL_LITERAL || text->literal.type != TT_CEL_STRING ||
         p->pattern_work >= PATTERN_WORK_MAX) {
         return;
     }

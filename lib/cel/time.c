@@ -117,6 +117,9 @@ static int read_offset(struct cel_run *run, struct tt_str name, int64_t utc, int
     struct tt_str minutes = tt_str_skip(name, is_west || tt_str_starts(name, TT_STR("+"))), hours;
     struct tt_zone *zone = NULL;
     uint64_t h, m;
+    if (cel_spend(run, name.len / 4) != TT_OK) {
+        return TT_ETOOLARGE;
+    }
     if (tt_str_cut(&minutes, ':', &hours) && tt_str_to_u64(hours, &h) &&
         tt_str_to_u64(minutes, &m) && h < 24 && m < 60) {
         *ret_offset_s = (is_west ? -60 : 60) * (int64_t)(60 * h + m);

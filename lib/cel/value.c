@@ -161,7 +161,8 @@ static int find_in_list(struct cel_run *run, const struct tt_cel_value *of,
         *ret_value =
             of->json != NULL ? tt_cel_json(yyjson_mut_arr_get(of->json, index)) : of->items[index];
     }
-    return of->json != NULL ? cel_spend(run, index / 8) : TT_OK; /* JSON arrays are linked lists */
+    /* JSON arrays are linked lists. */
+    return of->json != NULL && *ret_found ? cel_spend(run, index / 8) : TT_OK;
 }
 
 int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
@@ -180,7 +181,7 @@ int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt
             key->type == TT_CEL_STRING ? tt_json_member(of->json, key->text) : NULL;
         *ret_found = found != NULL;
         *ret_value = tt_cel_json(found);
-        return cel_spend(run, cel_count(of) / 8);
+        return cel_spend(run, cel_count(of) / 8 + cel_count(of) * (key->text.len / 256));
     }
     for (size_t i = 0; r == TT_OK && !*ret_found && i < of->count; i += 2) {
         r = cel_equal(run, &of->items[i], key, ret_found);

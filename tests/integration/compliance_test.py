@@ -190,6 +190,20 @@ class Compliance(AwsTest):
         self.call("DELETE", f"{BINDINGS}/size", codes=(200, 404))
         check()
 
+    def test_expensive_objects_are_spread_over_several_scans(self):
+        self.namespace("expensive")
+        for i in range(100):
+            self.config_map(f"m{i}", text="x" * 100000)
+        self.policy("slow", "lists.range(70).all(i, !object.data.text.contains('y'))")
+
+        def rescan():
+            self.patch("/api/v1/namespaces/expensive",
+                       {"metadata": {"labels": {"at": str(time.time())}}})  # fmt: skip
+            return {result for *_, result in self.violations()}
+
+        self.assertEqual(wait_for("deferred objects", rescan), {"error"})
+        wait_for("the remaining objects", lambda: not self.violations())
+
     def test_an_exception_applies_until_it_expires(self):
         self.namespace("excepted")
         self.config_map("legacy")

@@ -196,6 +196,19 @@ class Mutations(Base):
             self.call("GET", f"{self.apps}/deployments/web")))
         self.assertEqual(len(self.call("GET", f"{self.apps}/replicasets")["items"]), 1)
 
+    def test_replica_set_in_a_stack_is_mutated(self):
+        self.mutating("sets", rule("replicasets"), put("/spec/template/spec/hostname", "'h'"))
+        self.create(f"{RBAC}/namespaces/{self.ns}/rolebindings", "ann",
+                    roleRef={"kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+        uid = self.create(self.maps, "owner")["metadata"]["uid"]
+        web = deployment("web")
+        web["object"].update(kind="ReplicaSet", metadata={"ownerReferences": [
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]})  # fmt: skip
+        self.call("POST", self.stacks, stack("s", web), "ann", 201)
+        sets = wait_for("the set", lambda: self.call("GET", f"{self.apps}/replicasets")["items"])
+        self.assertEqual(sets[0]["spec"]["template"]["spec"].get("hostname"), "h")
+
 
 class Exceptions(Base):
     def test_exception_covers_its_objects_until_it_expires(self):
@@ -348,6 +361,42 @@ class Plans(Base):
         self.call("PATCH", f"{self.maps}/source", {"data": {"v": "2"}})
         self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": "up"}}})
         self.await_stack("s", "PlanDenied")
+        self.assertEqual(self.call("GET", f"{self.maps}/copy")["data"], {"v": "1"})
+
+    def change_source(self, value):
+        self.call("PATCH", f"{self.maps}/source", {"data": {"v": value}})
+        self.call("PATCH", f"{self.stacks}/s", {"metadata": {"labels": {"wake": value}}})
+
+    def test_value_that_changes_after_the_check_is_checked_again(self):
+        self.create(self.maps, "source", data={"v": "good"})
+        self.policy("values", "!plan.changes.exists(c, c.fields.exists(f, f.?after.orValue('')"
+                              " in ['bad', {'v': 'bad'}]))")  # fmt: skip
+        self.policy("all", "false", action="RequireApproval")
+        held = config_map("held", {"v": "${ConfigMap/gate:data.v}"})
+        copy = config_map("copy", {"v": "${ConfigMap/source:data.v}"}, dependsOn=["held"])
+        self.call("POST", self.stacks, stack("s", config_map("first", {}), held, copy), code=201)
+        self.decide("s", "Approved")
+        wait_for("the first change", lambda: "first" in self.names(self.maps))
+        self.change_source("bad")
+        self.create(self.maps, "gate", data={"v": "1"})
+        self.await_stack("s", "PlanDenied")
+        self.assertNotIn("copy", self.names(self.maps))
+        self.change_source("fine")
+        self.await_stack("s")  # without another Approval
+
+    def test_rollback_does_not_exempt_later_changes(self):
+        self.create(self.maps, "source", data={"v": "1"})
+        copy = config_map("copy", {"v": "${ConfigMap/source:data.v}"})
+        self.policy("keep", "plan.summary.update + plan.summary.delete == 0")
+        self.call("POST", self.stacks, stack("s", copy), code=201)
+        self.await_stack("s")
+        invalid = config_map("bad", {"v": "x"}, dependsOn=["new"])
+        invalid["object"]["metadata"] = {"labels": {"a": "${new.data.v}"}}
+        self.edit(stack("s", copy, config_map("new", {"v": "not a label"}), invalid))
+        wait_for("the rollback", lambda: "failedGeneration" in self.call(
+            "GET", f"{self.stacks}/s")["status"] and "new" not in self.names(self.maps))
+        self.change_source("2")
+        wait_for("the denial", lambda: "denies" in str(self.call("GET", f"{self.stacks}/s")))
         self.assertEqual(self.call("GET", f"{self.maps}/copy")["data"], {"v": "1"})
 
     def test_tuttictl_reports_a_cost_limit(self):

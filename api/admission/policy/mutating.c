@@ -103,12 +103,13 @@ static int run_binding(struct tt_mutating *mutating, const struct tt_policy_bind
 }
 
 /* Reports whether a controller is writing a record that it later compares with its source. A
- * Deployment, for example, would not recognize a mutated ReplicaSet and would create another. */
+ * Deployment, for example, would not recognize a mutated ReplicaSet and would create another. A
+ * ReplicaSet that a controller writes on behalf of a user, as in a Stack, is not such a record. */
 static bool is_controller_record(const struct tt_mutating *mutating)
 {
     const struct tt_kind *kind = mutating->object->kind;
     return mutating->admission->subject == NULL && kind->schema == NULL &&
-           (tt_str_eq_c(kind->kind, "ReplicaSet") ||
+           ((tt_str_eq_c(kind->kind, "ReplicaSet") && mutating->admission->deputy == NULL) ||
             tt_str_eq_c(kind->kind, "ControllerRevision") ||
             tt_str_eq_c(kind->kind, "StackRevision") || tt_str_eq_c(kind->kind, "Approval")) &&
            tt_json_mut_get(mutating->object->root, "metadata.ownerReferences") != NULL;

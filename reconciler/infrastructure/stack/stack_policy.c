@@ -1,16 +1,21 @@
 /* Each pass plans the remaining changes. Once the policies accept a plan, a row records its
  * changes, so that later passes and nested Stacks proceed without another evaluation or Approval:
  *
- *   {"spec": UID/GENERATION, "policies": {UID/GENERATION: true},
- *    "changes": {STACK/RESOURCE: flags of the accepted actions}}
+ *   {"spec": UID/GENERATION, "rollback": BOOL, "policies": {UID/GENERATION: whether it is waived},
+ *    "changes": {STACK/RESOURCE/KIND: flags of the accepted actions}, "digests": {DIGEST: true}}
  *
  * A change that the row does not cover, such as an update that a provider turns into a replacement,
- * causes a new evaluation. The row is removed when no change remains.
+ * causes a new evaluation. So does a change whose values differ from its digest, except for the
+ * waived policies: those whose violation was accepted. The row is removed when no change remains,
+ * unless it records that a rollback has used its exemption.
  *
  * Failure: a plan that cannot be computed is denied. */
 #include "reconciler/infrastructure/stack/stack_policy.h"
 
+#include <openssl/sha.h>
+
 #include "base/hash.h"
+#include "base/map.h"
 #include "lib/json/build.h"
 #include "lib/json/members.h"
 #include "model/object/repair.h"
@@ -22,6 +27,7 @@
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, RETRY_MS = 30000, LISTED_MAX = 100 };
 enum { CREATE = 1, UPDATE = 2, REPLACE = 4, DELETE = 8, RELEASE = 16 }; /* flags */
+enum { DIGEST_SIZE = 12, DIGEST_TEXT_SIZE = 2 * DIGEST_SIZE + 1 };
 
 struct gate {
     struct stack_pass *stack;
@@ -30,6 +36,9 @@ struct gate {
     yyjson_mut_doc *doc;       /* in the subject's arena */
     yyjson_mut_val *approvals; /* its keys name the Approvals to keep */
     struct tt_str message;     /* explains stack->plan_reason */
+    yyjson_mut_val *changes;   /* all remaining ones; the subject may have fewer */
+    yyjson_mut_val *row;       /* the row that covers their actions; NULL if there is none */
+    bool is_exempt;            /* this is the first plan of a rollback */
 };
 
 static struct tt_str version_of(const struct stack_pass *stack, yyjson_val *object)
@@ -173,8 +182,8 @@ static struct tt_str key_of(yyjson_mut_val *line, struct tt_buf *key)
     struct tt_str rest = tt_json_mut_get_text(line, "resource"), resource = rest;
     (void)tt_str_cut(&rest, '@', &resource); /* there may be no '@' */
     tt_buf_reset(key);
-    tt_buf_printf(key, "%.*s/%.*s", TT_STR_ARG(tt_json_mut_get_str(line, "stack")),
-                  TT_STR_ARG(resource));
+    tt_buf_printf(key, "%.*s/%.*s/%.*s", TT_STR_ARG(tt_json_mut_get_str(line, "stack")),
+                  TT_STR_ARG(resource), TT_STR_ARG(tt_json_mut_get_text(line, "kind")));
     return tt_buf_view(key);
 }
 
@@ -188,47 +197,106 @@ static bool lists_policies(const struct gate *gate, yyjson_mut_val *row)
     return is_listed;
 }
 
-/* Reports whether the row of the Stack `owner` covers all remaining changes. */
-static bool is_accepted_by(const struct gate *gate, const struct tt_view *owner)
+/* Writes the digest of everything that a policy can see of a line. Returns "" if the line is too
+ * large. */
+static struct tt_str digest_of(yyjson_mut_val *line, char text[DIGEST_TEXT_SIZE])
+{
+    static const char *const members[] = {"action",    "stack", "resource", "kind",
+                                          "namespace", "name",  "fields",   "moreHash"};
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, TT_JSON_SIZE_MAX);
+    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+        yyjson_mut_val *member = yyjson_mut_obj_get(line, members[i]);
+        if (member != NULL) {
+            tt_json_mut_write(&json, member);
+        }
+        tt_buf_char(&json, ',');
+    }
+    if (!tt_buf_ok(&json) || SHA256((const unsigned char *)json.ptr, json.len, digest) == NULL) {
+        return TT_STR("");
+    }
+    for (size_t i = 0; i < 2 * DIGEST_SIZE; i++) {
+        text[i] = "0123456789abcdef"[digest[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+    }
+    return tt_str(text, 2 * DIGEST_SIZE);
+}
+
+/* Returns the row of the Stack `owner`, or NULL if it has none for its current spec. */
+static yyjson_mut_val *read_row(const struct gate *gate, const struct tt_view *owner)
 {
     const struct tt_stack_id id = {owner->ref.ns, owner->ref.name};
     const struct tt_item *item = NULL;
     yyjson_mut_doc *doc = NULL;
     yyjson_doc *stored = NULL;
     TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     tt_settled_id(&id, &key);
     if (tt_pass_row(gate->stack->pass, TT_STR(STACK_PLANS_TABLE), tt_buf_view(&key), &item, NULL) !=
             TT_OK ||
         item == NULL ||
         tt_json_read(gate->subject.arena, item->value.bytes, &stored, NULL) != TT_OK ||
+        !tt_str_eq(tt_json_get_str(yyjson_doc_get_root(stored), "spec"),
+                   version_of(gate->stack, owner->root)) ||
         tt_json_mutable(gate->subject.arena, yyjson_doc_get_root(stored), &doc, NULL) != TT_OK) {
-        return false;
+        return NULL;
     }
-    yyjson_mut_val *row = yyjson_mut_doc_get_root(doc), *line;
+    return yyjson_mut_doc_get_root(doc);
+}
+
+/* Returns the accepted actions of the line's resource. `changes` indexes that member of a row. */
+static int64_t accepted_flags(const struct tt_json_members *changes, yyjson_mut_val *line)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    int64_t flags = 0;
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    return tt_json_mut_to_i64(tt_json_members_get(changes, key_of(line, &key)), &flags) ? flags : 0;
+}
+
+/* Reports whether the row covers the actions of the subject's changes. */
+static bool covers_actions(const struct gate *gate, yyjson_mut_val *row)
+{
     struct tt_json_members changes = tt_json_members_of(yyjson_mut_obj_get(row, "changes"));
-    bool is_accepted =
-        tt_str_eq(tt_json_mut_get_str(row, "spec"), version_of(gate->stack, owner->root)) &&
-        lists_policies(gate, row);
+    bool is_covered = row != NULL && lists_policies(gate, row);
+    yyjson_mut_val *line;
     size_t i, n;
     yyjson_mut_arr_foreach(gate->subject.changes, i, n, line)
     {
-        int64_t flags = 0;
-        is_accepted =
-            is_accepted &&
-            tt_json_mut_to_i64(tt_json_members_get(&changes, key_of(line, &key)), &flags) &&
-            (flags & flag_of(line)) != 0;
+        is_covered = is_covered && (accepted_flags(&changes, line) & flag_of(line)) != 0;
     }
     tt_json_members_fini(&changes);
-    return is_accepted;
+    return is_covered;
 }
 
-static bool is_accepted(const struct gate *gate)
+/* Reports whether each change that writes an object has the values that the row records. */
+static bool covers_values(const struct gate *gate, yyjson_mut_val *row)
+{
+    struct tt_json_members digests = tt_json_members_of(yyjson_mut_obj_get(row, "digests"));
+    char text[DIGEST_TEXT_SIZE];
+    bool is_covered = true;
+    yyjson_mut_val *line;
+    size_t i, n;
+    yyjson_mut_arr_foreach(gate->subject.changes, i, n, line)
+    {
+        is_covered = is_covered && (flag_of(line) >= DELETE ||
+                                    tt_json_members_get(&digests, digest_of(line, text)) != NULL);
+    }
+    tt_json_members_fini(&digests);
+    return is_covered;
+}
+
+/* Reports whether the row of the Stack or of an enclosing one covers the subject's changes. Sets
+ * gate->row to the innermost row that covers their actions. */
+static bool is_accepted(struct gate *gate)
 {
     struct tt_view owner = gate->stack->view, parent;
     for (unsigned depth = 0; depth <= STACK_NESTING_MAX; depth++) {
-        if (is_accepted_by(gate, &owner)) {
-            return true;
+        yyjson_mut_val *row = read_row(gate, &owner);
+        if (covers_actions(gate, row)) {
+            gate->row = gate->row != NULL ? gate->row : row;
+            if (covers_values(gate, row)) {
+                return true;
+            }
         }
         if (!stack_get_parent(gate->stack, &owner, &parent)) {
             break;
@@ -238,49 +306,111 @@ static bool is_accepted(const struct gate *gate)
     return false;
 }
 
-/* Builds the member "changes" of the row. A change also covers the steps that complete it. */
-static yyjson_mut_val *accepted_changes(const struct gate *gate)
+static bool is_waived(const struct gate *gate, const struct tt_plan_policy *policy)
 {
-    yyjson_mut_val *changes = yyjson_mut_obj(gate->doc), *line;
-    TT_AUTO_BUF struct tt_buf key;
-    size_t i, n;
-    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    yyjson_mut_arr_foreach(gate->subject.changes, i, n, line)
-    {
-        int64_t flags = 0, flag = flag_of(line);
-        struct tt_str name = key_of(line, &key);
-        (void)tt_json_mut_to_i64(tt_json_member(changes, name), &flags); /* usually absent */
-        flags |= flag == REPLACE  ? CREATE | UPDATE | REPLACE | DELETE | RELEASE
-                 : flag == CREATE ? CREATE | UPDATE
-                                  : flag;
-        if (!tt_json_put_i64(gate->doc, changes, name, flags)) {
-            return NULL;
-        }
-    }
-    return changes;
+    return yyjson_mut_is_true(tt_json_member(yyjson_mut_obj_get(gate->row, "policies"),
+                                             version_of(gate->stack, policy->root)));
 }
 
-/* Records the plan as accepted, or removes the record if there are no changes. */
-static int write_row(const struct gate *gate, struct tt_err *err)
+/* Sets the subject's changes to the replacements of a rollback, or else to the remaining changes as
+ * they were accepted: the steps that complete a replacement count as that replacement. */
+static int select_changes(struct gate *gate, struct tt_err *err)
+{
+    struct tt_json_members accepted = tt_json_members_of(yyjson_mut_obj_get(gate->row, "changes"));
+    yyjson_mut_val *selected = yyjson_mut_arr(gate->doc), *line;
+    bool ok = selected != NULL;
+    size_t i, n;
+    yyjson_mut_arr_foreach(gate->changes, i, n, line)
+    {
+        int64_t flag = flag_of(line);
+        bool is_step = (accepted_flags(&accepted, line) & REPLACE) != 0;
+        if (!ok || (gate->is_exempt ? flag != REPLACE : is_step && flag >= DELETE)) {
+            continue;
+        }
+        yyjson_mut_val *copy = tt_json_copy_values(gate->doc, line);
+        ok = yyjson_mut_arr_append(selected, copy);
+        if (ok && (gate->is_exempt || (is_step && flag == CREATE))) {
+            ok = tt_json_set_str(gate->doc, copy, "action", TT_STR("replace"));
+            gate->subject.monthly_change = NULL; /* it is not the cost of these changes */
+        }
+    }
+    tt_json_members_fini(&accepted);
+    gate->subject.changes = selected;
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the plan");
+}
+
+/* Adds a member without searching for an existing one. */
+static bool append_member(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_str name,
+                          yyjson_mut_val *value)
+{
+    return name.len > 0 &&
+           yyjson_mut_obj_add(object, yyjson_mut_strncpy(doc, name.ptr, name.len), value);
+}
+
+/* Fills in the row's "changes" and "digests". A change also covers the steps that complete it. */
+static bool record_changes(const struct gate *gate, yyjson_mut_val *changes,
+                           yyjson_mut_val *digests)
+{
+    struct tt_json_members before = tt_json_members_of(yyjson_mut_obj_get(gate->row, "changes"));
+    struct tt_map *values = tt_map_new(yyjson_mut_arr_size(gate->changes) + 1, NULL);
+    TT_AUTO_BUF struct tt_buf key;
+    char text[DIGEST_TEXT_SIZE];
+    yyjson_mut_val *line;
+    bool ok = true;
+    size_t i, n;
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    yyjson_mut_arr_foreach(gate->changes, i, n, line)
+    {
+        int64_t flag = flag_of(line);
+        struct tt_str name = key_of(line, &key);
+        yyjson_mut_val *flags = tt_map_get(values, name);
+        if (ok && flags == NULL) {
+            flags = yyjson_mut_sint(gate->doc, accepted_flags(&before, line));
+            ok = append_member(gate->doc, changes, name, flags) &&
+                 tt_map_set(values, name, flags, NULL) == TT_OK;
+        }
+        int64_t more = flag == REPLACE  ? CREATE | UPDATE | REPLACE | DELETE | RELEASE
+                       : flag == CREATE ? CREATE | UPDATE
+                                        : flag;
+        ok = ok && yyjson_mut_set_sint(flags, yyjson_mut_get_sint(flags) | more) &&
+             (flag >= DELETE ||
+              append_member(gate->doc, digests, digest_of(line, text), yyjson_mut_true(gate->doc)));
+    }
+    tt_map_free(values);
+    tt_json_members_fini(&before);
+    return ok;
+}
+
+/* Records the plan as accepted, or removes a record that is no longer needed. `old` is the Stack's
+ * current row, or NULL. */
+static int write_row(const struct gate *gate, yyjson_mut_val *old, struct tt_err *err)
 {
     struct stack_pass *stack = gate->stack;
+    bool is_rollback = stack->revision != NULL;
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, TT_OBJECT_SIZE_MAX);
     tt_settled_id(&stack->id, &id);
-    if (yyjson_mut_arr_size(gate->subject.changes) == 0) {
+    if (yyjson_mut_arr_size(gate->changes) == 0 && !is_rollback) {
         return tt_pass_remove_row(stack->pass, TT_STR(STACK_PLANS_TABLE), tt_buf_view(&id), err);
     }
-    yyjson_mut_val *policies = yyjson_mut_obj(gate->doc);
-    bool ok = true;
-    for (const struct tt_plan_policy *p = gate->policies; ok && p != NULL; p = p->next) {
-        ok = tt_json_put(gate->doc, policies, version_of(stack, p->root),
-                         yyjson_mut_true(gate->doc));
+    if (yyjson_mut_arr_size(gate->changes) == 0 && !gate->is_exempt &&
+        yyjson_mut_obj_size(yyjson_mut_obj_get(old, "changes")) == 0) {
+        return TT_OK;
     }
-    yyjson_mut_val *row = TT_JSON_BUILD(gate->doc, "{spec: %, policies: %, changes: %}",
-                                        TT_IN(version_of(stack, stack->view.root)), TT_IN(policies),
-                                        TT_IN(accepted_changes(gate)));
+    yyjson_mut_val *policies = yyjson_mut_obj(gate->doc), *changes = yyjson_mut_obj(gate->doc),
+                   *digests = yyjson_mut_obj(gate->doc);
+    bool ok = record_changes(gate, changes, digests);
+    for (const struct tt_plan_policy *p = gate->policies; ok && p != NULL; p = p->next) {
+        bool waives = gate->is_exempt || p->violation.len > 0 || is_waived(gate, p);
+        ok = tt_json_put(gate->doc, policies, version_of(stack, p->root),
+                         yyjson_mut_bool(gate->doc, waives));
+    }
+    yyjson_mut_val *row =
+        TT_JSON_BUILD(gate->doc, "{spec: %, rollback: %, policies: %, changes: %, digests: %}",
+                      TT_IN(version_of(stack, stack->view.root)), TT_IN(is_rollback),
+                      TT_IN(policies), TT_IN(changes), TT_IN(digests));
     if (!ok || row == NULL) {
         return TT_TOO_LARGE(err, "the plan");
     }
@@ -428,11 +558,19 @@ static int prune_approval(void *ctx, const struct tt_view *view, struct tt_err *
 
 /* ---- the check ---- */
 
+static void clear_waived(const struct gate *gate)
+{
+    for (struct tt_plan_policy *p = gate->policies; p != NULL; p = p->next) {
+        p->violation = is_waived(gate, p) ? TT_STR("") : p->violation;
+    }
+}
+
 static int evaluate(struct gate *gate, struct tt_err *err)
 {
     struct stack_pass *stack = gate->stack;
     const struct tt_plan_policy *p;
     int r = tt_plan_policies_evaluate(&gate->subject, gate->policies, err);
+    clear_waived(gate);
     for (p = gate->policies; r == TT_OK && p != NULL; p = p->next) {
         if (p->violation.len > 0 && tt_plan_policy_does(p, "Deny")) {
             stop(gate, STACK_PLAN_DENIED,
@@ -463,13 +601,23 @@ static int decide(struct gate *gate, struct tt_err *err)
     gate->doc = tt_json_new(gate->subject.arena);
     gate->approvals = yyjson_mut_obj(gate->doc);
     int r = gate->approvals != NULL ? compute_plan(gate, err) : TT_TOO_LARGE(err, "the plan");
-    bool has_changes = yyjson_mut_arr_size(gate->subject.changes) > 0;
-    if (r != TT_OK || (has_changes && is_accepted(gate))) {
+    if (r != TT_OK) {
         return r;
     }
-    /* A rollback restores a spec that was accepted before, and must not wait. */
-    r = has_changes && gate->stack->revision == NULL ? evaluate(gate, err) : TT_OK;
-    return r == TT_OK && gate->stack->plan_reason == NULL ? write_row(gate, err) : r;
+    /* A rollback restores a spec that was accepted before, and must not wait. Referenced values may
+     * have changed since, so its replacements and its later plans are checked nevertheless. */
+    yyjson_mut_val *own = read_row(gate, &gate->stack->view);
+    gate->changes = gate->subject.changes;
+    gate->is_exempt =
+        gate->stack->revision != NULL && !yyjson_mut_is_true(yyjson_mut_obj_get(own, "rollback"));
+    r = gate->is_exempt ? select_changes(gate, err) : TT_OK;
+    bool needs_check = r == TT_OK && yyjson_mut_arr_size(gate->subject.changes) > 0;
+    if (needs_check && is_accepted(gate) && !gate->is_exempt) {
+        return TT_OK;
+    }
+    r = needs_check && gate->row != NULL ? select_changes(gate, err) : r;
+    r = needs_check && r == TT_OK ? evaluate(gate, err) : r;
+    return r == TT_OK && gate->stack->plan_reason == NULL ? write_row(gate, own, err) : r;
 }
 
 /* Reports whether the Stack's namespace is being deleted, which deletes its objects anyway. */

@@ -198,6 +198,26 @@ static void cost_and_recursion_are_limited(void **state)
     assert_non_null(strstr(tt_err_cause(&f->err), "recursion limit"));
 }
 
+/* Each expression reads the long string 50 times, and so must exhaust the budget. */
+static void long_arguments_are_charged(void **state)
+{
+    static const char *const calls[] = {"int(object) != 0", "uint(object) != 0u",
+                                        "timestamp(0).getHours(object + ':0') != 0",
+                                        "[object, object, 1].sort() == []"};
+    static char zeros[8000];
+    struct fixture own = *(struct fixture *)*state, *f = &own;
+    struct tt_cel_value value;
+    assert_int_equal(eval(f, "object.spec.containers[?1000000].hasValue()", &value), TT_OK);
+    memset(zeros, '0', sizeof zeros);
+    TT_AUTO(tt_arena) arena = f->arena = tt_arena_new(64 << 10, MEMORY);
+    f->values[0] = tt_cel_text(tt_str(zeros, sizeof zeros));
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
+        const char *text = tt_arena_printf(f->arena, "lists.range(50).exists(i, %s)", calls[i]);
+        assert_int_equal(eval(f, text, &value), TT_ETOOLARGE);
+        assert_int_equal(f->work, 0);
+    }
+}
+
 static void result_type_is_inferred(void **state)
 {
     static const struct {
@@ -269,6 +289,7 @@ int main(void)
         cmocka_unit_test(unknown_functions_are_rejected),
         cmocka_unit_test(referenced_fields_are_listed),
         cmocka_unit_test(result_type_is_inferred),
+        cmocka_unit_test(long_arguments_are_charged),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
