@@ -32,6 +32,7 @@ struct source {
     uint64_t due_ms, status_ms; /* monotonic */
     struct collection *last;    /* referenced; NULL: none */
     struct tt_share *share;     /* held while `last` runs */
+    uint64_t secret_revision;   /* of the Secret whose use is in the audit log */
 };
 struct source_controller {
     struct tt_controller base; /* first member */
@@ -184,6 +185,38 @@ static struct tt_str secret_value(const struct source_pass *run, const struct tt
     return size > 0 ? tt_str(bytes, (size_t)size) : TT_STR("");
 }
 
+/* Returns TT_OK once the audit log has the source's use of this revision of `secret`. Until then,
+ * writes a status, which commits the record, and returns TT_EPENDING. */
+static int record_use(struct source_pass *run, const struct tt_view *secret, struct tt_err *err)
+{
+    struct tt_pass *pass = run->pass;
+    if (secret->item == NULL || secret->item->mod_revision == run->source->secret_revision) {
+        return TT_OK;
+    }
+    const char *message =
+        tt_arena_printf(pass->arena, "generation %lld uses the Secret %.*s at revision %llu",
+                        (long long)run->source->generation, TT_STR_ARG(secret->ref.name),
+                        (unsigned long long)secret->item->mod_revision);
+    if (message == NULL) {
+        return TT_TOO_LARGE(err, "the status");
+    }
+    if (tt_str_eq_c(tt_json_get_str(tt_view_condition(run->view, "Ready"), "message"), message)) {
+        run->source->secret_revision = secret->item->mod_revision;
+        return TT_OK;
+    }
+    const struct tt_condition ready = {"Ready", "Unknown", "Collecting", tt_str_c(message)};
+    struct tt_object object;
+    tt_pass_audit_secret(pass, secret->ref.ns, secret->ref.name,
+                         run->identity.deputy->subject.user);
+    int r = tt_pass_edit_status(pass, run->view, &object, err);
+    if (r == TT_OK) {
+        r = tt_pass_set_condition(pass, run->view, &object, &ready)
+                ? tt_pass_put_status(pass, run->view, &object, err)
+                : TT_TOO_LARGE(err, "the status");
+    }
+    return r == TT_OK ? TT_EPENDING : r;
+}
+
 static int load_credentials(struct source_pass *run, struct tt_str name, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), run->view->ref.ns, name};
@@ -193,10 +226,12 @@ static int load_credentials(struct source_pass *run, struct tt_str name, struct 
     if (r == TT_OK) {
         r = tt_pass_get(run->pass, &ref, &secret, err);
     }
+    if (r == TT_OK) {
+        r = record_use(run, &secret, err);
+    }
     if (r != TT_OK) {
         return r;
     }
-    tt_pass_audit_secret(run->pass, ref.ns, name, run->identity.deputy->subject.user);
     web->ca_pem = secret_value(run, &secret, "ca.crt");
     web->user = secret_value(run, &secret, "username");
     web->secret = secret_value(run, &secret, web->user.len > 0 ? "password" : "token");
@@ -333,6 +368,10 @@ static int start(struct source_pass *run, struct tt_err *err)
     }
     collection_unref(TT_TAKE(run->collection));
     tt_share_release(TT_TAKE(source->share));
+    if (r == TT_EPENDING) {
+        source->due_ms = source->status_ms = 0; /* collect and report after the commit */
+        return TT_OK;
+    }
     if (r == TT_OK) {
         return report(run, NULL, TT_STR(""), err);
     }

@@ -370,6 +370,8 @@ class AutoscalerTest(unittest.TestCase):
                     {"metadata": {"name": "queue"}, "stringData": {"token": "open"}})
         self.add_source("queue", http={"url": f"{self.exporter.url}/queue", "secretRef": {
             "name": "queue"}, "valuePath": "jobs.waiting"})
+        wait_for("the Secret's use is audited", lambda: " for admin " in self.cluster.ctl(
+            "audit", "secret/queue", "--verb", "get", code=None))
         self.create(HPAS, autoscaler("worker", minReplicas=0, behavior=AT_ONCE,
                                      metrics=[external("queue", averageValue="10")]))
         self.wait_size("worker", 3)
