@@ -6,6 +6,7 @@
 
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
+#include "api/admission/policy/audit.h"
 #include "api/admission/review.h"
 #include "api/admission/seal.h"
 #include "base/elided.h"
@@ -426,15 +427,28 @@ static bool collect(const struct tt_admission *admission, const struct tt_policy
     return true;
 }
 
+struct violation {
+    const struct tt_policy_rule *rule; /* NULL: an error before the validations */
+    struct tt_str why;                 /* may quote the object */
+    bool is_error;
+};
+
 static int enforce_actions(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                           const struct tt_review *review, int code, struct tt_str why,
+                           const struct tt_review *review, const struct violation *violation,
                            struct tt_err *err)
 {
+    struct tt_str why = violation->why;
     struct tt_issues *warnings = admission->reviews->warnings;
     const struct tt_kind *kind = review->kind;
-    if (collect(admission, binding, review, why, false) ||
+    if (collect(admission, binding, review, why, violation->is_error) ||
         admission_policy_is_excepted(admission, binding->policy, review)) {
         return TT_OK;
+    }
+    int code = violation->is_error ? TT_EINVALID
+                                   : code_of(tt_json_get_str(violation->rule->root, "reason"));
+    if (admission_binding_has_action(binding, "Audit")) {
+        admission_audit_add(admission->reviews, binding, violation->rule, review,
+                            violation->is_error);
     }
     if (admission_binding_has_action(binding, "Warn") && warnings != NULL) {
         tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
@@ -480,14 +494,13 @@ static struct tt_str message_of(const struct tt_policy_rule *rule,
 }
 
 static int handle_error(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                        const struct tt_review *review, const struct tt_err *why,
-                        struct tt_err *err)
+                        const struct tt_review *review, const struct tt_policy_rule *rule,
+                        const struct tt_err *why, struct tt_err *err)
 {
-    return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore") ||
-                   collect(admission, binding, review, tt_str_c(tt_err_cause(why)), true)
+    const struct violation violation = {rule, tt_str_c(tt_err_cause(why)), true};
+    return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore")
                ? TT_OK
-               : enforce_actions(admission, binding, review, TT_EINVALID,
-                                 tt_str_c(tt_err_cause(why)), err);
+               : enforce_actions(admission, binding, review, &violation, err);
 }
 
 static int run_validations(struct tt_admission *admission, const struct tt_policy_binding *binding,
@@ -509,11 +522,10 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
             struct tt_str expression = tt_json_get_str(rule->root, "expression");
             (void)TT_FAIL(&cause, TT_EINVALID, "expression '%.*s' resulted in error: %s",
                           TT_STR_ARG(TT_ELIDED(expression, 96)), tt_err_cause(&why));
-            r = handle_error(admission, binding, review, &cause, err);
+            r = handle_error(admission, binding, review, rule, &cause, err);
         } else if (!is_true) {
-            r = enforce_actions(admission, binding, review,
-                                code_of(tt_json_get_str(rule->root, "reason")),
-                                message_of(rule, evaluation), err);
+            const struct violation violation = {rule, message_of(rule, evaluation), false};
+            r = enforce_actions(admission, binding, review, &violation, err);
         }
     }
     if (is_deferred) {
@@ -575,7 +587,7 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
     }
     r = admission_policy_prepare(admission, binding, review, evaluation, &applies, &why);
     if (r) {
-        return handle_error(admission, binding, review, &why, err);
+        return handle_error(admission, binding, review, NULL, &why, err);
     }
     return applies ? run_validations(admission, binding, review, evaluation, planned, err) : TT_OK;
 }

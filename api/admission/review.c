@@ -10,6 +10,7 @@
 #include "api/admission/review.h"
 
 #include "api/admission/context.h"
+#include "api/admission/policy/audit.h"
 #include "api/admission/policy/mutating.h"
 #include "api/admission/review_text.h"
 #include "api/admission/seal.h"
@@ -61,6 +62,7 @@ void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webh
         reviews->size -= call->body.len;
     }
     free_all(TT_TAKE(reviews->pending));
+    tt_policy_audit_reset(reviews);
     reviews->webhooks = webhooks;
     reviews->budget = EXPRESSION_BUDGET;
     reviews->rejection = TT_STR("");

@@ -329,6 +329,7 @@ static int review(void *ctx, const struct tt_stack_world *world, struct tt_stack
                               .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock),
                               .causes = &attempt.causes};
     int verdict = check(reviewer, &attempt, change, &cause);
+    tt_reviews_fini(&attempt.reviews);
     TT_AUTO_FREE char *rejection = verdict != TT_OK ? tt_err_text(&cause) : NULL;
     if (rejection != NULL && !attempt.is_mutated && !reviewer->has_changed_rules) {
         change->kind = TT_STACK_REJECTED;

@@ -2,6 +2,7 @@
  * client disconnects, its calls still complete and are then freed. */
 #include "api/serve/reviews.h"
 
+#include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/worker.h"
 
@@ -138,6 +139,9 @@ int api_reviews_connect(struct api_request *rq, struct tt_version *version,
     int r = api_reviews_begin(rq, version, &admission->reviews, err);
     if (r == TT_OK && admission->reviews != NULL) {
         r = tt_review_readonly(admission, review, err);
+    }
+    if (r == TT_OK) {
+        api_audit_count_validations(rq, 0);
     }
     if (r != TT_OK && r != TT_EPENDING) {
         api_reviews_set_message(rq);

@@ -232,6 +232,65 @@ class Audit(unittest.TestCase):
                          [("update", "terraform"), ("get", "terraform")])
         self.assert_no_value()
 
+    def test_failed_validations_are_recorded_without_values(self):
+        def install(name, actions, *validations):
+            path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+            match = {"resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"],
+                                        "resources": ["secrets"], "operations": ["*"]}],
+                     "objectSelector": {"matchLabels": {name: "yes"}}}
+            for suffix, spec in (("ies", {"matchConstraints": match, "validations": validations}),
+                                 ("ybindings", {"policyName": name, "validationActions": actions})):
+                self.call("POST", path + suffix, named(name, spec=spec))
+                self.addCleanup(self.call, "DELETE", f"{path}{suffix}/{name}")
+
+        def secret(name, policy, key="password"):
+            return {"metadata": {"name": name, "labels": {policy: "yes"}},
+                    "stringData": {key: VALUE}}
+
+        def failures(name, verb="create"):
+            return [(f["expressionIndex"], f["message"])
+                    for r in self.records(f"secret/{name}", "--verb", verb)
+                    for f in r.get("validationFailures", [])]
+
+        passes = "has(object.data.ok) || "
+        install("leaky", ["Audit"], {"expression": "true"},
+                {"expression": passes + "false", "message": "needs ok",
+                 "messageExpression": "object.data.password"},
+                {"expression": passes + "object.data[object.data.password] == ''"})
+        install("strict", ["Deny", "Audit"], {"expression": "false"})
+        install("many", ["Audit"], *[{"expression": "false", "message": "m"}] * 40)
+        install("warns", ["Warn"], {"expression": "false"})
+        secrets = f"{self.core}/secrets"
+        self.call("POST", f"{secrets}?dryRun=All", secret("bad", "leaky"))
+        for body in (secret("bad", "leaky"), secret("good", "leaky", "ok"),
+                     secret("warned", "warns"), secret("long", "many")):
+            self.call("POST", secrets, body)
+        expected = [(1, "needs ok"), (2, "the policy could not be evaluated")]
+        self.assertEqual(failures("good") + failures("warned"), [])
+        self.assertIn("violates policy leaky: needs ok",
+                      self.cluster.ctl("audit", "secret/bad", "-n", self.ns))
+        event = json.loads(self.cluster.ctl("audit", "export", "secret/bad", "-n", self.ns,
+                                            "--verb", "create"))
+        annotation = event["annotations"]["validation.policy.admission.k8s.io/validation_failure"]
+        self.assertEqual(json.loads(annotation)[0], {
+            "message": "needs ok", "policy": "leaky", "binding": "leaky", "expressionIndex": 1,
+            "validationActions": ["Audit"]})
+
+        self.call("DELETE", f"{secrets}?labelSelector=many")
+        for verb in ("create", "delete"):
+            self.assertEqual(failures("long", verb), [(i, "m") for i in range(40)])
+
+        self.assertEqual(self.send("POST", secrets, secret("denied", "strict")).code, 422)
+        self.assertEqual(wait_for("the denial", lambda: failures("denied")),
+                         [(0, "failed expression")])
+        self.assertEqual(failures("bad"), expected)
+
+        member = {"apiVersion": "v1", "kind": "Secret", **secret("member", "leaky")}
+        self.call("POST", f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks",
+                  named("s", spec={"resources": [{"name": "member", "object": member}]}), "ann")
+        self.assertEqual(wait_for("the Stack's write", lambda: failures("member")), expected)
+        self.assert_no_value()
+
     def test_export_follows_in_kubernetes_format(self):
         command = [f"{self.cluster.build}/tuttictl", "audit", "export", "secret/db", "-n", self.ns,
                    "--user", "ann", "--follow",

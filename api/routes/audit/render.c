@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "lib/json/json.h"
 
-#define PREFIX "audit.tutti.dev/"
+#define PREFIX             "audit.tutti.dev/"
+#define VALIDATION_FAILURE "validation.policy.admission.k8s.io/validation_failure"
 
 struct tt_object_ref audit_key_ref(struct tt_str key)
 {
@@ -102,6 +104,36 @@ static struct tt_str detail_of(const struct tt_audit_event *event)
     return tt_str_cut(&rest, '/', &table) ? table : TT_STR("");
 }
 
+/* Reports whether the detail lists failed validations (api/admission/policy/audit.h). No other
+ * detail begins with a bracket. The list is cut off if a single element exceeds the size limit. */
+static bool has_validations(const struct tt_audit_event *event)
+{
+    return tt_str_starts(event->detail, TT_STR("[{")) && tt_str_ends(event->detail, TT_STR("]}]"));
+}
+
+/* Writes the event's failed validations as a list, and in words as the detail. */
+static void write_validations(struct tt_json_writer *w, const struct tt_audit_event *event)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    size_t i, n;
+    tt_buf_init(&text, 2 * TT_AUDIT_TEXT_SIZE_MAX);
+    if (tt_json_read(arena, event->detail, &doc, NULL) != TT_OK) {
+        put(w, "detail", event->detail);
+        return;
+    }
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+    {
+        tt_buf_printf(&text, "%sviolates policy %.*s: %.*s", i > 0 ? "; " : "",
+                      TT_STR_ARG(tt_json_get_str(item, "policy")),
+                      TT_STR_ARG(tt_json_get_str(item, "message")));
+    }
+    put(w, "detail", tt_buf_view(&text));
+    tt_json_raw(w, "validationFailures", event->detail);
+}
+
 void audit_write_record(struct tt_json_writer *w, const struct tt_audit_record *record)
 {
     const struct tt_audit_event *event = &record->event;
@@ -129,7 +161,11 @@ void audit_write_record(struct tt_json_writer *w, const struct tt_audit_record *
     put(w, "api", event->api.len > 0 ? event->api : TT_STR("kubernetes"));
     put(w, "source", event->source);
     put(w, "authorizedBy", binding_of(event, binding, sizeof binding));
-    put(w, "detail", detail_of(event));
+    if (has_validations(event)) {
+        write_validations(w, event);
+    } else {
+        put(w, "detail", detail_of(event));
+    }
     if (event->diff.len > 0) {
         tt_json_raw(w, "changes", event->diff);
     }
@@ -218,7 +254,7 @@ static void write_annotations(struct tt_json_writer *w, const struct tt_audit_re
     put(w, PREFIX "api", event->api);
     put(w, PREFIX "on-behalf-of", event->on_behalf_of);
     put(w, PREFIX "reconciled", event->owner);
-    put(w, PREFIX "detail", detail_of(event));
+    put(w, has_validations(event) ? VALIDATION_FAILURE : PREFIX "detail", detail_of(event));
     put(w, PREFIX "changes", event->diff);
     tt_json_object_end(w);
 }

@@ -5,6 +5,7 @@
  * is not known to be committed, the client gets a 503 and no data. */
 #include "api/serve/audit/audit.h"
 
+#include "api/admission/policy/audit.h"
 #include "api/serve/audit/event.h"
 #include "api/serve/worker.h"
 #include "lib/http/uri.h"
@@ -77,18 +78,51 @@ static struct tt_audit_event response_read(const struct api_request *rq)
                                                                 : TT_STR("response to a write")};
 }
 
+/* Moves failed validations of event->key, or else of any one object, into event->detail. Returns
+ * false if none is left. */
+static bool take_validations(struct api_request *rq, struct tt_audit_event *event, size_t size_max)
+{
+    struct tt_str detail = TT_STR("");
+    if (rq->reviews != NULL) {
+        detail = tt_policy_audit_take(&rq->reviews->async.reviews, &event->key, size_max);
+    }
+    event->detail = detail.len > 0 ? detail : event->detail;
+    return detail.len > 0;
+}
+
+/* Appends events for the failed validations that the request's own event `first` does not hold:
+ * those of a collection's objects, and those that did not fit. */
+static void append_validations(struct api_request *rq, const struct tt_audit_event *first,
+                               struct tt_buf *buf)
+{
+    const struct tt_audit_event blank = {
+        .verb = rq->verb == TT_VERB_DELETECOLLECTION ? TT_STR("delete") : first->verb,
+        .code = first->code};
+    for (struct tt_audit_event given = blank;
+         buf->len < EVENTS_SIZE_MAX && take_validations(rq, &given, TT_AUDIT_TEXT_SIZE_MAX);
+         given = blank) {
+        const struct tt_audit_event event = api_audit_event(rq, &given);
+        tt_audit_event_encode(buf, &event);
+    }
+}
+
 int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
                      const struct tt_audit_event *event, struct tt_bytes **ret_command,
                      struct tt_err *err)
 {
     struct tt_txn audited = *txn;
     if (api_audit_is_enabled(rq->worker)) {
-        struct tt_buf *buf = encode_event(rq, event);
+        struct tt_audit_event first = event != NULL ? *event : (struct tt_audit_event){.code = 0};
+        if (first.key.len > 0 && first.detail.len == 0) {
+            take_validations(rq, &first, TT_AUDIT_TEXT_SIZE_MAX);
+        }
+        struct tt_buf *buf = encode_event(rq, &first);
         if (rq->returned_key.len > 0 && is_sealed(rq)) {
             const struct tt_audit_event given = response_read(rq);
             const struct tt_audit_event read = api_audit_event(rq, &given);
             tt_audit_event_encode(buf, &read);
         }
+        append_validations(rq, &first, buf);
         audited.audit = tt_buf_view(buf);
         rq->carries_record = true;
     }
@@ -143,6 +177,18 @@ void api_audit_count(struct api_request *rq, const struct tt_audit_event *event)
         const struct tt_audit_event whole = api_audit_event(rq, event);
         api_audit_counter_add(rq->worker->audit_counter, &whole);
     }
+}
+
+bool api_audit_count_validations(struct api_request *rq, int http_status)
+{
+    struct tt_audit_event event = {.code = (uint32_t)http_status};
+    bool has_any = false;
+    while (take_validations(rq, &event, API_AUDIT_COUNTED_TEXT_SIZE_MAX)) {
+        api_audit_count(rq, &event);
+        event.key = TT_STR("");
+        has_any = true;
+    }
+    return has_any;
 }
 
 /* ---- audit-only transactions ---- */
@@ -340,6 +386,9 @@ int api_audit_respond(struct api_request *rq, const struct api_response *respons
                       struct tt_err *err)
 {
     bool is_success = response->http_status < 300;
+    if (is_success) { /* for a write that changed nothing, or a token request */
+        api_audit_count_validations(rq, response->http_status);
+    }
     if (is_success && !rq->is_recorded && returns_secret(rq)) {
         struct tt_audit_event event = {.code = (uint32_t)response->http_status};
         if (rq->returned_key.len > 0) {
@@ -366,6 +415,9 @@ void api_audit_failure(struct api_request *rq, int http_status)
 {
     bool is_write = rq->kind != NULL && rq->verb >= TT_VERB_CREATE;
     bool is_rejection = http_status == 400 || http_status == 422;
+    if (api_audit_count_validations(rq, http_status)) {
+        return;
+    }
     if (http_status == 401 || http_status == 403 || (is_write && is_rejection) ||
         (is_administrative(rq) && http_status != 429)) {
         struct tt_audit_event event = {.code = (uint32_t)http_status};

@@ -152,7 +152,7 @@ void api_audit_counter_free(struct api_audit_counter *counter)
     }
 }
 
-enum { TEXT_COUNT = 9, COUNTED_TEXT_SIZE_MAX = 512 };
+enum { TEXT_COUNT = 9 };
 
 static void texts_of(struct tt_audit_event *event, struct tt_str *ret[TEXT_COUNT])
 {
@@ -194,7 +194,7 @@ void api_audit_counter_add(struct api_audit_counter *counter, const struct tt_au
     size_t same_caller;
     texts_of(&event, texts);
     for (size_t i = 0; i < TEXT_COUNT; i++) {
-        *texts[i] = tt_utf8_head(*texts[i], COUNTED_TEXT_SIZE_MAX);
+        *texts[i] = tt_utf8_head(*texts[i], API_AUDIT_COUNTED_TEXT_SIZE_MAX);
     }
     if (count_in_equal(counter, &event, &same_caller)) {
         return;

@@ -1,7 +1,7 @@
 /* The hooks of the extensions kinds; see model/kinds/area.h. */
 #include "model/kinds/extensions/hooks.h"
 
-#define NO_AUDIT       "has no effect: audit logging is not supported yet"
+#define NO_AUDIT       "has no effect: its values could put a secret in the audit log"
 #define NO_AGGREGATION "not supported yet: requests for this API are not proxied to the service"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
@@ -16,11 +16,6 @@ static const struct tt_field_warning api_service_warnings[] = {
 
 static const struct tt_field_warning validating_admission_policy_warnings[] = {
     {"spec.auditAnnotations", NULL, NO_AUDIT},
-    {.path = NULL},
-};
-
-static const struct tt_field_warning validating_admission_policy_binding_warnings[] = {
-    {"spec.validationActions", "Audit", NO_AUDIT},
     {.path = NULL},
 };
 
@@ -55,9 +50,6 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicy",
              "validatingadmissionpolicies"),
      .warnings = validating_admission_policy_warnings},
-    {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding",
-             "validatingadmissionpolicybindings"),
-     .warnings = validating_admission_policy_binding_warnings},
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook,

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "api/admission/deputy.h"
+#include "api/admission/policy/audit.h"
 #include "model/audit/changes.h"
 #include "model/audit/secrets.h"
 #include "model/object/strategy.h"
@@ -101,6 +102,35 @@ static void write_changes(const struct tt_pass *pass, const struct tt_pass_write
     }
 }
 
+static struct tt_str take_validations(const struct tt_pass *pass, struct tt_str key)
+{
+    return tt_policy_audit_take(pass->reviews, &key, TT_AUDIT_TEXT_SIZE_MAX);
+}
+
+static struct tt_str verb_of(const struct tt_pass_write *write)
+{
+    return write->kind == TT_OP_DELETE ? TT_STR("delete")
+           : write->mod_revision == 0  ? TT_STR("create")
+                                       : TT_STR("update");
+}
+
+/* Appends copies of `event` for the failed validations that did not fit their write's event. */
+static void append_validations(const struct tt_pass *pass, struct tt_audit_event event,
+                               struct tt_buf *events)
+{
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        while (events->len < EVENTS_SIZE_MAX &&
+               (event.detail = take_validations(pass, write->key)).len > 0) {
+            event.verb = verb_of(write);
+            event.key = write->key;
+            event.on_behalf_of = write->user;
+            event.is_system = write->user.len == 0;
+            tt_audit_event_encode(events, &event);
+        }
+    }
+}
+
 void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
 {
     char user[128];
@@ -123,9 +153,8 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         if (events->len < WITH_CHANGES_SIZE_MAX) {
             write_changes(pass, write, &changes);
         }
-        event.verb = write->kind == TT_OP_DELETE ? TT_STR("delete")
-                     : write->mod_revision == 0  ? TT_STR("create")
-                                                 : TT_STR("update");
+        event.verb = verb_of(write);
+        event.detail = take_validations(pass, write->key);
         event.key = write->key;
         event.on_behalf_of = write->user;
         event.diff = tt_buf_view(&changes);
@@ -134,7 +163,7 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         event.is_system = write->user.len == 0 || is_report;
         tt_audit_event_encode(events, &event);
     }
-    event.diff = TT_STR("");
+    event.diff = event.detail = TT_STR("");
     for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
         event.verb = tt_str_eq(read->key, TT_STR(SECRETS)) ? TT_STR("list") : TT_STR("get");
         event.key = read->key;
@@ -142,4 +171,5 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         event.is_system = read->user.len == 0;
         tt_audit_event_encode(events, &event);
     }
+    append_validations(pass, event, events); /* last, so that they cannot displace a read */
 }
