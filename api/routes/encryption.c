@@ -1,4 +1,4 @@
-/* Serves the steps with which "tuttictl cluster rotate-encryption-key" replaces the root key.
+/* Serves the steps with which "tuttictl cluster rotate-root-key" replaces the root key.
  *
  * The client adds the new key to every server, activates it on every server, re-encrypts the store
  * in batches, and retires the old keys on every server. Keys never pass through the Raft log, so an

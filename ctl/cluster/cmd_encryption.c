@@ -1,4 +1,4 @@
-/* tuttictl cluster rotate-encryption-key: replaces the root key on all servers (ADR 0417).
+/* tuttictl cluster rotate-root-key: replaces the root key on all servers (ADR 0417).
  *
  * Each step finishes on every server before the next starts, so no server encrypts with a key that
  * another lacks. Failure: the command stops, and can be repeated with the same key. */
@@ -200,7 +200,7 @@ static const struct ctl_option rotate_options[] = {
 
 const struct ctl_command ctl_encryption_commands[] = {
     {
-        .name = "cluster rotate-encryption-key",
+        .name = "cluster rotate-root-key",
         .usage = "--new-key FILE [--timeout DURATION]",
         .summary = "Replace the key that encrypts Secrets at rest.",
         .help = "Sends the new key to every server, re-encrypts the stored data and retires the\n"
@@ -208,7 +208,7 @@ const struct ctl_command ctl_encryption_commands[] = {
                 "failure, repeat the command with the same FILE.\n"
                 "See docs/guides/governance/encryption-key.md.\n\n"
                 "Examples:\n"
-                "  tuttictl cluster rotate-encryption-key --new-key new.key",
+                "  tuttictl cluster rotate-root-key --new-key new.key",
         .options = rotate_options,
         .state = CTL_ZERO_STATE(struct rotation),
         .has_connection_options = true,

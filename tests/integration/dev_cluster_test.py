@@ -177,6 +177,10 @@ class NodeTest(Case):
         self.assertEqual(nodes.mounts_below(self.dir), [])
         wait_for("the end of all processes", lambda: not nodes.processes_below(self.dir))
 
+    def wait_for_server_exit(self):
+        """Waits for the data directory's lock, which a killed server holds until its I/O ends."""
+        run("flock", f"{self.dir}/server/lock", "true")
+
     def test_pods_survive_restarts_and_nothing_is_left_behind(self):
         archive = f"{ROOT}/build/images/sys.tar"
         if not os.path.exists(archive):
@@ -200,6 +204,7 @@ class NodeTest(Case):
         process.kill()
         wait_for("the cleanup", lambda: host_network() == network)
         self.assert_clean(network, cgroups)
+        self.wait_for_server_exit()
 
         # The next start cleans up if every process was killed at once.
         process, _ = self.start("--data-dir", self.dir)
@@ -208,6 +213,7 @@ class NodeTest(Case):
         for child in read(f"/proc/{process.pid}/task/{process.pid}/children").split():
             os.kill(int(child), signal.SIGKILL)
         process.kill()
+        self.wait_for_server_exit()
         self.assertNotEqual(host_network(), network)
         run("sh", "-c", f"echo {network.split()[-1]} >/proc/sys/net/ipv4/ip_forward")
         process, _ = self.start("--data-dir", self.dir)

@@ -44,7 +44,7 @@ class Rotation(unittest.TestCase):
             server.wait_ready()
 
     def rotate(self, *args):
-        return self.cluster.ctl("cluster", "rotate-encryption-key", "--new-key", self.new_key,
+        return self.cluster.ctl("cluster", "rotate-root-key", "--new-key", self.new_key,
                                 *args)
 
     def rotate_despite_elections(self):

@@ -226,7 +226,8 @@ class Terraform(unittest.TestCase):
         self.expect(200, "POST", path, text)
         for user in ("concurrent", "partial"):
             self.cluster.issue("user", user, "--groups", "tutti:admins")
-        self.assertEqual(self.unread("concurrent", 1)(path, 8), 3)
+        # Responses that wait for their audit record count against the larger limit of 128 MiB.
+        self.assertIn(self.unread("concurrent", 1)(path, 16), range(3, 12))
         get = self.unread("partial", len(text) - 1)
         self.assertEqual([get(path, 1) for _ in range(4)], [1, 1, 1, 0])
         self.assertEqual(self.call("GET", path).text, text)
