@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
 """Measures filtered searches of an audit log with 10 million records, whose files are cached."""
 import collections
 import os
 import subprocess
 
-from common import LOAD, Results, options, progress, run, work_dir
+from common import LOAD, progress, work_dir
 
 
 def measure(arguments, results):
@@ -22,13 +21,3 @@ def measure(arguments, results):
             progress(f"  {count} records: {name}: {value} {unit}")
     for name, values in searches.items():
         results.add_bar(name, values, count / 10_000_000, "s")
-
-
-def main():
-    results = Results("governance_search")
-    measure(options(__doc__).parse_args(), results)
-    results.table()
-
-
-if __name__ == "__main__":
-    run(main)
