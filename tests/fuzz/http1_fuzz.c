@@ -67,6 +67,12 @@ const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *st
     return NULL;
 }
 
+const char *tt_tls_stream_remote(const struct tt_tls_stream *stream)
+{
+    (void)stream;
+    return "127.0.0.1:1";
+}
+
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream)
 {
     return stream->is_h2 ? TT_STR("h2") : TT_STR("http/1.1");

@@ -11,12 +11,13 @@
 
 #include "reconciler/provider/credentials/issuer.h"
 
+/* clang-format off */
 #define PQ_FUNCTIONS(X)                                                                            \
-    X(clear)                                                                                       \
-    X(connectdbParams)                                                                             \
-    X(consumeInput) X(encryptPasswordConn) X(errorMessage) X(escapeIdentifier) X(escapeLiteral)    \
-        X(finish) X(freemem) X(getResult) X(getvalue) X(isBusy) X(ntuples) X(resultErrorField)     \
-            X(resultStatus) X(sendQuery) X(setNoticeProcessor) X(socket) X(status)
+    X(clear) X(connectdbParams) X(consumeInput) X(encryptPasswordConn) X(errorMessage)             \
+    X(escapeIdentifier) X(escapeLiteral) X(finish) X(freemem) X(getResult) X(getvalue) X(isBusy)   \
+    X(ntuples) X(resultErrorField) X(resultStatus) X(sendQuery) X(setNoticeProcessor) X(socket)    \
+    X(status)
+/* clang-format on */
 
 struct pq {
 #define PQ_MEMBER(name) __typeof__(PQ##name) *(name);

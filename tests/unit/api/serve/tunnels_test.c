@@ -21,12 +21,13 @@ static void one_client_cannot_take_all_tunnels(void **state)
         all[i].worker = worker;
         all[i].subject.actor = i < 5 ? TT_STR("ann") : i < 9 ? TT_STR("bob") : TT_STR("eve");
         tt_list_init(&all[i].tunnel);
-        assert_int_equal(api_tunnel_acquire(&all[i], NULL), i == 4 || i >= 9 ? TT_EBUSY : TT_OK);
+        bool fits = i < 4 || i == 5 || i == 6 || i == 9; /* each client gets half of the rest */
+        assert_int_equal(api_tunnel_acquire(&all[i], NULL), fits ? TT_OK : TT_EBUSY);
     }
     api_tunnel_release(&all[0]);
     api_tunnel_release(&all[0]); /* a second release is a no-op */
-    assert_int_equal(worker->tunnels.count, MAX - 1);
-    assert_int_equal(api_tunnel_acquire(&all[9], NULL), TT_OK);
+    assert_int_equal(worker->tunnels.count, MAX - 2);
+    assert_int_equal(api_tunnel_acquire(&all[10], NULL), TT_OK);
     for (size_t i = 0; i < REQUESTS; i++) {
         api_tunnel_release(&all[i]);
     }
