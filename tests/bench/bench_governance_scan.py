@@ -67,7 +67,7 @@ def measure(arguments, results):
         endpoints = [cluster.endpoints[cluster.leader()]]
         call(cluster, "POST", "/api/v1/namespaces", {"metadata": {"name": "scanned"}})
         load(cluster, "k8s-create", endpoints, namespace="scanned", count=count, size=1024,
-             outstanding=64, warmup=0)
+             outstanding=64, warmup=0, seconds=600)
         add_policies(cluster)
         with Windows(cluster, "k8s-update", endpoints, objects=100, size=1024, rate=500,
                      warmup=1, seconds=3600) as writes:
