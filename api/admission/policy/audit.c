@@ -144,6 +144,6 @@ void tt_policy_audit_reset(struct tt_reviews *reviews)
     struct tt_webhook_call **link = link_of(reviews), *call = *link;
     if (call != NULL) {
         *link = call->next;
-        tt_webhook_call_free(call);
+        tt_arena_free(call->arena);
     }
 }
