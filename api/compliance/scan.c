@@ -1,6 +1,6 @@
 /* Visits the objects of the kinds that the policies name, and presents each changed one to the
  * admission code as a request to create it. If the status reports an observed state, the object is
- * evaluated again in that state. Each report is built anew, so it cannot keep the result of an
+ * evaluated again in that state. Each report is rebuilt, so it cannot keep the result of an
  * object or a policy that no longer exists.
  *
  * Limits: once the findings exceed FINDINGS_SIZE_MAX, further violations have no message. Once the

@@ -252,7 +252,7 @@ static bool is_gone(const struct vault_call *call)
             !tt_str_eq(tt_json_mut_get_text(call->out, "spec.sourceName"), lease->source));
 }
 
-/* Checks that the last read returned a lease that is in force. Otherwise responds with an error. */
+/* Checks that the last read returned a valid lease. Otherwise responds with an error. */
 static bool check_live(struct vault_call *call)
 {
     if (is_gone(call) || tt_json_mut_get(call->out, "metadata.deletionTimestamp") != NULL) {

@@ -52,7 +52,7 @@ struct tt_pass_write {
     struct tt_str json;       /* stored form, in the arena; empty for deletes */
     uint32_t splice;          /* splice offset in `json` */
     int64_t growth;           /* bytes that an admitted write adds to the store's usage, or 0 */
-    struct tt_str user;       /* on whose behalf it is made; in the arena; "": nobody's */
+    struct tt_str user;       /* on whose behalf it is made; in the arena; "": no user */
 };
 
 /* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same

@@ -98,7 +98,7 @@ static struct tenant *tenant_of(struct growth *growth, struct tt_str ns)
     return tenant != NULL ? tenant : &growth->others;
 }
 
-/* Charges the CPU time and memory used since the last call to `tenant`, or to nobody if NULL. */
+/* Charges the CPU time and memory used since the last call to `tenant`, unless it is NULL. */
 static void charge(struct growth *growth, struct tenant *tenant)
 {
     uint64_t now_ns = tt_clock_thread_ns();

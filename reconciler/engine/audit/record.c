@@ -18,7 +18,7 @@ enum { READS_MAX = 64, WITH_CHANGES_SIZE_MAX = 96 << 10, EVENTS_SIZE_MAX = 128 <
 struct tt_pass_read {
     struct tt_pass_read *next;
     struct tt_str key;  /* SECRETS alone: too many to name */
-    struct tt_str user; /* "": nobody's behalf */
+    struct tt_str user; /* "": the controller itself */
 };
 
 static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
@@ -158,7 +158,7 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         event.key = write->key;
         event.on_behalf_of = write->user;
         event.diff = tt_buf_view(&changes);
-        /* A status is the controller's own report, on whoever's behalf it acts. */
+        /* A status write is attributed to the controller, not to a user. */
         bool is_report = write->kind == TT_OP_PUT && write->mod_revision > 0 && changes.len == 0;
         event.is_system = write->user.len == 0 || is_report;
         tt_audit_event_encode(events, &event);

@@ -1,5 +1,5 @@
 /* Obtains temporary credentials with sts:AssumeRole, or checks the source's access key with
- * sts:GetCallerIdentity. A session whose response is lost was seen by nobody and just expires. */
+ * sts:GetCallerIdentity. A session whose response is lost is never used and expires. */
 #include "reconciler/provider/aws/aws.h"
 #include "reconciler/provider/credentials/issuer.h"
 
