@@ -459,10 +459,21 @@ int tt_wal_stop(struct tt_wal *wal, struct tt_err *err)
 
 /* ---- preallocation ---- */
 
+/* Reports whether a spare segment would use the free space that the server reserves for deletions.
+ * With the default size, the limit equals disk_free_growth_min (raft/node/node.h). */
+static bool is_space_low(const struct tt_wal *wal)
+{
+    enum { SEGMENTS_FREE_MIN = 8 };
+    uint64_t free_bytes;
+    return tt_disk_free_space(wal->disk, wal->dir, &free_bytes, NULL) == 0 &&
+           free_bytes < SEGMENTS_FREE_MIN * log_segment_size(wal);
+}
+
 bool tt_wal_prepare_want(struct tt_wal *wal, struct tt_wal_prepare *ret_job)
 {
     if (wal->dead || wal->prepare_pending || wal->segment == 0 ||
-        wal->prepared >= wal->segment + LOG_SEGMENTS_AHEAD) {
+        wal->prepared >= wal->segment + LOG_SEGMENTS_AHEAD ||
+        (wal->prepared > wal->segment && is_space_low(wal))) {
         return false;
     }
     wal->prepare_pending = true;

@@ -150,7 +150,8 @@ struct tt_wal_prepare {
     struct tt_pace *pace;       /* borrowed; NULL (the initial value): no pacing */
 };
 /* Returns true if a segment file should be preallocated, and fills *ret_job for tt_wal_prepare_run.
- * Yields no further job until tt_wal_prepare_done, and the same segment again if the job failed. */
+ * Yields no further job until tt_wal_prepare_done, and the same segment again if the job failed.
+ * The log keeps two spare segments, or one while the disk is low on space. */
 bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job);
 int tt_wal_prepare_run(const struct tt_wal_prepare *job, struct tt_err *err) TT_MUST_USE;
 void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int result);

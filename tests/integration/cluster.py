@@ -433,15 +433,21 @@ class Cluster:
     def call(self, method, path, body=None, headers=None, codes=(200,)):
         """Returns the JSON response of any running server, retrying while there is no leader."""
 
+        last = ["no response"]
+
         def done():
             try:
                 with self.client() as client:
                     response = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed
+            last[0] = response.text
             return response if response.code < 500 else None
 
-        response = wait_for(f"{method} {path}", done, 60)
+        try:
+            response = wait_for(f"{method} {path}", done, 60)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {last[0]}") from None
         assert response.code in codes, response.text
         return response.json
 

@@ -8,6 +8,7 @@ Usage: faults_test.py [--seed N] [--long N] [unittest arguments]
 """
 import errno
 import glob
+import glob
 import os
 import random
 import shutil
@@ -304,8 +305,11 @@ class FullDisk(FaultTest):
                          codes=(201, 409))
             wait_for("the Stack has created its resource",
                      lambda: "stack" in str(cluster.call("GET", f"{shop}/configmaps")))
-            self.leave_free(200)
+            self.leave_free(240)
             self.wait_noticed(cluster, 256)
+            # Each server completes its spare log segments, which must leave the reserve unused.
+            wait_for("preallocation has ended", lambda: not glob.glob(f"{disk}/*/member/log/*.tmp"))
+            self.assertGreater(self.free_size(), 128 * MIB)
             # Servers measure their disks at different times, so the leader may transfer leadership.
             # A request that fails meanwhile is retried, although it may have been applied.
             cluster.call("DELETE", shop, codes=(200, 404, 409))

@@ -251,6 +251,24 @@ static void a_failed_sync_kills_the_log(void **state)
     tt_disk_memory_free(memory);
 }
 
+static void only_one_spare_segment_is_prepared_while_space_is_low(void **state)
+{
+    (void)state;
+    struct tt_disk_memory *memory = log_disk_new();
+    struct tt_wal *wal = log_create(memory);
+    struct tt_wal_prepare job;
+    tt_disk_memory_set_free_space(memory, 7 * LOG_SEGMENT);
+    assert_true(tt_wal_prepare_want(wal, &job));
+    tt_wal_prepare_done(wal, &job, tt_wal_prepare_run(&job, NULL));
+    assert_false(tt_wal_prepare_want(wal, &job));
+    tt_disk_memory_set_free_space(memory, 8 * LOG_SEGMENT);
+    assert_true(tt_wal_prepare_want(wal, &job));
+    assert_int_equal(job.number, 3);
+    tt_wal_prepare_done(wal, &job, tt_wal_prepare_run(&job, NULL));
+    tt_wal_free(wal);
+    tt_disk_memory_free(memory);
+}
+
 static void prepared_segments_are_used_without_filling_them_again(void **state)
 {
     (void)state;
@@ -309,6 +327,7 @@ int main(void)
         cmocka_unit_test(full_batch_and_oversized_entry_are_reported),
         cmocka_unit_test(unsynced_entries_cannot_be_read),
         cmocka_unit_test(a_failed_sync_kills_the_log),
+        cmocka_unit_test(only_one_spare_segment_is_prepared_while_space_is_low),
         cmocka_unit_test(prepared_segments_are_used_without_filling_them_again),
         cmocka_unit_test(bootstrap_entries_are_readable),
     };
