@@ -4,6 +4,7 @@
 
 #include "base/crc32c.h"
 #include "base/intmath.h"
+#include "base/wire.h"
 
 enum { MAGIC = 0x31417474 /* "ttA1" */, NUMBERS_AT = 16, HASH_AT = 64, LEVEL = 1 };
 
@@ -111,8 +112,10 @@ void audit_builder_init(struct audit_builder *builder)
 bool audit_builder_add(struct audit_builder *builder, const struct tt_audit_head *before,
                        struct tt_str record)
 {
-    struct tt_audit_record decoded;
-    if (record.len > TT_AUDIT_RECORD_SIZE_MAX || !tt_audit_record_decode(record, &decoded)) {
+    struct tt_wire in = tt_wire_of(record); /* audit_block_write decodes the rest */
+    struct tt_audit_record decoded __attribute__((uninitialized));
+    if (record.len > TT_AUDIT_RECORD_SIZE_MAX || !tt_wire_varint(&in, &decoded.id) ||
+        !tt_wire_varint(&in, &decoded.time_ms)) {
         return false;
     }
     const struct audit_span span = audit_span_of(before, &decoded);

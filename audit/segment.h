@@ -78,7 +78,8 @@ struct audit_builder {
     struct tt_buf records;
 };
 void audit_builder_init(struct audit_builder *builder);
-/* Adds an encoded record to a builder that is not full. Returns false if it is malformed. */
+/* Adds an encoded record to a builder that is not full. Checks only its size and position,
+ * and returns false if those are invalid. */
 bool audit_builder_add(struct audit_builder *builder, const struct tt_audit_head *before,
                        struct tt_str record) TT_MUST_USE;
 bool audit_builder_is_full(const struct audit_builder *builder);

@@ -30,12 +30,14 @@ static void write_block(struct importer *im)
 static bool read_block(struct importer *im, const struct audit_block *block)
 {
     struct tt_str rest, record;
+    struct tt_audit_record decoded;
     if (!audit_block_read_records(im->reader, block, &rest)) {
         return false;
     }
     while (im->head.count < im->gap->end.count && audit_record_next(&rest, &record)) {
         if (im->head.count + 1 >= im->gap->first &&
-            !audit_builder_add(&im->builder, &im->head, record)) {
+            !(tt_audit_record_decode(record, &decoded) &&
+              audit_builder_add(&im->builder, &im->head, record))) {
             return false;
         }
         tt_audit_head_advance(&im->head, record);

@@ -10,6 +10,7 @@
  * Failure: an object that is not evaluated has the result "error". */
 #include "api/compliance/scan.h"
 
+#include <sched.h>
 #include <stdlib.h>
 
 #include "api/admission/context.h"
@@ -33,6 +34,7 @@ enum {
     OBJECT_STEPS_FREE = 5000, /* of expressions; an ordinary object needs fewer */
     NAMESPACE_STEPS_MAX = 10000000,
     BYTES_PER_STEP = 16,
+    OBJECTS_PER_YIELD = 32, /* about 0.3 ms */
 };
 
 struct scan {
@@ -398,7 +400,10 @@ static int evaluate(struct scan *scan, const struct tt_item *item, const struct 
     struct tt_object object;
     tt_arena_reset(scan->arena);
     scan->violation_count = 0;
-    scan->report->evaluated_count++;
+    /* Despite the low priority, the kernel lets a runnable thread wait for the next timer tick. */
+    if (++scan->report->evaluated_count % OBJECTS_PER_YIELD == 0) {
+        (void)sched_yield(); /* cannot fail */
+    }
     int r = tt_object_stored(scan->kind, scan->arena, item->value.bytes, 0, &object, err);
     if (r != TT_OK) {
         return r;

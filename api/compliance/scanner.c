@@ -1,6 +1,7 @@
 /* Runs one scan at a time on a pool of one thread, and publishes its report under a mutex. After a
  * scan, the next one waits for a multiple of its CPU time, which bounds the scanner's share of a
- * core however often objects change or reports are requested. */
+ * core however often objects change or reports are requested. Changed objects are scanned only
+ * for a reader of reports or metrics, so several writes of an object cost one evaluation. */
 #include "api/compliance/scanner.h"
 
 #include <inttypes.h>
@@ -15,7 +16,7 @@
 
 enum {
     NICE = 10,
-    PAUSE_FACTOR = 20, /* for a background scan; a requested one waits for the CPU time itself */
+    PAUSE_FACTOR = 20, /* for metrics; a request for a report waits for the CPU time itself */
     PAUSE_MS_MAX = 10000,
 };
 
@@ -126,11 +127,11 @@ void tt_scanner_tick(struct tt_scanner *scanner)
 {
     TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     pthread_mutex_lock(&scanner->mutex);
-    /* New policies are scanned at once. */
-    bool has_new_policies =
-        scanner->report != NULL &&
-        tt_version_marked(version, TT_MARK_WEBHOOKS) > scanner->report->revision;
-    (void)refresh(scanner, tt_version_revision(version), has_new_policies ? 1 : PAUSE_FACTOR);
+    if (scanner->report == NULL ||
+        tt_version_marked(version, TT_MARK_WEBHOOKS) > scanner->report->revision) {
+        (void)refresh(scanner, tt_version_revision(version),
+                      scanner->failure == NULL ? 1 : PAUSE_FACTOR);
+    }
     pthread_mutex_unlock(&scanner->mutex);
 }
 
@@ -172,7 +173,9 @@ void tt_scanner_write_metrics(struct tt_scanner *scanner, struct tt_buf *buf)
         {"tutti_compliance_evaluations_total", "counter", "Objects that scans evaluated.", NULL},
         {"tutti_compliance_scan_failures_total", "counter", "Compliance scans that failed.", NULL},
     };
+    TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     pthread_mutex_lock(&scanner->mutex);
+    (void)refresh(scanner, tt_version_revision(version), PAUSE_FACTOR); /* for the next scrape */
     TT_AUTO(tt_compliance_report)
     report = scanner->report != NULL ? tt_compliance_report_ref(scanner->report) : NULL;
     const uint64_t values[] = {report != NULL ? report->object_count : 0, scanner->evaluated_total,

@@ -16,13 +16,13 @@ struct tt_scanner *tt_scanner_new(struct tt_store *store, struct tt_registry *re
                                   const struct tt_clock *clock);
 /* Cancels a running scan, waits for it and frees the scanner. Accepts NULL. */
 void tt_scanner_free(struct tt_scanner *scanner);
-/* Starts a scan if the report is out of date and the previous scan was long enough ago. Call it
- * about once a second. */
+/* Starts the first scan, or a scan after a policy has changed. Call it about once a second. */
 void tt_scanner_tick(struct tt_scanner *scanner);
 /* Sets *ret_report to a reference to the latest report if that includes `revision`. Otherwise sets
  * it to NULL and starts a scan; the caller must ask again later. */
 int tt_scanner_report(struct tt_scanner *scanner, uint64_t revision,
                       struct tt_compliance_report **ret_report, struct tt_err *err) TT_MUST_USE;
+/* Writes the metrics of the latest report, and starts a scan if that is out of date. */
 void tt_scanner_write_metrics(struct tt_scanner *scanner, struct tt_buf *buf);
 
 #endif
