@@ -21,7 +21,7 @@ int api_authorize(struct api_request *rq, struct tt_version *version, struct tt_
         .path = rq->http->path,
         .group = rq->path.group,
         .resource = rq->path.resource,
-        .subresource = rq->path.subresource,
+        .subresource = api_path_is_view(&rq->path, rq->verb) ? TT_STR("") : rq->path.subresource,
         .ns = rq->path.ns,
         .name = rq->path.name,
         .selector_name = api_selectors_exact(rq, "metadata.name"),

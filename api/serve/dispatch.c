@@ -90,7 +90,8 @@ static int find_kind(struct api_request *rq, struct tt_err *err)
         (needs_namespace && path->ns.len == 0 && is_stored(rq->kind))) {
         return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
     }
-    if (path->subresource.len > 0) {
+    if (path->subresource.len > 0 &&
+        !(api_path_is_view(&rq->path, rq->verb) && is_stored(rq->kind))) {
         const struct tt_subresource *sub = tt_kind_subresource(rq->kind, path->subresource);
         if (!sub) {
             return TT_FAIL(err, TT_ENOTFOUND, "this server does not serve %.*s/%.*s",

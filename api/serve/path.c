@@ -42,9 +42,22 @@ static int find_route(const struct api_routing *routing, enum tt_http_method met
     return TT_OK;
 }
 
+static bool is_view_name(struct tt_str subresource)
+{
+    return subresource.len > 0 &&
+           (tt_str_eq_c(subresource, "why") || tt_str_eq_c(subresource, "graph") ||
+            tt_str_eq_c(subresource, "timeline"));
+}
+
+bool api_path_is_view(const struct api_path *path, enum tt_verb verb)
+{
+    return verb == TT_VERB_GET && is_view_name(path->subresource);
+}
+
 static bool is_namespace_subresource(struct tt_str segment)
 {
-    return tt_str_eq_c(segment, "status") || tt_str_eq_c(segment, "finalize");
+    return tt_str_eq_c(segment, "status") || tt_str_eq_c(segment, "finalize") ||
+           is_view_name(segment);
 }
 
 /* `segments` are those after the group and version. */

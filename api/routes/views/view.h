@@ -1,0 +1,62 @@
+/* Serves views: JSON documents that a function of model/view/ computes from the objects that the
+ * caller may read. The handler of a view's route or operation calls api_view_serve:
+ *
+ *   static int handle_why(struct api_request *rq, struct tt_err *err)
+ *   {
+ *       return api_view_serve(rq, render_why, err);
+ *   }
+ *   static const struct api_operation operations[] = {{TT_VERB_GET, "why", NULL, handle_why}};
+ *
+ * The name of a view subresource must be listed in api/serve/path.c. With ?watch=true, the
+ * response is one {"type":"MODIFIED","object":DOCUMENT} line at once and one for each change. The
+ * stream ends if the view fails, and the client's next request receives the error.
+ *
+ * Ownership: a context and everything read through it last for one rendering.
+ * Thread: the worker's.
+ * Errors: those of the render function. */
+#ifndef API_ROUTES_VIEWS_VIEW_H
+#define API_ROUTES_VIEWS_VIEW_H
+
+#include "api/serve/request.h"
+#include "model/view/reader.h"
+
+/* A set of resources and tables, which may have false positives. */
+struct api_view_sources {
+    uint64_t bits[8];
+};
+struct api_view_context {
+    struct tt_view_reader reader; /* reads `version` with the caller's permissions */
+    struct tt_object_id id;       /* the object in the path; kind "" for a non-resource route */
+    struct api_request *rq;       /* its arena must not grow in a watch: use `arena` */
+    struct tt_version *version;
+    struct tt_arena *arena;
+    struct api_view_sources sources; /* what was read so far */
+    size_t work;                     /* bytes parsed so far, or their equivalent */
+};
+/* Appends the document, without any newline, to `out`. Must not respond or suspend the request. */
+typedef int (*api_view_render)(struct api_view_context *view, struct tt_buf *out,
+                               struct tt_err *err);
+
+/* Responds with the view, or starts a watch of it. Uses rq->op and rq->cleanup. */
+int api_view_serve(struct api_request *rq, api_view_render render, struct tt_err *err) TT_MUST_USE;
+
+/* Reads the object in the path. Returns the usual TT_ENOTFOUND if it does not exist. */
+int api_view_object(struct api_view_context *view, yyjson_val **ret_object,
+                    struct tt_err *err) TT_MUST_USE;
+/* Makes a watch render the view again when the resource or table of the store key `key` changes.
+ * The reader calls it; a view must call it only for what it reads from view->version itself. */
+void api_view_depend(struct api_view_context *view, struct tt_str key);
+/* Returns the value of a query parameter, decoded into view->arena, or "". */
+struct tt_str api_view_parameter(struct api_view_context *view, const char *name);
+/* Checks a permission of the caller. Returns TT_EFORBIDDEN, with the usual message, without it. */
+int api_view_authorize(struct api_view_context *view, const struct tt_auth_request *request,
+                       struct tt_err *err) TT_MUST_USE;
+
+/* ---- for view.c ---- */
+/* Adds the resource or table of the store key `key`. */
+void api_view_sources_add(struct api_view_sources *sources, struct tt_str key);
+/* Prepares a context for one rendering. The caller frees view->arena. */
+void api_view_context_init(struct api_view_context *view, struct api_request *rq,
+                           struct tt_version *version, const struct tt_kinds *kinds);
+
+#endif
