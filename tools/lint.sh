@@ -1,6 +1,6 @@
 # ./dev lint: the checks that analyse the sources without running the programs.
 
-LINT_CHECKS=(format structure effects calls ansible selftest)
+LINT_CHECKS=(format structure types effects calls ansible selftest)
 # These take minutes on the whole tree. ./dev check runs them on the changed files, and
 # ./dev test --full and ./dev lint run them on all files.
 LINT_SLOW_CHECKS=(cppcheck tidy)
@@ -19,6 +19,12 @@ lint_format() {
 
 lint_structure() {
     python3 tests/lint/structure.py
+}
+
+# Checks the types of the console, which esbuild only removes.
+lint_types() {
+    need build
+    tsc --project console
 }
 
 # Finds fields that are accepted and ignored without a warning.

@@ -10,14 +10,15 @@ packages_of() {
         echo build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libnghttp2-dev \
             libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
-            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3
+            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3 \
+            esbuild node-react-dom libjs-codemirror
         ;;
     format)
         echo "clang-format-$(clang_version)"
         ;;
     lint)
         echo "clang-format-$(clang_version) clang-tidy-$(clang_version)"
-        echo cppcheck python3 ansible-lint
+        echo cppcheck python3 ansible-lint node-typescript
         ;;
     fuzz)
         echo "clang-$(clang_version) libclang-rt-$(clang_version)-dev"
@@ -25,6 +26,9 @@ packages_of() {
     run)
         echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables \
             slirp4netns
+        ;;
+    browser)
+        echo chromium chromium-driver fonts-inter npm
         ;;
     example)
         echo redis-tools

@@ -90,6 +90,10 @@ install_peer() {
     example) need example ;;
     libvirt) (source tools/guest.sh && guest_install) || log "tests of libvirt will be skipped" ;;
     moto) (source tools/moto.sh && moto_install) || log "tests of AWS will be skipped" ;;
+    browser)
+        need browser
+        python3 tests/console/axe.py || log "tests of the console will be skipped"
+        ;;
     oidc)
         [ -d "$TT_ROOT/.cache/oidc-provider/node_modules" ] ||
             npm install --silent --ignore-scripts --prefix "$TT_ROOT/.cache/oidc-provider" \

@@ -1,0 +1,32 @@
+import { useQuery } from '../app/router';
+import { Button } from './Button';
+import { toast } from './Toast';
+
+/** Quotes a word for a POSIX shell. Use it for every stored name or text in a command. */
+export function shellQuote(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replace(/'/g, `'\\''`)}'`;
+}
+
+export function CopyButton({ text, label = 'Copy' }: { text: string; label?: string }) {
+  const copy = () => navigator.clipboard.writeText(text).then(() => toast('Copied'));
+  return <Button variant="ghost" size="small" icon="copy" aria-label={label} onClick={copy} />;
+}
+
+/** Shows the tuttictl command that is equivalent to a view, for the selected site. */
+export function Command({ children }: { children: string }) {
+  const [site] = useQuery('site');
+  const needsSite = site && !children.includes(' --site');
+  const text = needsSite
+    ? children.replace(/^tuttictl /, () => `tuttictl --site ${shellQuote(site)} `) : children;
+  return (
+    <div className="command">
+      <code>{text}</code>
+      <CopyButton text={text} label="Copy the command" />
+    </div>
+  );
+}
+
+/** Shows preformatted text. */
+export function Code({ children }: { children: string }) {
+  return <pre className="code" tabIndex={0}>{children}</pre>;
+}
