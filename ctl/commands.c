@@ -17,6 +17,7 @@ struct table {
     X(NULL, ctl_session_commands)                                                                  \
     X(NULL, ctl_top_commands)                                                                      \
     X(NULL, ctl_why_commands)                                                                      \
+    X(NULL, ctl_console_commands)                                                                  \
     X(NULL, ctl_wait_commands)                                                                     \
     X("Stacks and plans", ctl_plan_commands)                                                       \
     X(NULL, ctl_graph_commands)                                                                    \

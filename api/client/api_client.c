@@ -362,6 +362,9 @@ static void on_header(struct tt_http_call *http, struct tt_str name, struct tt_s
         memcpy(call->response_type, value.ptr, value.len);
         call->response_type[value.len] = '\0';
     }
+    if (!trailer && call->header != NULL) {
+        call->header(call, name, value);
+    }
     if (!trailer && call->warning != NULL && tt_str_eq_c(name, "warning")) {
         report_warning(call, value);
     }

@@ -53,6 +53,8 @@ struct tt_api_call {
     void (*started)(struct tt_api_call *call);
     /* Receives the text of each Warning header, borrowed. If NULL, warnings are ignored. */
     void (*warning)(struct tt_api_call *call, struct tt_str text);
+    /* Receives each header of a response, borrowed. May be NULL. */
+    void (*header)(struct tt_api_call *call, struct tt_str name, struct tt_str value);
     /* Called once, with a NULL `err` for a 2xx response. It may start the call again. */
     void (*done)(struct tt_api_call *call, const struct tt_err *err);
     void *ctx; /* for the caller */

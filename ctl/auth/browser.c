@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -26,7 +27,7 @@ extern char **environ;
 
 enum { CONNECTIONS_MAX = 8, REQUEST_SIZE_MAX = 32 << 10, WAIT_MS = 300000 };
 
-void ctl_browser_open(const char *url)
+static void start_browser(const char *url)
 {
     const char *browser = getenv("BROWSER");
     TT_AUTO_FREE char *program = tt_xstrdup(browser && browser[0] != '\0' ? browser : OPENER);
@@ -34,8 +35,7 @@ void ctl_browser_open(const char *url)
     char *argv[] = {program, argument, NULL};
     posix_spawn_file_actions_t actions;
     pid_t pid;
-    if ((strncmp(url, "https://", 8) != 0 && strncmp(url, "http://", 7) != 0) ||
-        posix_spawn_file_actions_init(&actions) != 0) {
+    if (posix_spawn_file_actions_init(&actions) != 0) {
         return;
     }
     /* kubectl reads a plugin's output until every process that has inherited it exits. */
@@ -44,6 +44,35 @@ void ctl_browser_open(const char *url)
     }
     (void)posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
     (void)posix_spawn_file_actions_destroy(&actions);
+}
+
+void ctl_browser_open(const char *url)
+{
+    if (strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0) {
+        start_browser(url);
+    }
+}
+
+char *ctl_browser_open_secret(const char *url)
+{
+    /* Browsers that are packaged as snaps can read the home directory, except for hidden files, but
+     * have a private /tmp. */
+    const char *folders[] = {getenv("HOME"), "/tmp"};
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+        TT_AUTO_FREE char *path =
+            tt_xasprintf("%s/tutti-console-XXXXXX.html", folders[i] != NULL ? folders[i] : "/tmp");
+        int fd = mkstemps(path, sizeof ".html" - 1); /* creates it with mode 0600 */
+        if (fd >= 0) {
+            (void)dprintf(fd,
+                          "<!doctype html><meta http-equiv=refresh content=\"0;url=%s\">"
+                          "<title>tutti</title>\n",
+                          url);
+            (void)close(fd);
+            start_browser(path);
+            return TT_TAKE(path);
+        }
+    }
+    return NULL;
 }
 
 int ctl_redirect_listen(uint16_t *port, int *ret_fd, struct tt_err *err)

@@ -309,7 +309,7 @@ void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_ht
     ex->part_size = ex->out_bytes;
     http_exchange_charge(ex);
     ex->progress_ms = http_now(ex->server);
-    ex->conn->protocol->respond(ex, status, headers, header_count);
+    http_exchange_send_head(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);
 }
 
@@ -378,7 +378,7 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
     ex->on_drain = on_drain; /* the request body stays charged until the end */
     http_exchange_charge(ex);
     ex->progress_ms = http_now(ex->server);
-    ex->conn->protocol->respond(ex, status, headers, header_count);
+    http_exchange_send_head(ex, status, headers, header_count);
     http_conn_dirty(ex->conn);
 }
 

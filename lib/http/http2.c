@@ -15,6 +15,8 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include "lib/http/gateway.h"
+
 #include "base/intmath.h"
 
 enum {
@@ -269,7 +271,7 @@ static void h2_respond(struct tt_http_exchange *ex, int status,
                        const struct tt_http_header *headers, size_t header_count)
 {
     struct http2 *h2 = h2_of(ex->conn);
-    nghttp2_nv nv[HTTP_RESPONSE_HEADERS_MAX + 2];
+    nghttp2_nv nv[HTTP_RESPONSE_HEADERS_MAX + TT_HTTP_DEFAULT_HEADERS_MAX + 2];
     char status_text[TT_U64_DIGITS_MAX];
     char length_text[TT_U64_DIGITS_MAX];
     TT_ASSERT(status >= 200 && status <= 999);

@@ -217,7 +217,9 @@ static void preauthenticate(struct tt_http_exchange *ex)
 {
     const struct tt_http_server *server = ex->server;
     if (server->preauth && ex->conn->account->share == &server->unauth_share &&
-        ex->request.authorization.len > 0 && ex->content_length > body_size_max(ex)) {
+        (ex->request.authorization.len > 0 || server->keeps_headers) &&
+        ex->content_length > body_size_max(ex)) {
+        ex->request.headers = ex->headers.first;
         server->preauth(server->handler.ctx, ex);
     }
 }

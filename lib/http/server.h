@@ -96,15 +96,15 @@ struct tt_http_limits {
 };
 struct tt_http_server_config {
     struct tt_loop *loop;           /* retained */
-    struct tt_tls_context *tls;     /* retained */
+    struct tt_tls_context *tls;     /* retained; NULL: plain HTTP/1.1 on an unshared port */
     const char *host;               /* numeric address to bind */
     uint16_t port;                  /* 0 = any free port */
     struct tt_http_limits limits;   /* copied */
     struct tt_http_handler handler; /* copied; both callbacks are required */
-    bool keeps_headers;             /* keep all headers, for signed requests */
-    /* Called when an unauthenticated request has an Authorization header and its body may exceed
-     * the unauthenticated limit. The callback may call tt_http_authenticate or tt_http_allow;
-     * otherwise, or if it is NULL, an oversized body is rejected. */
+    bool keeps_headers;             /* keep all headers, for signatures and cookies */
+    /* Called when the body of an unauthenticated request may exceed the unauthenticated limit, and
+     * it has an Authorization header or keeps_headers is set. Unless the callback calls
+     * tt_http_authenticate or tt_http_allow, an oversized body is rejected. May be NULL. */
     void (*preauth)(void *ctx, struct tt_http_exchange *ex);
 };
 /* Creates a server and starts listening. Call it on the loop's thread or before the loop starts. */

@@ -160,6 +160,8 @@ struct tt_http_server {
     struct tt_http_limits limits;   /* with defaults applied */
     struct tt_http_handler handler; /* copied */
     bool keeps_headers;
+    const struct tt_http_header *default_headers; /* borrowed; see gateway.h */
+    size_t default_header_count;
     void (*preauth)(void *ctx, struct tt_http_exchange *ex); /* may be NULL */
     struct tt_tls_listener *listener;                        /* NULL when closed */
     uint16_t port;                                           /* the bound port */
@@ -222,6 +224,10 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
  * fallen to half of response_backlog_max or less. */
 void http_exchange_drained(struct tt_http_exchange *ex);
 void http_exchange_drop_output(struct tt_http_exchange *ex);
+
+/* Passes the response's head, with the server's default headers, to the protocol (gateway.c). */
+void http_exchange_send_head(struct tt_http_exchange *ex, int status,
+                             const struct tt_http_header *headers, size_t header_count);
 
 /* ---- request.c ---- */
 

@@ -36,16 +36,17 @@ enum {
 static bool state_is_valid(const struct tt_sm *sm, uint32_t state)
 {
     const struct tt_tls_stream *stream = TT_CONTAINER_OF(sm, struct tt_tls_stream, sm);
+    bool has_session = stream->ssl != NULL || stream->tls == NULL;
     switch ((enum stream_state)state) {
     case STREAM_RESOLVING:
     case STREAM_CONNECTING:
         return stream->ssl == NULL;
     case STREAM_HANDSHAKING:
-        return stream->ssl != NULL && stream->fd >= 0 && !stream->has_peer;
+        return has_session && stream->fd >= 0 && !stream->has_peer;
     case STREAM_OPEN:
-        return stream->ssl != NULL && stream->fd >= 0 && !stream->failed;
+        return has_session && stream->fd >= 0 && !stream->failed;
     case STREAM_DRAINING:
-        return stream->ssl != NULL && stream->fd >= 0 && stream->poll_open;
+        return has_session && stream->fd >= 0 && stream->poll_open;
     case STREAM_CLOSED:
         return true;
     }
@@ -82,7 +83,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     TT_ASSERT(config->events.data != NULL && config->events.closed != NULL);
     struct tt_tls_stream *stream = TT_NEW(struct tt_tls_stream);
     stream->loop = config->loop;
-    stream->tls = tt_tls_context_ref(config->tls);
+    stream->tls = config->tls != NULL ? tt_tls_context_ref(config->tls) : NULL;
     stream->events = config->events;
     stream->ctx = config->ctx;
     stream->fd = -1;
@@ -282,8 +283,36 @@ static bool discard(struct tt_tls_stream *stream)
     return false;
 }
 
+/* Handles a failed system call of a plaintext stream. Returns true if it can be repeated. */
+static bool handle_errno(struct tt_tls_stream *stream, const char *what)
+{
+    if (errno == EAGAIN || errno == EINTR) {
+        return true;
+    }
+    (void)TT_FAIL_ERRNO(&stream->err, errno, "%s %s", what, stream->remote);
+    fail(stream, false);
+    return false;
+}
+
+static void write_plain(struct tt_tls_stream *stream)
+{
+    while (stream->ring.size > 0 && !stream->write_blocked) {
+        struct tt_str front = tt_ring_front(&stream->ring);
+        ssize_t written = send(stream->fd, front.ptr, front.len, MSG_NOSIGNAL);
+        if (written < 0) {
+            stream->write_blocked = handle_errno(stream, "write to");
+            return;
+        }
+        tt_ring_drop(&stream->ring, (size_t)written);
+    }
+}
+
 static void write_queue(struct tt_tls_stream *stream)
 {
+    if (stream->ssl == NULL) {
+        write_plain(stream);
+        return;
+    }
     while (stream->ring.size > 0 && !stream->write_blocked) {
         struct tt_str front = tt_str_head(tt_ring_front(&stream->ring), RECORD_SIZE);
         size_t written = 0;
@@ -312,13 +341,15 @@ static void drain(struct tt_tls_stream *stream)
             poll_update(stream);
             return;
         }
-        ERR_clear_error();
-        (void)SSL_shutdown(stream->ssl); /* best effort: the peer also sees the TCP FIN */
-        ERR_clear_error();
+        if (stream->ssl != NULL) {
+            ERR_clear_error();
+            (void)SSL_shutdown(stream->ssl); /* best effort: the peer also sees the TCP FIN */
+            ERR_clear_error();
+        }
         stream->notified_end = true;
         stream->write_blocked = false;
         (void)shutdown(stream->fd, SHUT_WR);
-        if ((SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
+        if (stream->ssl != NULL && (SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
             tt_stream_finish(stream); /* the peer has already closed */
             return;
         }
@@ -369,14 +400,14 @@ static void handshake(struct tt_tls_stream *stream)
     stream->write_blocked = false;
     ERR_clear_error();
     errno = 0;
-    int r = SSL_do_handshake(stream->ssl);
+    int r = stream->ssl != NULL ? SSL_do_handshake(stream->ssl) : 1;
     if (r != 1) {
         if (handle_ssl_result(stream, r, "TLS handshake with")) {
             poll_update(stream);
         }
         return;
     }
-    if (peer_check(stream, &stream->err) != 0) {
+    if (stream->ssl != NULL && peer_check(stream, &stream->err) != 0) {
         fail(stream, false);
         return;
     }
@@ -426,6 +457,17 @@ static bool read_once(struct tt_tls_stream *stream)
 {
     char bytes[READ_SIZE] __attribute__((uninitialized));
     size_t size = 0;
+    if (stream->ssl == NULL) {
+        ssize_t got = recv(stream->fd, bytes, sizeof bytes, 0);
+        if (got > 0) {
+            stream->events.data(stream->ctx, stream, tt_str(bytes, (size_t)got));
+        } else if (got == 0) {
+            tt_tls_stream_close(stream);
+        } else {
+            (void)handle_errno(stream, "read from");
+        }
+        return false; /* the kernel signals what remains */
+    }
     ERR_clear_error();
     errno = 0;
     int r = SSL_read_ex(stream->ssl, bytes, sizeof bytes, &size);
@@ -554,7 +596,7 @@ static void on_timer(struct tt_timer *timer)
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream, struct tt_err *err)
 {
-    TT_ASSERT(tt_tls_context_is_server(config->tls));
+    TT_ASSERT(config->tls == NULL || tt_tls_context_is_server(config->tls));
     struct sockaddr_storage address = {0};
     socklen_t size = sizeof address;
     if (getpeername(fd, (struct sockaddr *)&address, &size) != 0) {
@@ -566,7 +608,14 @@ int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
     stream->fd = fd;
     tt_address_format(&address, stream->remote);
     tt_socket_tune(fd, stream->user_timeout_ms);
-    tt_stream_begin_handshake(stream); /* failures are reported through `closed` */
+    if (config->tls != NULL) {
+        tt_stream_begin_handshake(stream); /* failures are reported through `closed` */
+    } else {
+        tt_sm_move(&stream->sm, STREAM_HANDSHAKING); /* opens with the first bytes */
+        if (tt_stream_poll_open(stream, UV_READABLE, tt_stream_on_event, &stream->err) != 0) {
+            fail(stream, false);
+        }
+    }
     *ret_stream = stream;
     return 0;
 }
@@ -616,7 +665,7 @@ void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused)
     if (state_of(stream) != STREAM_OPEN) {
         return;
     }
-    if (!paused && SSL_has_pending(stream->ssl) == 1) {
+    if (!paused && stream->ssl != NULL && SSL_has_pending(stream->ssl) == 1) {
         tt_timer_start(&stream->timer, 0, 0);
     }
     poll_update(stream);

@@ -28,7 +28,7 @@ struct tt_tls_stream_events {
 };
 struct tt_tls_stream_config {
     struct tt_loop *loop;       /* borrowed */
-    struct tt_tls_context *tls; /* the stream takes a reference */
+    struct tt_tls_context *tls; /* referenced; NULL accepts plaintext, for loopback only */
     /* Clients: expected SPIFFE URI, DNS name or IP address of the server; NULL = any certificate of
      * the CA; copied. */
     const char *server_name;

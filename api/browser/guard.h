@@ -1,0 +1,47 @@
+/* The checks that both console listeners, `tuttictl console` and `tuttid server --console-listen`,
+ * apply to every request from a browser (docs/adr/0425).
+ *
+ * Ownership: results are borrowed from the request or allocated in the arena.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN, TT_EMETHOD, TT_EMEDIATYPE or TT_EBADREQUEST, with a remedy. */
+#ifndef API_BROWSER_GUARD_H
+#define API_BROWSER_GUARD_H
+
+#include "lib/http/gateway.h"
+
+#define TT_BROWSER_FILES_PATH   "/tutti/v1/console/files"
+#define TT_BROWSER_TICKETS_PATH "/tutti/v1/console/tickets"
+#define TT_BROWSER_SESSION_PATH "/auth/session"
+
+enum { TT_BROWSER_SESSION_S = 12 * 3600, TT_BROWSER_TICKET_S = 60 };
+
+/* The origin (RFC 6454) under which browsers reach a listener. */
+struct tt_browser_origin {
+    char url[272];        /* "https://host[:port]", as browsers serialize it */
+    char host[264];       /* the value of the Host header */
+    char cookie_name[32]; /* includes the port, because browsers share cookies between ports */
+    bool is_secure;
+};
+/* Parses a URL without a path. Lower-cases the host and removes a default port. */
+int tt_browser_origin_parse(const char *url, struct tt_browser_origin *ret_origin,
+                            struct tt_err *err) TT_MUST_USE;
+
+enum tt_browser_target {
+    TT_BROWSER_API,  /* requires a session */
+    TT_BROWSER_AUTH, /* a step of signing in or out */
+    TT_BROWSER_FILE, /* the page or an asset; the path now starts with TT_BROWSER_FILES_PATH */
+};
+/* Checks `request` and prepares it for serving: replaces its authorization with the session's
+ * credential (credential.h) or "", removes the key from the WebSocket subprotocols, and rewrites
+ * the path of a file. */
+int tt_browser_guard(const struct tt_browser_origin *origin, struct tt_http_request *request,
+                     struct tt_arena *arena, enum tt_browser_target *ret_target,
+                     struct tt_err *err) TT_MUST_USE;
+/* Responds with `err`: as text if the browser displays the response itself, else as a Status. */
+void tt_browser_respond_error(struct tt_http_exchange *ex, const struct tt_err *err);
+/* Adds the Content Security Policy and the other protective headers to all responses. */
+void tt_browser_protect(struct tt_http_server *server);
+/* Returns the Content Security Policy of the page, or of a document that the page embeds. */
+struct tt_str tt_browser_policy(bool is_frame);
+
+#endif
