@@ -68,7 +68,7 @@ struct server {
     struct server_options options; /* strings are borrowed from argv */
     struct server_keys *keys;      /* owned */
     /* Owned. There is one per use, because ALPN and client authentication differ. */
-    struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls;
+    struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls, *console_tls;
     struct tt_pool *pool, *slow_pool;  /* owned; slow_pool is one niced thread for snapshots */
     struct server_reclaimer reclaimer; /* for the store; runs on `pool` */
     struct server_limits limits;       /* main loop only */
@@ -138,7 +138,7 @@ static int open_tls(struct server *server, struct tt_err *err)
     if (r == TT_OK) {
         r = new_context(o, "h2", false, TT_TLS_CLIENT_REQUIRED, &server->agent_tls, err);
     }
-    return r;
+    return r != TT_OK ? r : console_tls_new(&o->console, &server->console_tls, err);
 }
 
 /* Reads this server's identity from its certificate, and verifies that it matches --name. */
@@ -255,6 +255,7 @@ static int open_thread(struct server *server, const char *ip, const struct serve
     const struct server_options *o = &server->options;
     bool has_signed = o->workflow_listen != NULL;
     const char *signed_host = ip != NULL ? ip : o->workflow_host;
+    const char *console_host = ip == NULL && o->console.listen != NULL ? o->console.host : NULL;
     thread->server = server;
     thread->loop = tt_loop_new(&loop, err);
     if (thread->loop == NULL) {
@@ -265,6 +266,8 @@ static int open_thread(struct server *server, const char *ip, const struct serve
                                                 .port = server->options.api_port,
                                                 .signed_host = has_signed ? signed_host : NULL,
                                                 .signed_port = o->workflow_port,
+                                                .console_host = console_host,
+                                                .console_port = o->console.port,
                                                 .limits = share->http,
                                                 .tunnels_max = share->tunnels_max};
     return tt_api_worker_new(server->api, &worker, &thread->worker, err);
@@ -312,6 +315,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     server_audit_write_metrics(server->audit, buf);
     server_backups_write_metrics(server->backups, buf);
     server_skew_write_metrics(server->skew, buf);
+    console_write_metrics(server->console_tls, buf);
     uint64_t end_s = 0;
     uint64_t ca_end_s = 0;
     tt_tls_context_expiry(server->api_tls, &end_s, &ca_end_s);
@@ -348,6 +352,7 @@ static int check_ports(const struct server_options *o, struct tt_err *err)
     } listeners[] = {
         {"api-listen", o->api_listen, o->api_host, o->api_port},
         {"workflow-listen", o->workflow_listen, o->workflow_host, o->workflow_port},
+        {"console-listen", o->console.listen, o->console.host, o->console.port},
         {"extra-listen-ip", o->extra_listen_ip, o->extra_listen_ip, o->api_port},
         {"extra-listen-ip", has_workflow ? o->extra_listen_ip : NULL, o->extra_listen_ip,
          o->workflow_port},
@@ -393,6 +398,8 @@ static int open_api(struct server *server, struct tt_err *err)
         .metric_store = server->metric_store,
         .audit_log = server_audit_log(server->audit),
         .scanner = server->scanner,
+        .console_tls = server->console_tls,
+        .console_origin = server->console_tls != NULL ? &server->options.console.origin : NULL,
         .write_metrics = write_metrics,
         .metrics_ctx = server};
     int r = check_ports(&server->options, err);
@@ -408,7 +415,7 @@ static int open_api(struct server *server, struct tt_err *err)
         count = cores > 0 ? (uint64_t)cores : 1;
     }
     count = tt_u64_min(count, TT_API_WORKERS_MAX - extra) + extra;
-    uint64_t listeners = count * (server->options.workflow_listen != NULL ? 2 : 1);
+    uint64_t listeners = count * (1u + (server->options.workflow_listen != NULL) + (server->console_tls != NULL));
     const struct server_share share = server_share(server_descriptors(), listeners);
     while (r == TT_OK && server->thread_count < count) {
         r = open_thread(server, server->thread_count < count - extra ? NULL : extra_ip, &share,
@@ -521,6 +528,9 @@ static void reload(struct server *server)
         TT_LOG(TT_LOG_INFO, "server", "reloaded the certificates");
         server_ca_read(server->ca_bundle, server->options.ca);
         server_renewal_check_soon(&server->renewal);
+    }
+    if (server->console_tls != NULL && reload_context(server->console_tls)) {
+        TT_LOG(TT_LOG_INFO, "server", "reloaded the console's certificate");
     }
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         (void)reload_context(others[i]); /* same files; logged above */
@@ -773,6 +783,7 @@ void server_free(struct server *server)
     tt_registry_free(server->registry);
     server_keys_free(server->keys);
     tt_tls_context_unref(server->api_tls);
+    tt_tls_context_unref(server->console_tls);
     tt_tls_context_unref(server->peer_server_tls);
     tt_tls_context_unref(server->client_tls);
     tt_tls_context_unref(server->agent_tls);

@@ -96,6 +96,13 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"workflow-listen", 0, TT_OPTION_STRING, &o->workflow_listen, "HOST:PORT",
          "Listen address of the Step Functions API; see docs/guides/workflows/workflows.md "
          "(default: disabled)"},
+        {"console-listen", 0, TT_OPTION_STRING, &o->console.listen, "HOST:PORT",
+         "Listen address of the web console; see docs/ops/console.md (default: disabled)"},
+        {"console-url", 0, TT_OPTION_STRING, &o->console.url, "URL",
+         "Address at which browsers open the console, such as https://tutti.example.com"},
+        {"console-cert", 0, TT_OPTION_STRING, &o->console.cert, "FILE",
+         "Certificate chain of the console listener; reloaded when it changes"},
+        {"console-key", 0, TT_OPTION_STRING, &o->console.key, "FILE", "Key of --console-cert"},
         {"extra-listen-ip", 0, TT_OPTION_STRING, &o->extra_listen_ip, "IP",
          "Second IP address on which the API and the Step Functions API listen, with the same "
          "ports (default: none)"},
@@ -307,6 +314,9 @@ static int check(struct server_options *o, struct tt_err *err)
     if (r == TT_OK && o->workflow_listen != NULL) {
         r = tt_host_port(o->workflow_listen, o->workflow_host, sizeof o->workflow_host,
                          &o->workflow_port, err);
+    }
+    if (r == TT_OK) {
+        r = console_options_check(&o->console, err);
     }
     if (r == TT_OK && o->bootstrap != NULL) {
         r = parse_bootstrap(o, err);

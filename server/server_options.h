@@ -12,6 +12,7 @@
 #include "reconciler/provider/sandbox.h"
 #include "reconciler/terraform/install/options.h"
 #include "server/backup/options.h"
+#include "server/console.h"
 #include "store/proposer.h"
 #include "store/usage.h"
 
@@ -44,6 +45,7 @@ struct server_options {
     uint64_t member_id;           /* from --bootstrap; assigned by the cluster on join */
     const char *join;             /* https URLs of a running cluster to join */
     struct backup_options backup; /* --backup-* */
+    struct console_options console; /* --console-* */
     struct tt_option_file config; /* its text is freed by server_options_fini */
     bool help;                    /* --help; no other field is valid */
     /* Derived from the options above. */

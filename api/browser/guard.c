@@ -75,7 +75,9 @@ int tt_browser_origin_parse(const char *url, struct tt_browser_origin *ret_origi
 void tt_browser_respond_error(struct tt_http_exchange *ex, const struct tt_err *err)
 {
     int status = tt_err_http_status(err->code);
-    struct tt_str message = tt_str_c(tt_err_message(err));
+    char text[2 * TT_ERR_MSG_SIZE];
+    (void)tt_err_format(err, text, sizeof text);
+    struct tt_str message = tt_str_c(text);
     if (tt_str_starts(tt_http_request(ex)->accept, TT_STR("text/html"))) {
         tt_http_respond_text(ex, status, "text/plain; charset=utf-8", message);
     } else {

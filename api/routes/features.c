@@ -32,6 +32,8 @@ const struct api_feature *const tt_api_features[] = {
     &api_signer_feature,
     &api_oidc_feature,
     &api_login_feature,
+    &api_console_files_feature,
+    &api_console_session_feature,
     &api_ca_feature,
     &api_revoke_feature,
     &api_plan_feature,

@@ -17,6 +17,7 @@ enum { TT_API_TERRAFORM_SIZE_MAX = 16 << 20 };
 /* NULL-terminated list of all features, for tt_api_config. */
 extern const struct api_feature *const tt_api_features[];
 
+extern const struct api_feature api_console_files_feature, api_console_session_feature;
 extern const struct api_feature api_ca_feature, api_login_feature, api_oidc_feature,
     api_signer_feature;
 extern const struct api_feature api_cluster_feature, api_upgrade_feature, api_create_feature,

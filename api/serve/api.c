@@ -2,6 +2,7 @@
  * iteration, the periodic tick, and the notification of new store versions. */
 #include "api/serve/api.h"
 
+#include "api/browser/guard.h"
 #include "api/serve/audit/event.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
@@ -174,7 +175,7 @@ static void open_handles(struct tt_api_worker *worker)
     (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS);
 }
 
-/* Opens the API's HTTP server, and the dialect's if it has an address. */
+/* Opens the API's HTTP server, and those of the dialect and the console if they have addresses. */
 static int open_servers(struct tt_api_worker *worker, const struct tt_api_worker_config *config,
                         struct tt_err *err)
 {
@@ -198,7 +199,18 @@ static int open_servers(struct tt_api_worker *worker, const struct tt_api_worker
         http.port = config->signed_port;
         http.keeps_headers = true;
         r = tt_http_server_new(&http, &worker->signed_server, err);
-        worker->servers_open = 2;
+        worker->servers_open++;
+    }
+    if (r == TT_OK && config->console_host) {
+        http.tls = worker->api->config.console_tls;
+        http.host = config->console_host;
+        http.port = config->console_port;
+        http.keeps_headers = true;
+        r = tt_http_server_new(&http, &worker->console_server, err);
+        worker->servers_open++;
+    }
+    if (worker->console_server) {
+        tt_browser_protect(worker->console_server);
     }
     return r;
 }
@@ -279,6 +291,9 @@ void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*
     if (worker->signed_server) {
         tt_http_server_stop(worker->signed_server, drain_ms, on_http_closed, worker);
     }
+    if (worker->console_server) {
+        tt_http_server_stop(worker->console_server, drain_ms, on_http_closed, worker);
+    }
 }
 
 void tt_api_worker_free(struct tt_api_worker *worker)
@@ -294,6 +309,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     }
     tt_http_server_free(worker->server);
     tt_http_server_free(worker->signed_server);
+    tt_http_server_free(worker->console_server);
     if (worker->dialect_state != NULL) {
         worker->api->config.dialect->free(worker->dialect_state);
     }

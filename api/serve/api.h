@@ -29,6 +29,7 @@ struct api_dialect;
 struct api_feature;
 struct tt_api;
 struct tt_audit_log;
+struct tt_browser_origin;
 struct tt_metric_store;
 struct tt_scanner;
 struct tt_webhook_caller;
@@ -68,6 +69,9 @@ struct tt_api_config {
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
     void *metrics_ctx;
     struct tt_scanner *scanner; /* computes compliance reports; may be NULL */
+    /* The certificate and the address of the console listener; NULL without one. */
+    struct tt_tls_context *console_tls;
+    const struct tt_browser_origin *console_origin;
 };
 struct tt_api *tt_api_new(const struct tt_api_config *config);
 /* Frees the API server. Free its workers first. */
@@ -80,6 +84,8 @@ struct tt_api_worker_config {
     uint16_t port;                /* 0 = any free port */
     const char *signed_host;      /* address of the dialect's listener; NULL if none */
     uint16_t signed_port;         /* its port; must not be 0 */
+    const char *console_host;     /* address of the console listener; NULL if none */
+    uint16_t console_port;        /* its port; must not be 0 */
     struct tt_http_limits limits; /* zero members use defaults; response backlog: 256 KiB */
     uint32_t tunnels_max;         /* agent connections for sessions and proxying; 0 = 256 */
 };

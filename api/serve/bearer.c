@@ -306,8 +306,8 @@ bool api_bearer_is_ours(struct api_request *rq)
 
 void api_bearer_release(struct api_request *rq)
 {
+    tt_list_remove(&rq->bearer_link);
     if (rq->bearer) {
-        tt_list_remove(&rq->bearer_link);
         bearer_unref(rq->bearer);
         rq->bearer = NULL;
     }

@@ -29,7 +29,7 @@ struct api_bearers {
     struct tt_map *cache;       /* struct api_bearer by digest; each retained */
     struct tt_map *objects;     /* owned; see tt_token_cache_new */
     struct tt_list lru;         /* struct api_bearer; least recently used first */
-    struct tt_list requests;    /* open requests with a token, by bearer_link */
+    struct tt_list requests;    /* open requests with a token or a session, by bearer_link */
     struct tt_token_keys *keys; /* owned; as of keys_revision; may be NULL */
     uint64_t keys_revision;     /* of the row that keys was read from */
     uint64_t swept_ms;          /* monotonic time of the last check of open requests */

@@ -4,7 +4,9 @@
  * kind, and run the handler. A handler responds, or parks the request (barrier, waiting, writing,
  * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
  * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
+#include "api/browser/guard.h"
 #include "api/serve/audit/audit.h"
+#include "api/serve/console/session.h"
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/selection.h"
@@ -346,11 +348,31 @@ static bool must_catch_up(struct api_request *rq)
     return path.access != TT_ACCESS_PUBLIC && !is_for_members;
 }
 
+/* Applies the guard of the console listener. Returns false after refusing the request. */
+static bool admit_browser(struct api_request *rq)
+{
+    struct tt_http_exchange *ex = rq->ex;
+    enum tt_browser_target target;
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = tt_browser_guard(rq->worker->api->config.console_origin, tt_http_request_edit(ex),
+                             rq->arena, &target, &err);
+    if (r != TT_OK) {
+        api_audit_failure(rq, tt_err_http_status(r));
+        api_request_end(rq, tt_err_http_status(r));
+        tt_browser_respond_error(ex, &err);
+    }
+    return r == TT_OK;
+}
+
 void api_on_request(void *ctx, struct tt_http_exchange *ex)
 {
     struct api_request *rq = api_request_begin(ctx, ex);
     if (!rq) {
         tt_http_respond_text(ex, 503, "text/plain", TT_STR("out of memory for this request\n"));
+        return;
+    }
+    if (api_is_console(rq->worker, ex) && !admit_browser(rq)) {
         return;
     }
     struct tt_err err;
@@ -382,6 +404,10 @@ void api_on_announced(void *ctx, struct tt_http_exchange *ex)
     rq->ex = ex;
     rq->http = tt_http_request(ex);
     rq->arena = arena;
+    if (api_is_console(rq->worker, ex)) {
+        api_console_announce(rq);
+        return;
+    }
     if (tt_http_exchange_server(ex) != rq->worker->signed_server) {
         if (api_bearer_identify(rq, NULL, &err) == TT_ENOTFOUND && api_bearer_is_ours(rq)) {
             tt_http_allow(ex);

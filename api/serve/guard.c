@@ -11,6 +11,7 @@
  * that exceed a budget are ended, so that their clients reconnect and are charged for the check. */
 #include "api/serve/worker.h"
 
+#include "api/serve/console/session.h"
 #include "base/intmath.h"
 
 enum {
@@ -156,7 +157,8 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
         next = node->next;
         tt_err_init(&err);
         if (tt_sm_state(&rq->sm) == API_STREAMING &&
-            api_bearer_confirm(rq, version, &err) != TT_OK) {
+            (rq->session != NULL ? api_console_confirm(rq, version, rq->session, &err)
+                                 : api_bearer_confirm(rq, version, &err)) != TT_OK) {
             api_stream_revoke(rq);
         }
     }

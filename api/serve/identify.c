@@ -2,13 +2,17 @@
  *
  * Happy path: a client certificate takes precedence over any header. Without one, a bearer token
  * identifies the caller (bearer.c), and all other requests are anonymous. A dialect's listener
- * accepts only signatures (signed.c). Impersonation is applied later (impersonate.c). Failure: an
- * invalid token is rejected, not treated as anonymous. */
+ * accepts only signatures (signed.c), and the console listener only sessions (console/session.c).
+ * Impersonation is applied later (impersonate.c). Failure: an invalid token is rejected, not treated as anonymous. */
+#include "api/serve/console/session.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 
 int api_identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
+    if (api_is_console(rq->worker, rq->ex)) {
+        return api_console_identify(rq, version, err);
+    }
     if (rq->dialect && !rq->dialect->prefix) {
         int r = api_signature_identify(rq, version, err);
         rq->uses_rbac = r == TT_OK;

@@ -44,6 +44,9 @@ static const struct api_dialect *dialect_of(const struct tt_api_worker *worker,
     if (tt_http_exchange_server(ex) == worker->signed_server) {
         return worker->api->config.dialect;
     }
+    if (tt_http_exchange_server(ex) == worker->console_server) {
+        return NULL;
+    }
     return by_path && tt_str_starts(tt_http_request(ex)->path, tt_str_c(by_path->prefix)) ? by_path
                                                                                           : NULL;
 }

@@ -53,6 +53,7 @@ struct api_request {
     const struct tt_kind *kind;         /* set for resource requests */
     struct tt_subject subject;          /* the caller (identify.c); borrows from ex */
     struct api_bearer *bearer;          /* its token, retained; NULL if none */
+    struct api_session *session;        /* of the console (console/session.h); or NULL */
     struct tt_list bearer_link;         /* in worker->bearers.requests, or self-linked */
     struct api_claims *claims;          /* impersonation (impersonate.c); NULL if none */
     bool uses_rbac;                     /* authorization needs the index (rbac_cache.h) */

@@ -86,6 +86,7 @@ struct tt_api_worker {
     struct tt_loop *loop;                    /* borrowed; guards all but published and interested */
     struct tt_http_server *server;           /* owned */
     struct tt_http_server *signed_server;    /* owned; serves the dialect; may be NULL */
+    struct tt_http_server *console_server;   /* owned; serves browsers; may be NULL */
     void *states[API_FEATURES_MAX];          /* private state of each feature, in routing order */
     void *dialect_state;                     /* private state of the dialect; may be NULL */
     uint32_t index;                          /* in api->workers */
@@ -125,7 +126,7 @@ struct tt_api_worker {
     uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
     size_t random_left;                      /* unused bytes at the end of random */
     bool stopping, http_closed;              /* stop was called; the HTTP server has drained */
-    unsigned servers_open;                   /* server and signed_server */
+    unsigned servers_open;                   /* HTTP servers that have not closed yet */
     unsigned handles_open;                   /* turn, tick, uncork and holds */
     void (*closed)(void *ctx);               /* stop callback; NULL before stop and after it ran */
     void *closed_ctx;

@@ -58,8 +58,9 @@ static void fail(struct forward *forward, const struct tt_err *err)
         tt_http_stream_abort(ex);
         return;
     }
-    int status = err->code == TT_ECLOSED ? 503 : tt_err_http_status(err->code);
-    tt_http_respond_status(ex, is_rejected ? 401 : status, NULL, tt_str_c(tt_err_message(err)));
+    struct tt_err shown = *err;
+    shown.code = is_rejected ? TT_EUNAUTHORIZED : err->code;
+    tt_browser_respond_error(ex, &shown);
 }
 
 /* Stops the request to the server, after the browser's has ended. */
@@ -153,6 +154,11 @@ static void on_data(struct tt_api_call *call, struct tt_str bytes)
     }
 }
 
+static bool is_for_site(const struct forward *forward)
+{
+    return tt_str_starts(forward->path, TT_STR("/apis/site.tutti.dev/v1/sites/"));
+}
+
 static void on_done(struct tt_api_call *call, const struct tt_err *err)
 {
     struct forward *forward = forward_of(call);
@@ -161,7 +167,8 @@ static void on_done(struct tt_api_call *call, const struct tt_err *err)
         on_drain(NULL, forward->ex);
         return;
     }
-    if (forward->ex != NULL && call->status >= 300 && call->status != 401) {
+    bool is_rejected = call->status == 401 && !is_for_site(forward);
+    if (forward->ex != NULL && call->status >= 300 && !is_rejected) {
         const struct tt_http_part part = {.bytes = call->response};
         tt_http_respond(forward->ex, call->status, forward->headers, forward->header_count, &part,
                         1);
@@ -340,7 +347,7 @@ void console_forwards_sweep(struct console_listener *listener)
         } else if (forward->call.is_sleeping &&
                    tt_loop_now_ms(listener->loop) - forward->started_ms > UNREACHABLE_MS) {
             (void)TT_FAIL(&err, TT_EUNAVAILABLE, "tuttictl cannot reach the cluster: %s",
-                          tt_err_message(&forward->call.err));
+                          tt_err_cause(&forward->call.err));
         }
         if (err.code != TT_OK && forward->ex != NULL) {
             fail(forward, &err);

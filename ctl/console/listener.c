@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -186,12 +187,15 @@ static void on_announced(void *ctx, struct tt_http_exchange *ex)
 
 /* ---- the loop ---- */
 
-/* Reports whether the user has entered a line. A background job must not read from its terminal. */
+/* Reports whether a line has arrived from the terminal or a pipe. A background job must not read
+ * from its terminal. */
 static bool is_enter_pressed(void)
 {
     char line[256];
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-    return tcgetpgrp(STDIN_FILENO) == getpgrp() && poll(&input, 1, 0) == 1 &&
+    struct stat file;
+    bool is_pipe = fstat(STDIN_FILENO, &file) == 0 && S_ISFIFO(file.st_mode);
+    return (is_pipe || tcgetpgrp(STDIN_FILENO) == getpgrp()) && poll(&input, 1, 0) == 1 &&
            read(STDIN_FILENO, line, sizeof line) > 0;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/intmath.h"
 #include "base/json.h"
+#include "lib/http/gateway.h"
 
 enum { ARENA_CHUNK = 8 * 1024, ARENA_MAX = 64 * 1024 * 1024, HELD_SIZE_MIN = 64 * 1024 };
 

@@ -20,4 +20,8 @@ struct tt_http_request *tt_http_request_edit(struct tt_http_exchange *ex);
 /* Returns the first value of the lower-case header `name`, or TT_STR_NONE if it is absent. */
 struct tt_str tt_http_header_get(const struct tt_http_request *request, const char *name);
 
+/* For the server: passes a response's head, with the default headers, to the protocol. */
+void http_exchange_send_head(struct tt_http_exchange *ex, int status,
+                             const struct tt_http_header *headers, size_t header_count);
+
 #endif

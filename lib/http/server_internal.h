@@ -225,10 +225,6 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
 void http_exchange_drained(struct tt_http_exchange *ex);
 void http_exchange_drop_output(struct tt_http_exchange *ex);
 
-/* Passes the response's head, with the server's default headers, to the protocol (gateway.c). */
-void http_exchange_send_head(struct tt_http_exchange *ex, int status,
-                             const struct tt_http_header *headers, size_t header_count);
-
 /* ---- request.c ---- */
 
 void http_request_target(struct tt_http_exchange *ex, struct tt_str target);

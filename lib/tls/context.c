@@ -265,8 +265,8 @@ static int ctx_set_protocol(struct tt_tls_context *context, SSL_CTX *ctx, struct
         return TT_FAIL_SSL(err, TT_ETLS, "set up TLS 1.3");
     }
     if (context->server) {
-        int mode = SSL_VERIFY_PEER;
-        if (context->client_auth != TT_TLS_CLIENT_OPTIONAL) {
+        int mode = context->client_auth == TT_TLS_CLIENT_NONE ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
+        if (mode == SSL_VERIFY_PEER && context->client_auth != TT_TLS_CLIENT_OPTIONAL) {
             mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
         }
         SSL_CTX_set_verify(ctx, mode, NULL);
@@ -319,8 +319,8 @@ static int ctx_load_files(const struct tt_tls_context *context, SSL_CTX *ctx, st
     }
     STACK_OF(X509) *chain = NULL;
     SSL_CTX_get0_chain_certs(ctx, &chain);
-    if (sk_X509_num(chain) > 0) {
-        return 0; /* the file includes its own chain */
+    if (sk_X509_num(chain) > 0 || context->client_auth == TT_TLS_CLIENT_NONE) {
+        return 0; /* the file includes its own chain, or no CA is known */
     }
     tls_add_cross_certificate(ctx, ca);
     return context->server ? ctx_add_issuer(ctx, err) : 0;
@@ -360,7 +360,7 @@ static bool stamps_equal(const struct material *a, const struct material *b)
 static int domain_bind(struct tt_tls_context *context, SSL_CTX *ctx, struct tt_err *err)
 {
     char domain[TT_CLUSTER_NAME_SIZE];
-    if (context->pinned) {
+    if (context->pinned || context->client_auth == TT_TLS_CLIENT_NONE) {
         return 0;
     }
     int r = tls_verify_domain(SSL_CTX_get0_certificate(ctx), context->paths[2], domain, err);
@@ -422,6 +422,9 @@ static int config_check(const struct tt_tls_config *config, struct tt_err *err)
     bool none = config->cert_path == NULL && config->key_path == NULL;
     if (config->server ? !pair : !pair && !none) {
         return TT_FAIL(err, TT_EBADREQUEST, "TLS needs a certificate and its key");
+    }
+    if (config->server && config->client_auth == TT_TLS_CLIENT_NONE) {
+        return 0;
     }
     if ((config->ca_path == NULL) == (config->pinned_ca_sha256 == NULL)) {
         return TT_FAIL(err, TT_EBADREQUEST, "TLS requires either a CA file or a pinned CA");

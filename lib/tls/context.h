@@ -22,7 +22,9 @@ enum tt_tls_client_auth {
     /* Requires a certificate, but accepts revoked ones in the handshake. The owner must call
      * tt_tls_context_is_revoked, and can then report the reason for the rejection
      * (raft/transport/transport_inbound.c). */
-    TT_TLS_CLIENT_OWNER_CHECKS
+    TT_TLS_CLIENT_OWNER_CHECKS,
+    /* For browsers: requests no certificate, takes no ca_path, and serves any CA's certificate. */
+    TT_TLS_CLIENT_NONE
 };
 struct tt_tls_config {
     const char *cert_path; /* PEM chain; all paths are copied */

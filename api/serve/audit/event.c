@@ -54,6 +54,9 @@ static struct tt_str api_of(const struct api_request *rq)
     if (rq->dialect != NULL) {
         return tt_str_c(rq->dialect->name);
     }
+    if (tt_http_exchange_server(rq->ex) == rq->worker->console_server) {
+        return TT_STR("console");
+    }
     if (rq->subject.kind == TT_SUBJECT_SITE) {
         return TT_STR("site");
     }
