@@ -415,7 +415,8 @@ static int open_api(struct server *server, struct tt_err *err)
         count = cores > 0 ? (uint64_t)cores : 1;
     }
     count = tt_u64_min(count, TT_API_WORKERS_MAX - extra) + extra;
-    uint64_t listeners = count * (1u + (server->options.workflow_listen != NULL) + (server->console_tls != NULL));
+    uint64_t listeners =
+        count * (1u + (server->options.workflow_listen != NULL) + (server->console_tls != NULL));
     const struct server_share share = server_share(server_descriptors(), listeners);
     while (r == TT_OK && server->thread_count < count) {
         r = open_thread(server, server->thread_count < count - extra ? NULL : extra_ip, &share,

@@ -7,9 +7,9 @@
 #include "base/host_port.h"
 #include "store/store.h"
 
-enum { OPTION_COUNT = 48, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 52, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 enum { BACKUP_OPTION_COUNT = 8, PROVIDER_OPTION_COUNT = 7 }; /* included in OPTION_COUNT */
-enum { AUDIT_OPTION_COUNT = 3, AUDIT_DAYS_MAX = 36500 };
+enum { AUDIT_OPTION_COUNT = 3, AUDIT_DAYS_MAX = 36500, CONSOLE_OPTION_COUNT = 4 };
 
 /* Inserts the backup options before the command-only ones, which must remain last. */
 static void insert_backup_rows(struct backup_options *o, struct tt_option table[OPTION_COUNT])
@@ -84,6 +84,24 @@ static void insert_audit_rows(struct server_options *o, struct tt_option table[O
     memcpy(rows, options, sizeof options);
 }
 
+/* Inserts the console options before the command-only ones. */
+static void insert_console_rows(struct server_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[CONSOLE_OPTION_COUNT] = {
+        {"console-listen", 0, TT_OPTION_STRING, &o->console.listen, "HOST:PORT",
+         "Listen address of the web console; see docs/ops/console.md (default: disabled)"},
+        {"console-url", 0, TT_OPTION_STRING, &o->console.url, "URL",
+         "Address at which browsers open the console, such as https://tutti.example.com"},
+        {"console-cert", 0, TT_OPTION_STRING, &o->console.cert, "FILE",
+         "Certificate chain of the console listener; reloaded when it changes"},
+        {"console-key", 0, TT_OPTION_STRING, &o->console.key, "FILE", "Key of --console-cert"},
+    };
+    struct tt_option *rows = table + OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
+                             AUDIT_OPTION_COUNT - CONSOLE_OPTION_COUNT - COMMAND_ONLY;
+    memmove(rows + CONSOLE_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
+    memcpy(rows, options, sizeof options);
+}
+
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
     const struct tt_option options[] = {
@@ -96,13 +114,6 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"workflow-listen", 0, TT_OPTION_STRING, &o->workflow_listen, "HOST:PORT",
          "Listen address of the Step Functions API; see docs/guides/workflows/workflows.md "
          "(default: disabled)"},
-        {"console-listen", 0, TT_OPTION_STRING, &o->console.listen, "HOST:PORT",
-         "Listen address of the web console; see docs/ops/console.md (default: disabled)"},
-        {"console-url", 0, TT_OPTION_STRING, &o->console.url, "URL",
-         "Address at which browsers open the console, such as https://tutti.example.com"},
-        {"console-cert", 0, TT_OPTION_STRING, &o->console.cert, "FILE",
-         "Certificate chain of the console listener; reloaded when it changes"},
-        {"console-key", 0, TT_OPTION_STRING, &o->console.key, "FILE", "Key of --console-cert"},
         {"extra-listen-ip", 0, TT_OPTION_STRING, &o->extra_listen_ip, "IP",
          "Second IP address on which the API and the Step Functions API listen, with the same "
          "ports (default: none)"},
@@ -153,10 +164,11 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     _Static_assert(sizeof options == (OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
-                                      AUDIT_OPTION_COUNT) *
+                                      AUDIT_OPTION_COUNT - CONSOLE_OPTION_COUNT) *
                                          sizeof *table,
                    "count");
     memcpy(table, options, sizeof options);
+    insert_console_rows(o, table);
     insert_audit_rows(o, table);
     insert_provider_rows(o, table);
     insert_backup_rows(&o->backup, table);

@@ -39,15 +39,15 @@ struct server_options {
     const char *namespace_store_limit; /* likewise */
     const char *audit_max_size;        /* a size, or NULL; parsed into `audit_size_max` */
     uint64_t audit_retention_days, audit_system_retention_days;
-    const char *log_level;        /* parsed into `level` */
-    uint64_t initial_level;       /* feature level of a new cluster; 0: the highest */
-    uint64_t api_threads;         /* 0: one per core */
-    uint64_t member_id;           /* from --bootstrap; assigned by the cluster on join */
-    const char *join;             /* https URLs of a running cluster to join */
-    struct backup_options backup; /* --backup-* */
+    const char *log_level;          /* parsed into `level` */
+    uint64_t initial_level;         /* feature level of a new cluster; 0: the highest */
+    uint64_t api_threads;           /* 0: one per core */
+    uint64_t member_id;             /* from --bootstrap; assigned by the cluster on join */
+    const char *join;               /* https URLs of a running cluster to join */
+    struct backup_options backup;   /* --backup-* */
     struct console_options console; /* --console-* */
-    struct tt_option_file config; /* its text is freed by server_options_fini */
-    bool help;                    /* --help; no other field is valid */
+    struct tt_option_file config;   /* its text is freed by server_options_fini */
+    bool help;                      /* --help; no other field is valid */
     /* Derived from the options above. */
     char api_host[TT_ADDRESS_SIZE], peer_host[TT_ADDRESS_SIZE], workflow_host[TT_ADDRESS_SIZE];
     uint16_t api_port, peer_port, workflow_port; /* parsed from the listen addresses */

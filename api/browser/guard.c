@@ -36,6 +36,16 @@ void tt_browser_protect(struct tt_http_server *server)
     tt_http_server_set_default_headers(server, headers, sizeof headers / sizeof headers[0]);
 }
 
+/* Copies `host` in lower case to the zeroed `out`. Returns false if it is not a host name. */
+static bool copy_host(struct tt_str host, char *out)
+{
+    for (size_t i = 0; i < host.len && i < 253; i++) {
+        char c = host.ptr[i];
+        out[i] = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
+    }
+    return host.len > 0 && strspn(out, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]") == host.len;
+}
+
 int tt_browser_origin_parse(const char *url, struct tt_browser_origin *ret_origin,
                             struct tt_err *err)
 {
@@ -52,18 +62,13 @@ int tt_browser_origin_parse(const char *url, struct tt_browser_origin *ret_origi
             is_valid && tt_str_to_u64(tt_str_skip(host, (size_t)(colon - host.ptr) + 1), &port);
         host.len = (size_t)(colon - host.ptr);
     }
-    size_t size = 0;
-    for (; size < host.len && size < 253; size++) {
-        char c = host.ptr[size];
-        origin.host[size] = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-    }
-    if (!is_valid || host.len == 0 || port == 0 || port > UINT16_MAX ||
-        strspn(origin.host, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]") != host.len) {
+    if (!is_valid || port == 0 || port > UINT16_MAX || !copy_host(host, origin.host)) {
         return TT_FAIL(err, TT_EBADREQUEST, "\"%s\" must be https://HOST[:PORT], without a path",
                        url);
     }
     if (port != default_port) {
-        (void)snprintf(origin.host + size, sizeof origin.host - size, ":%u", (uint16_t)port);
+        (void)snprintf(origin.host + host.len, sizeof origin.host - host.len, ":%u",
+                       (uint16_t)port);
     }
     (void)stpcpy(stpcpy(origin.url, scheme), origin.host);
     (void)snprintf(origin.cookie_name, sizeof origin.cookie_name, "%stutti-%u",
@@ -144,8 +149,10 @@ static bool matches(const struct tt_uri_path *path, uint32_t at, const char *pat
 static int check_api_path(struct tt_str text, struct tt_arena *arena, struct tt_err *err)
 {
     static const char *const refused[] = {
-        "api/*/namespaces/*/pods/*/proxy", "api/*/namespaces/*/services/*/proxy",
-        "api/*/nodes/*/proxy",             "tutti/v1/certificates/renew",
+        "api/*/namespaces/*/pods/*/proxy",
+        "api/*/namespaces/*/services/*/proxy",
+        "api/*/nodes/*/proxy",
+        "tutti/v1/certificates/renew",
         "tutti/v1/console/tickets",
     };
     enum { SITE_SEGMENTS = 6 };

@@ -3,7 +3,8 @@
  * Happy path: a client certificate takes precedence over any header. Without one, a bearer token
  * identifies the caller (bearer.c), and all other requests are anonymous. A dialect's listener
  * accepts only signatures (signed.c), and the console listener only sessions (console/session.c).
- * Impersonation is applied later (impersonate.c). Failure: an invalid token is rejected, not treated as anonymous. */
+ * Impersonation is applied later (impersonate.c). Failure: an invalid token is rejected, not
+ * treated as anonymous. */
 #include "api/serve/console/session.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"

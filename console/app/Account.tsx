@@ -1,6 +1,6 @@
-// The foot of the navigation: the user's name, the theme and the list of keys.
-import { useEffect, useState } from 'react';
-import { request, useConnection } from '../api';
+// The foot of the navigation: the user's name, the list of keys, the theme and signing out.
+import { signOut } from '../session/session';
+import { useUser } from '../session/SessionGate';
 import { Button, Icon } from '../ui';
 import { setTheme, useTheme } from './theme';
 
@@ -10,20 +10,8 @@ const THEMES = {
   dark: { icon: 'moon', next: 'system' },
 } as const;
 
-function useUserName(): string {
-  const [name, setName] = useState('');
-  const isLive = useConnection().data?.state === 'live';
-  useEffect(() => {
-    if (!isLive) return;
-    const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' };
-    request('POST', `/apis/${body.apiVersion}/selfsubjectreviews`, { body, site: '' })
-      .then((review: any) => setName(review.status.userInfo.username), () => setName(''));
-  }, [isLive]);
-  return name;
-}
-
 export function Account({ showKeys }: { showKeys: () => void }) {
-  const name = useUserName();
+  const name = useUser();
   const theme = useTheme();
   const { icon, next } = THEMES[theme];
   return (
@@ -33,6 +21,8 @@ export function Account({ showKeys }: { showKeys: () => void }) {
         onClick={showKeys} />
       <Button variant="ghost" size="small" icon={icon} onClick={() => setTheme(next)}
         aria-label={`Theme: ${theme}. Switch to ${next}`} />
+      <Button variant="ghost" size="small" icon="signOut" aria-label="Sign out"
+        onClick={signOut} />
     </div>
   );
 }

@@ -70,8 +70,8 @@ static int serve(const struct console *console, struct ctl_session *session, con
     const struct ctl_request request = {
         .method = "POST",
         .path = TT_STR("/apis/authentication.k8s.io/v1/selfsubjectreviews"),
-        .body = TT_STR(
-            "{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"SelfSubjectReview\"}")};
+        .body =
+            TT_STR("{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"SelfSubjectReview\"}")};
     int r = ctl_send_json(session, &request, &review, err);
     if (r != TT_OK) {
         return r;

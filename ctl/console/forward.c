@@ -91,7 +91,7 @@ static struct forward *forward_of(struct tt_api_call *call)
 
 static void on_header(struct tt_api_call *call, struct tt_str name, struct tt_str value)
 {
-    static const char *const passed[] = {"content-type", "content-encoding",       "cache-control",
+    static const char *const passed[] = {"content-type", "content-encoding",        "cache-control",
                                          "etag",         "content-security-policy", "retry-after",
                                          "warning"};
     struct forward *forward = forward_of(call);
@@ -193,21 +193,21 @@ static int start_call(struct forward *forward, struct tt_err *err)
                 (struct tt_http_header){tt_str_c(passed[i]), tt_str_c(value)};
         }
     }
-    forward->call = (struct tt_api_call){
-        .method = methods[request->method],
-        .path = forward->path,
-        .body = tt_str(copy_of(forward, request->body), request->body.len),
-        .content_type = copy_of(forward, request->content_type),
-        .accept = copy_of(forward, request->accept),
-        .request_key = copy_of(forward, request->request_key),
-        .extra_headers = forward->request_headers,
-        .extra_header_count = count,
-        .is_once = true,
-        .timeout_ms = UINT64_MAX,
-        .header = on_header,
-        .started = on_started,
-        .data = on_data,
-        .done = on_done};
+    forward->call =
+        (struct tt_api_call){.method = methods[request->method],
+                             .path = forward->path,
+                             .body = tt_str(copy_of(forward, request->body), request->body.len),
+                             .content_type = copy_of(forward, request->content_type),
+                             .accept = copy_of(forward, request->accept),
+                             .request_key = copy_of(forward, request->request_key),
+                             .extra_headers = forward->request_headers,
+                             .extra_header_count = count,
+                             .is_once = true,
+                             .timeout_ms = UINT64_MAX,
+                             .header = on_header,
+                             .started = on_started,
+                             .data = on_data,
+                             .done = on_done};
     return tt_api_call_start(forward->listener->client, &forward->call, err);
 }
 
@@ -267,8 +267,8 @@ static int connect_socket(struct forward *forward, struct tt_err *err)
     const struct tt_kubeconfig *kubeconfig = forward->listener->kubeconfig;
     uint32_t index = tt_api_client_endpoint(forward->listener->client) + forward->attempts++;
     const struct tt_endpoint *endpoint = &kubeconfig->endpoint[index % kubeconfig->endpoint_count];
-    TT_AUTO_FREE char *path = tt_xasprintf("%s%s", kubeconfig->path != NULL ? kubeconfig->path : "",
-                                           forward->path.ptr);
+    TT_AUTO_FREE char *path =
+        tt_xasprintf("%s%s", kubeconfig->path != NULL ? kubeconfig->path : "", forward->path.ptr);
     const struct tt_http_tunnel_config config = {
         .loop = forward->listener->loop,
         .tls = forward->credential.tls,

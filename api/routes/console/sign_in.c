@@ -150,10 +150,9 @@ static int create(struct api_request *rq, struct tt_version *version,
     tt_browser_secret(key);
     op->expires_s =
         tt_u64_min(session->expires_s, is_ticket ? now_s(rq) + TT_BROWSER_TICKET_S : UINT64_MAX);
-    op->secret =
-        tt_str_c(tt_arena_printf(rq->arena, "%0*" PRIu64 "%s%s%s%s", API_CONSOLE_EXPIRY_DIGITS,
-                                 op->expires_s, user, first, is_ticket ? "" : ".",
-                                 is_ticket ? "" : key));
+    op->secret = tt_str_c(tt_arena_printf(rq->arena, "%0*" PRIu64 "%s%s%s%s",
+                                          API_CONSOLE_EXPIRY_DIGITS, op->expires_s, user, first,
+                                          is_ticket ? "" : ".", is_ticket ? "" : key));
     if (op->secret.len == 0) {
         return api_no_memory(err);
     }

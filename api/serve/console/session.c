@@ -97,8 +97,8 @@ int api_console_confirm(struct api_request *rq, struct tt_version *version,
     return TT_OK;
 }
 
-static int read_row(struct api_request *rq, struct tt_version *version,
-                    struct api_session *session, struct tt_err *err)
+static int read_row(struct api_request *rq, struct tt_version *version, struct api_session *session,
+                    struct tt_err *err)
 {
     char store_id[TT_STORE_ID_SIZE];
     yyjson_doc *doc = NULL;

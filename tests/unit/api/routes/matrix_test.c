@@ -53,6 +53,13 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/ca", TT_HTTP_POST, "A"},
     {"/tutti/v1/certificates/status", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/login", TT_HTTP_POST, "-nrAsa"},
+    {"/auth/authorize", TT_HTTP_POST, "-nrAsa"}, /* only on the console listener */
+    {"/auth/session", TT_HTTP_GET, "-nrAsa"},
+    {"/auth/session", TT_HTTP_POST, "-nrAsa"},
+    {"/auth/session", TT_HTTP_DELETE, "-nrAsa"},
+    {"/tutti/v1/console/files/*", TT_HTTP_GET, "-nrAsa"},
+    {"/tutti/v1/console/files/*", TT_HTTP_HEAD, "-nrAsa"},
+    {"/tutti/v1/console/tickets", TT_HTTP_POST, "nrAsa"}, /* the handler admits only users */
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, "rAsa"},
