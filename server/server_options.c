@@ -10,6 +10,10 @@
 enum { OPTION_COUNT = 52, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 enum { BACKUP_OPTION_COUNT = 8, PROVIDER_OPTION_COUNT = 7 }; /* included in OPTION_COUNT */
 enum { AUDIT_OPTION_COUNT = 3, AUDIT_DAYS_MAX = 36500, CONSOLE_OPTION_COUNT = 4 };
+enum {
+    INSERTED_COUNT =
+        BACKUP_OPTION_COUNT + PROVIDER_OPTION_COUNT + AUDIT_OPTION_COUNT + CONSOLE_OPTION_COUNT
+};
 
 /* Inserts the backup options before the command-only ones, which must remain last. */
 static void insert_backup_rows(struct backup_options *o, struct tt_option table[OPTION_COUNT])
@@ -96,8 +100,7 @@ static void insert_console_rows(struct server_options *o, struct tt_option table
          "Certificate chain of the console listener; reloaded when it changes"},
         {"console-key", 0, TT_OPTION_STRING, &o->console.key, "FILE", "Key of --console-cert"},
     };
-    struct tt_option *rows = table + OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
-                             AUDIT_OPTION_COUNT - CONSOLE_OPTION_COUNT - COMMAND_ONLY;
+    struct tt_option *rows = table + OPTION_COUNT - INSERTED_COUNT - COMMAND_ONLY;
     memmove(rows + CONSOLE_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
     memcpy(rows, options, sizeof options);
 }
@@ -163,10 +166,7 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Configuration file with \"name = value\" lines; command-line options take precedence"},
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
-    _Static_assert(sizeof options == (OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT -
-                                      AUDIT_OPTION_COUNT - CONSOLE_OPTION_COUNT) *
-                                         sizeof *table,
-                   "count");
+    _Static_assert(sizeof options == (OPTION_COUNT - INSERTED_COUNT) * sizeof *table, "count");
     memcpy(table, options, sizeof options);
     insert_console_rows(o, table);
     insert_audit_rows(o, table);
