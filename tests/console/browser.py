@@ -358,8 +358,8 @@ class ConsoleTest(unittest.TestCase):
     def apply(cls, *manifests):
         """Applies objects, each a dict or YAML text, as admin."""
         with open(f"{cls.cluster.dir}/apply.yaml", "w", encoding="utf-8") as handle:
-            handle.write("\n---\n".join(m if isinstance(m, str) else json.dumps(m)
-                                        for m in manifests))  # fmt: skip
+            for one in manifests:
+                handle.write(f"---\n{one if isinstance(one, str) else json.dumps(one)}\n")
         return cls.cluster.ctl("apply", "-f", handle.name)
 
 
