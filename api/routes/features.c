@@ -18,6 +18,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_proxy_feature,
     &api_site_link_feature,
     &api_review_feature,
+    &api_graph_feature,
     &api_token_request_feature,
     &api_token_keys_feature,
     &api_encryption_feature,

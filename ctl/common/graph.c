@@ -90,8 +90,9 @@ static int read_graph(yyjson_val *changes, struct graph *ret, struct tt_err *err
 /* Returns the fill colour for the node's status. */
 static const char *colour_of(const struct node *node)
 {
-    static const char *const colours[][2] = {
-        {"done", "#d9f2dd"}, {"running", "#fff0c2"}, {"failed", "#f9d6d5"}};
+    static const char *const colours[][2] = {{"ready", "#d9f2dd"},   {"progressing", "#dbe9fc"},
+                                             {"warning", "#fff0c2"}, {"done", "#d9f2dd"},
+                                             {"running", "#fff0c2"}, {"failed", "#f9d6d5"}};
     struct tt_str mark = text_of(node, "mark");
     for (size_t i = 0; i < sizeof colours / sizeof colours[0]; i++) {
         if (tt_str_eq_c(mark, colours[i][0])) {

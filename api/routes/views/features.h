@@ -10,6 +10,7 @@
 
 /* Holds the watches of all views. */
 extern const struct api_feature api_view_feature;
+extern const struct api_feature api_graph_feature;
 extern const struct api_feature api_why_feature;
 
 #endif

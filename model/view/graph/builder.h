@@ -1,0 +1,89 @@
+/* Collects the nodes and edges of a graph view.
+ *
+ * Ownership: nodes and edges are in the source's arena; objects belong to the reader.
+ * Thread: the reader's.
+ * Errors: none. A limit sets is_truncated, and a missing permission adds to `forbidden`. */
+#ifndef MODEL_VIEW_GRAPH_BUILDER_H
+#define MODEL_VIEW_GRAPH_BUILDER_H
+
+#include "base/map.h"
+#include "model/view/graph/graph.h"
+#include "model/view/state.h"
+
+/* Why an object is in the graph. Only relations of the roles after GRAPH_RELATED are followed. */
+enum graph_role { GRAPH_RELATED, GRAPH_OWNED, GRAPH_RESOURCE, GRAPH_ROOT };
+enum graph_relation { GRAPH_NEEDS, GRAPH_OWNS, GRAPH_SELECTS, GRAPH_RUNS_ON, GRAPH_PLACED_AT };
+
+struct graph_node {
+    struct tt_str key; /* KIND.GROUP/NAMESPACE/NAME */
+    struct tt_object_id id;
+    yyjson_val *object; /* NULL if it is missing or was not read */
+    bool is_missing;
+    enum graph_role role;
+    bool has_state;
+    enum tt_view_state state;
+    struct tt_str message;
+    struct tt_str cause;            /* the deepest problem at or below it */
+    struct graph_node *subject;     /* the node to which its problems are attributed */
+    bool has_resources;             /* it is a Stack that is shown with its resources */
+    struct graph_node *stack;       /* the Stack that lists it, or NULL */
+    struct tt_str resource;         /* its name in that Stack */
+    struct tt_str template;         /* that name without the key, if it has forEach */
+    yyjson_val *status;             /* its item of the Stack's status.resources, or NULL */
+    struct graph_node *next;        /* in the order of discovery */
+    struct graph_node *next_queued; /* the next node whose relations are to be followed */
+};
+/* Reads as a sentence: `from` needs, owns, selects, runs on or is placed at `to`. */
+struct graph_edge {
+    struct graph_node *from, *to;
+    enum graph_relation relation;
+    yyjson_val *delivery; /* for GRAPH_PLACED_AT, or NULL */
+    struct graph_edge *next;
+};
+struct graph_builder {
+    const struct tt_view_graph_source *source;
+    struct graph_node *first, *last, *last_queued;
+    struct graph_edge *first_edge, *last_edge;
+    struct tt_map *nodes, *edges; /* owned; by key */
+    struct tt_map *lists;         /* owned; arrays by plural and namespace */
+    struct tt_map *dependents;    /* owned; struct graph_dependent by list and owner UID */
+    struct tt_map *forbidden;     /* owned; a set of plurals */
+    size_t steps;                 /* see graph_step */
+    size_t stack_work;            /* see tt_graph_source.work */
+    bool is_truncated;
+};
+struct graph_dependent {
+    yyjson_val *object;
+    struct graph_dependent *next;
+};
+
+void graph_builder_init(struct graph_builder *builder, const struct tt_view_graph_source *source);
+void graph_builder_fini(struct graph_builder *builder);
+/* Counts one comparison or lookup. Returns false once the view has used its share. */
+bool graph_step(struct graph_builder *builder);
+/* Returns an object, or NULL if it is missing or cannot be read. */
+yyjson_val *graph_get(struct graph_builder *builder, const struct tt_object_id *id);
+/* Returns the array of the objects of `list`, or NULL. Each list is read once. */
+yyjson_val *graph_list(struct graph_builder *builder, const struct tt_view_list *list);
+/* Returns the objects of `list` that have an owner reference to `uid`, in the order of the list. */
+const struct graph_dependent *graph_dependents(struct graph_builder *builder,
+                                               const struct tt_view_list *list, struct tt_str uid);
+/* Returns the node of `id`, which is added if it is new, or NULL at a limit. Reads the object if
+ * `object` is NULL. A node keeps the highest role that it was given. */
+struct graph_node *graph_add(struct graph_builder *builder, struct tt_object_id id,
+                             yyjson_val *object, enum graph_role role);
+/* Adds an edge and returns it. Returns NULL if it exists, if an end is NULL, or at a limit. */
+struct graph_edge *graph_link(struct graph_builder *builder, struct graph_node *from,
+                              enum graph_relation relation, struct graph_node *to);
+
+/* Adds the resources of a Stack and their dependencies (stack.c). */
+void graph_add_resources(struct graph_builder *builder, struct graph_node *stack);
+/* Adds what a node owns, names, selects or is placed at (relations.c). */
+void graph_add_relations(struct graph_builder *builder, struct graph_node *node);
+/* Adds the chain of a node's owners and Stacks (relations.c). */
+void graph_add_owners(struct graph_builder *builder, struct graph_node *node);
+
+/* Sets the cause of each node that is stuck (cause.c). */
+void graph_find_causes(struct graph_builder *builder);
+
+#endif
