@@ -23,7 +23,8 @@ TOTAL_MAX = 400_000
 FIRST_PAGE = "pages/overview/"
 # The Debian package whose copyright file covers each module that may be bundled.
 PACKAGES = {"react": "node-react", "react-dom": "node-react-dom", "scheduler": "node-react",
-            "codemirror": "libjs-codemirror", "xterm": "node-xterm"}  # fmt: skip
+            "codemirror": "libjs-codemirror", "xterm": "node-xterm",
+            "xterm-addon-fit": "node-xterm"}  # fmt: skip
 TYPES = {".js": "text/javascript", ".css": "text/css", ".html": "text/html",
          ".svg": "image/svg+xml", ".txt": "text/plain"}  # fmt: skip
 DOCUMENT = """<!doctype html>

@@ -1,8 +1,8 @@
 # Installs the Debian packages that a command needs. Sourced, never run.
 #
 # Happy path on a machine that is set up: one dpkg query, nothing else. Otherwise: on Debian 12 two
-# suites are added (backports for libraft, trixie for two libraries and kubectl, which need only
-# libc), reusing the address and key of the machine's own apt entry; then update and install.
+# suites are added (backports for libraft, trixie for three libraries and kubectl, which need at
+# most libc), reusing the address and key of the machine's own apt entry; then update and install.
 
 packages_of() {
     case $1 in
@@ -11,7 +11,7 @@ packages_of() {
             libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
             libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3 \
-            esbuild node-react-dom libjs-codemirror
+            esbuild node-react-dom libjs-codemirror 'node-xterm>=5.3'
         ;;
     format)
         echo "clang-format-$(clang_version)"
@@ -188,7 +188,7 @@ Package: *
 Pin: release n=trixie
 Pin-Priority: -1
 
-Package: libyyjson* libllhttp* kubectl
+Package: libyyjson* libllhttp* kubectl node-xterm
 Pin: release n=trixie
 Pin-Priority: 500
 TEXT
@@ -204,7 +204,7 @@ write_root_file() {
     fi
 }
 
-# Debian 12 lacks three libraries, or has them too old.
+# Debian 12 lacks four libraries, or has them too old.
 add_suites() {
     local entry uri file
     entry=$(debian_apt_entry bookworm)

@@ -18,6 +18,7 @@
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
 #include "api/routes/cost.h"
+#include "api/routes/manifest.h"
 #include "api/routes/plan_kinds.h"
 #include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
@@ -238,6 +239,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
                   {"objects", YYJSON_TYPE_ARR, "a list of objects"},
                   {"stacks", YYJSON_TYPE_ARR, "a list of names"},
                   {"destroy", YYJSON_TYPE_BOOL, "true or false"},
+                  {"replace", YYJSON_TYPE_BOOL, "true or false"},
                   {"whole", YYJSON_TYPE_BOOL, "true or false"}};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         if (tt_str_eq_c(name, fields[i].name)) {
@@ -249,7 +251,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
     }
     return TT_FAIL(err, TT_EBADREQUEST,
                    "unknown field \"%.*s\": supported fields are objects, stacks, namespace, "
-                   "destroy and whole",
+                   "destroy, replace and whole",
                    TT_STR_ARG(tt_utf8_head(name, 64)));
 }
 
@@ -372,23 +374,24 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
     planning.admission.kinds = extended ? extended : rq->kinds;
     ns = ns.len > 0 ? ns : TT_STR("default");
     TT_AUTO(tt_prices) prices = api_plan_prices_new(rq, version, ns);
-    const struct tt_plan_source source = {.version = version,
-                                          .prices = prices,
-                                          .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock),
-                                          .kinds = planning.admission.kinds,
-                                          .ns = ns,
-                                          .objects = yyjson_obj_get(body, "objects"),
-                                          .stacks = yyjson_obj_get(body, "stacks"),
-                                          .is_full = yyjson_is_true(yyjson_obj_get(body, "whole")),
-                                          .text = text_of,
-                                          .convert = convert,
-                                          .may_read = may_read,
-                                          .admit = admit,
-                                          .admit_delete = admit_delete,
-                                          .is_destroy =
-                                              yyjson_is_true(yyjson_obj_get(body, "destroy")),
-                                          .preview = add_preview,
-                                          .ctx = &planning};
+    const struct tt_plan_source source = {
+        .version = version,
+        .prices = prices,
+        .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock),
+        .kinds = planning.admission.kinds,
+        .ns = ns,
+        .objects = yyjson_obj_get(body, "objects"),
+        .stacks = yyjson_obj_get(body, "stacks"),
+        .is_full = yyjson_is_true(yyjson_obj_get(body, "whole")),
+        .text = text_of,
+        .convert = convert,
+        .may_read = may_read,
+        .admit = admit,
+        .admit_delete = admit_delete,
+        .is_destroy = yyjson_is_true(yyjson_obj_get(body, "destroy")),
+        .replaces = yyjson_is_true(yyjson_obj_get(body, "replace")),
+        .preview = add_preview,
+        .ctx = &planning};
     r = r ? r : api_plan_reviewed(rq, &source, doc, &plan, err);
     if (!r &&
         !tt_json_put_i64(doc, plan, TT_STR("revision"), (int64_t)tt_version_revision(version))) {
@@ -431,6 +434,7 @@ static int handle_plan(struct api_request *rq, struct tt_err *err)
 }
 
 static const struct api_route routes[] = {
+    {"/tutti/v1/manifests/parse", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, api_manifest_parse},
     {"/tutti/v1/plan", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_plan},
 };
 const struct api_feature api_plan_feature = {.name = "plans", API_ROUTES(routes)};

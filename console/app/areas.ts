@@ -1,7 +1,13 @@
 // Registers the areas of the console: one import and one entry for each folder of pages/.
 import type { Area } from './area';
 import kinds from '../pages/kinds';
+import object from '../pages/object';
+import plan from '../pages/plan';
+import pods from '../pages/pods';
 
 export const areas: Area[] = [
   kinds,
+  object,
+  plan,
+  pods,
 ];

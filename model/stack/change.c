@@ -200,7 +200,8 @@ static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stac
                               struct tt_err *err)
 {
     const struct tt_object *desired = &change->desired;
-    int r = tt_ignore_apply(change->resource, change->stored, desired, err);
+    int r =
+        world->replaces ? TT_OK : tt_ignore_apply(change->resource, change->stored, desired, err);
     return r != TT_OK || is_plain(world) ||
                    tt_autoscaled_keep(change->resource->kind, world->arena, change->stored,
                                       desired->doc, desired->root)
@@ -466,19 +467,37 @@ static bool start_from_old(struct tt_stack_change *change)
     return change->old.versions == NULL || change->desired.versions != NULL;
 }
 
+/* Merges `manifest` into change->desired, a copy of the stored object. */
+static int merge(const struct tt_stack_world *world, struct tt_stack_change *change,
+                 yyjson_mut_val *manifest, struct tt_err *err)
+{
+    const struct tt_kind *kind = change->resource->kind;
+    struct tt_object *desired = &change->desired;
+    yyjson_mut_val *last = NULL;
+    if (world->replaces) {
+        desired->root = tt_json_copy_values(desired->doc, manifest);
+        yyjson_mut_doc_set_root(desired->doc, desired->root);
+        return desired->root != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
+    }
+    tt_applied_get(world->arena, change->old.root, &last);
+    if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    return tt_applied_merge(kind->has_strategic ? kind->type : NULL, desired->doc, desired->root,
+                            last, manifest, err);
+}
+
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
 static int compare(const struct tt_stack_world *world, struct tt_stack_change *change,
                    bool may_trim, struct tt_err *err)
 {
     const struct tt_kind *kind = change->resource->kind;
-    const struct tt_type *type = kind->has_strategic ? kind->type : NULL;
     struct tt_object desired = change->desired;
     struct tt_str before = applied_of(change->stored);
     struct tt_str now = tt_json_mut_str_of(tt_json_member(
         tt_json_mut_get(desired.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
-    yyjson_mut_val *last = NULL;
     /* An adopted object may have an old annotation. */
-    change->is_drift = !change->is_adoption && tt_str_eq(before, now);
+    change->is_drift = !change->is_adoption && !world->replaces && tt_str_eq(before, now);
     int r =
         may_trim ? tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err) : TT_OK;
     change->is_trimmed = change->old.root != NULL;
@@ -495,11 +514,7 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     if (!start_from_old(change)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    tt_applied_get(world->arena, change->old.root, &last);
-    if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
-        return TT_TOO_LARGE(err, "the stack");
-    }
-    r = tt_applied_merge(type, change->desired.doc, change->desired.root, last, desired.root, err);
+    r = merge(world, change, desired.root, err);
     return r == TT_OK ? normalise(world, change, desired.root, err) : r;
 }
 

@@ -49,6 +49,7 @@ struct tt_stack_world {
     const struct tt_graph *graph;  /* borrowed */
     struct tt_stack_id stack;      /* borrowed; empty name: objects outside any Stack */
     bool shows_unknown_outputs;    /* tt_stack_outputs includes them, as TT_UNKNOWN */
+    bool replaces;                 /* the desired object is written as by PUT, without a merge */
     bool is_rollback;              /* this Stack or a parent Stack is rolling back */
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption
      * fails. */

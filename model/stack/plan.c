@@ -664,7 +664,8 @@ static int plan_object(struct planner *planner, const struct tt_stack_resource *
                        struct tt_err *err)
 {
     const struct tt_graph empty = {.kinds = planner->source->kinds, .ns = planner->source->ns};
-    const struct tt_stack_world world = world_of(planner, &empty);
+    struct tt_stack_world world = world_of(planner, &empty);
+    world.replaces = planner->source->replaces;
     bool is_last = planner->output.object + 1 == yyjson_arr_size(planner->source->objects);
     struct tt_stack_change change;
     struct stack stack = {0};

@@ -42,6 +42,7 @@ struct tt_plan_source {
     yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
     bool is_full;                 /* also lists unchanged objects and dependencies */
     bool is_destroy;              /* plans the deletion of the objects and Stacks */
+    bool replaces;                /* plans a PUT of each object instead of a three-way merge */
     bool checks_policies;         /* evaluates the PlanPolicies for each Stack */
     bool omits_kept_drift;        /* of `stacks`: drift that their driftPolicy does not repair */
     yyjson_val *revision; /* a StackRevision to plan in place of the spec of `stacks`, or NULL */
