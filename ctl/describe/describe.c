@@ -2,7 +2,7 @@
 #include "ctl/describe/describe.h"
 
 #include "ctl/common/output.h"
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "ctl/describe/describe_parts.h"
 #include "lib/http/uri.h"
 
@@ -53,7 +53,7 @@ void ctl_describe_related(yyjson_val *object, struct tt_buf *path)
         tt_uri_encode(path, tt_json_get_str(object, "metadata.namespace"));
         tt_buf_c(path,
                  related == RELATED_SETS ? "/replicasets?labelSelector=" : "/pods?labelSelector=");
-        ctl_selector_write(&selector, tt_json_get(object, "spec.selector"));
+        tt_selector_write(&selector, tt_json_get(object, "spec.selector"));
     }
     if (selector.len > 0) {
         tt_uri_encode(path, tt_buf_view(&selector));

@@ -1,7 +1,7 @@
 /* Implements field tables and the formatters that several layouts share. */
 #include "ctl/describe/describe_parts.h"
 
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "ctl/describe/events.h"
 
 enum { VALUE_SIZE_MAX = 4 << 20, FORMATTED_SIZE_MAX = 64 << 10, ANNOTATION_SIZE_MAX = 200 };
@@ -94,7 +94,7 @@ void describe_selector(const struct ctl_description *d, const char *label, yyjso
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, VALUE_SIZE_MAX);
-    ctl_selector_write(&text, val);
+    tt_selector_write(&text, val);
     ctl_page_field(d->page, label, tt_buf_view(&text));
 }
 

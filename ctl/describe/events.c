@@ -1,5 +1,4 @@
-/* An Event's time is the first of series.lastObservedTime, lastTimestamp, eventTime and
- * creationTimestamp that is set. */
+/* Sorts and formats Events by the time that model/view/event.h defines. */
 #include "ctl/describe/events.h"
 
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 #include "model/schema/quantity.h"
+#include "model/view/event.h"
 
 struct item {
     uint64_t at_ms;    /* wall clock; 0: unknown */
@@ -27,19 +27,6 @@ void ctl_age(struct tt_str time, uint64_t now_ms, struct tt_buf *buf)
     }
     size_t size = tt_duration_human(now_ms > at_ms ? (int64_t)((now_ms - at_ms) / 1000) : 0, text);
     tt_buf_append(buf, text, size);
-}
-
-static struct tt_str time_of(yyjson_val *event)
-{
-    static const char *const fields[] = {"series.lastObservedTime", "lastTimestamp", "eventTime",
-                                         "metadata.creationTimestamp"};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        struct tt_str text = tt_json_get_str(event, fields[i]);
-        if (text.len > 0) {
-            return text;
-        }
-    }
-    return TT_STR_NONE;
 }
 
 void ctl_events_path(const struct ctl_event_query *query, struct tt_buf *path)
@@ -65,7 +52,7 @@ static void add_row(struct ctl_table *table, const struct ctl_event_query *query
     if (query->with_namespace) {
         ctl_table_cell(table, tt_json_get_str(event, "metadata.namespace"));
     }
-    ctl_age(time_of(event), tt_clock_wall_ms(tt_clock_real()), &text);
+    ctl_age(tt_event_time(event), tt_clock_wall_ms(tt_clock_real()), &text);
     if (count > 1) {
         tt_buf_printf(&text, " (x%lld)", (long long)count);
     }
@@ -128,7 +115,7 @@ static void write_sorted(const struct ctl_event_query *query, yyjson_val *events
     yyjson_val *event;
     for (size_t i = 0; (event = yyjson_arr_iter_next(&iter)) != NULL; i++) {
         items[i].event = event;
-        (void)tt_time_parse(time_of(event), &items[i].at_ms); /* unknown times sort first */
+        (void)tt_time_parse(tt_event_time(event), &items[i].at_ms); /* unknown times sort first */
     }
     qsort(items, count, sizeof *items, by_time);
     TT_AUTO(ctl_table) table = table_for(query, true);
@@ -137,29 +124,6 @@ static void write_sorted(const struct ctl_event_query *query, yyjson_val *events
     }
     tt_free(items);
     ctl_table_write(table, buf);
-}
-
-yyjson_val *ctl_events_last(yyjson_val *events)
-{
-    struct item last = {0};
-    yyjson_val *event;
-    size_t i, n;
-    yyjson_arr_foreach(events, i, n, event)
-    {
-        struct item item = {0, event};
-        (void)tt_time_parse(time_of(event), &item.at_ms); /* unknown times sort first */
-        last = last.event == NULL || by_time(&item, &last) > 0 ? item : last;
-    }
-    return last.event;
-}
-
-void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf)
-{
-    (void)ctl_write_printable(buf, tt_json_get_str(event, "reason"));
-    tt_buf_c(buf, ", ");
-    ctl_age(time_of(event), now_ms, buf);
-    tt_buf_c(buf, " ago: ");
-    (void)ctl_write_printable(buf, tt_str_trim(tt_json_get_str(event, "message")));
 }
 
 int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *query,

@@ -23,11 +23,6 @@ int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *
 /* Appends to `path` the API path that lists the Events matching the query:
  * "/api/v1/.../events?fieldSelector=...&". */
 void ctl_events_path(const struct ctl_event_query *query, struct tt_buf *path);
-/* Returns the most recent Event in the JSON array `events`, or NULL if it is empty. */
-yyjson_val *ctl_events_last(yyjson_val *events);
-/* Appends the Event's reason, age and message, such as "FailedMount, 12s ago: no such volume",
- * without a newline. `now_ms` is the current Unix time. */
-void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf);
 /* Appends one Event as a table row without a header. `query` only selects the columns; they are not
  * aligned with those of other calls. */
 void ctl_event_line(const struct ctl_event_query *query, yyjson_val *event, struct tt_buf *buf);

@@ -6,7 +6,7 @@
  * mere status update can cause a conflict, so it is tried up to TRIES_MAX times. */
 #include <stdio.h>
 
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "ctl/common/table.h"
 #include "ctl/common/workload.h"
 #include "lib/http/uri.h"
@@ -123,7 +123,7 @@ static int list_revisions(const struct revisions *revisions, const char *kind,
     }
     ctl_resource_path(resource, ctl_session_namespace(workload->session), TT_STR(""), &path);
     tt_buf_c(&path, "?labelSelector=");
-    ctl_selector_write(&selector,
+    tt_selector_write(&selector,
                        tt_json_get(yyjson_doc_get_root(history->workload.doc), "spec.selector"));
     tt_uri_encode(&path, tt_buf_view(&selector));
     r = ctl_get(workload->session, tt_buf_view(&path), &history->sources, err);

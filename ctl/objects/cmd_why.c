@@ -1,4 +1,4 @@
-/* tuttictl why OBJECT explains what blocks an object (chain.h). tuttictl why --can USER VERB KIND
+/* tuttictl why OBJECT explains what blocks an object (why.h). tuttictl why --can USER VERB KIND
  * shows the binding and role that grant a permission, or how to grant it.
  *
  * --can sends one SubjectAccessReview, whose reason names the binding and role. If the request is
@@ -9,12 +9,11 @@
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
 #include "ctl/cost/instances.h"
-#include "ctl/cost/scaling_text.h"
-#include "ctl/objects/chain.h"
+#include "model/view/why/scaling_text.h"
 #include "ctl/objects/why.h"
 #include "lib/json/json.h"
 
-enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 4096 };
+enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20 };
 enum { EXIT_NOT_READY = 3 };
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define ACCOUNT "system:serviceaccount:"
@@ -28,6 +27,9 @@ struct why {
     struct tt_str what, name;            /* KIND/NAME, or a URL path without a name */
     const struct ctl_resource *resource; /* NULL if `what` is a URL path */
     struct tt_str ns;                    /* "": cluster-wide */
+    const char *output; /* -o; NULL: text */
+    enum ctl_format format;
+    bool is_blocked, is_paused; /* reported by any explanation so far */
 };
 
 static void write_groups(const struct why *why, struct tt_json_writer *w)
@@ -156,84 +158,9 @@ static int review_access(struct why *why, struct ctl_session *session, struct tt
 
 /* ---- explaining an object ---- */
 
-struct object_reader {
-    struct ctl_session *session;           /* borrowed */
-    const struct ctl_resources *resources; /* borrowed */
-    /* Owned; backing storage of the returned objects. */
-    struct ctl_response responses[RESPONSES_MAX];
-    size_t count;
-};
-
-static int read_path(struct object_reader *state, struct tt_str path, yyjson_val **ret_root,
-                     struct tt_err *err)
-{
-    if (state->count == RESPONSES_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the chain needs more than %d requests", RESPONSES_MAX);
-    }
-    struct ctl_response *response = &state->responses[state->count++];
-    int r = ctl_get(state->session, path, response, err);
-    *ret_root = r == TT_OK ? yyjson_doc_get_root(response->doc) : NULL;
-    return r;
-}
-
-static int read_object(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
-                       struct tt_err *err)
-{
-    struct object_reader *state = ctx;
-    const struct ctl_resource *resource = NULL;
-    struct tt_err cause;
-    TT_AUTO_BUF struct tt_buf path;
-    tt_buf_init(&path, CTL_PATH_SIZE_MAX);
-    tt_err_init(&cause);
-    int r = id->api_version.len > 0
-                ? ctl_resources_kind(state->resources, id->api_version, id->kind, &resource, err)
-                : ctl_resources_find(state->resources, id->kind, &resource, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    ctl_resource_path(resource, resource->namespaced ? id->ns : TT_STR(""), id->name, &path);
-    r = read_path(state, tt_buf_view(&path), ret_object, &cause);
-    if (r != TT_OK && r != TT_ENOTFOUND && err != NULL) {
-        *err = cause;
-    }
-    return r == TT_ENOTFOUND ? TT_OK : r;
-}
-
-static int read_list(void *ctx, struct tt_str path, yyjson_val **ret_items, struct tt_err *err)
-{
-    yyjson_val *root = NULL;
-    int r = read_path(ctx, path, &root, err);
-    *ret_items = yyjson_obj_get(root, "items");
-    return r;
-}
-
-static void free_reader(struct object_reader *state)
-{
-    for (size_t i = 0; i < state->count; i++) {
-        ctl_response_fini(&state->responses[i]);
-    }
-    tt_free(state);
-}
-
-int ctl_why_stack(struct ctl_session *session, struct tt_str ns, struct tt_str name,
-                  struct tt_buf *text, struct tt_err *err)
-{
-    TT_AUTO(ctl_resources) resources = NULL;
-    int r = ctl_resources_load(session, &resources, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    struct object_reader *state = TT_NEW(struct object_reader);
-    state->session = session;
-    state->resources = resources;
-    const struct ctl_chain_reader reader = {read_object, read_list, state,
-                                            tt_clock_wall_ms(tt_clock_real())};
-    const struct ctl_object_id id = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), ns, name};
-    bool is_blocked = false;
-    r = ctl_chain_write(&reader, &id, text, &is_blocked, err);
-    free_reader(state);
-    return r;
-}
+#define PAUSED                                                                                     \
+    "The cluster is paused after a restore: external resources, executions and site deliveries "   \
+    "wait until an administrator runs \"tuttictl cluster resume\".\n"
 
 /* Appends a note if the cluster is paused, because the status of any object may then be stale. */
 static void write_pause(struct ctl_session *session, struct tt_buf *text)
@@ -241,20 +168,18 @@ static void write_pause(struct ctl_session *session, struct tt_buf *text)
     CTL_AUTO_RESPONSE struct ctl_response pause = {0};
     if (ctl_get(session, TT_STR("/tutti/v1/cluster/pause"), &pause, NULL) == TT_OK &&
         yyjson_obj_size(yyjson_doc_get_root(pause.doc)) > 0) {
-        tt_buf_c(text,
-                 "The cluster is paused after a restore: external resources, executions and "
-                 "site deliveries wait until an administrator runs \"tuttictl cluster resume\".\n");
+        tt_buf_c(text, PAUSED);
     }
 }
 
 /* Appends the decision about a provider's resource, if a readable Schedule lists it. */
-static void write_scheduled(struct ctl_session *session, const struct ctl_object_id *id,
-                            struct tt_buf *text)
+static void write_scheduled(struct ctl_session *session, yyjson_val *id, struct tt_buf *text)
 {
     struct ctl_instance found = {.entry = NULL};
-    if (tt_str_eq_c(id->api_version, TT_INSTANCE_PROVIDER_VERSION) &&
-        ctl_instance_find(session, id->kind, id->name, &found, NULL) == TT_OK) {
-        ctl_scaling_write_instance(found.entry, text);
+    if (tt_str_eq_c(tt_json_get_str(id, "apiVersion"), TT_INSTANCE_PROVIDER_VERSION) &&
+        ctl_instance_find(session, tt_json_get_str(id, "kind"), tt_json_get_str(id, "name"), &found,
+                          NULL) == TT_OK) {
+        tt_scaling_write_instance(found.entry, text);
     }
     ctl_response_fini(&found.response);
 }
@@ -272,7 +197,7 @@ static int explain_instance(struct ctl_session *session, const struct tt_instanc
                       TT_STR_ARG(found.ref.kind), TT_STR_ARG(found.ref.name),
                       TT_STR_ARG(found.ref.region),
                       TT_STR_ARG(tt_json_get_str(found.schedule, "metadata.name")));
-        ctl_scaling_write_instance(found.entry, &text);
+        tt_scaling_write_instance(found.entry, &text);
         write_pause(session, &text);
         ctl_print_buf(&text);
         r = tt_str_eq(tt_json_get_str(found.entry, "state"),
@@ -284,44 +209,59 @@ static int explain_instance(struct ctl_session *session, const struct tt_instanc
     return r;
 }
 
+/* Prints the explanation of one object, and records in `why` what it reports. */
+static int explain_object(struct why *why, struct ctl_session *session,
+                          const struct ctl_target *target, struct tt_err *err)
+{
+    const struct ctl_resource *resource = target->resource;
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    if (target->name.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the name of a %.*s is required: tuttictl why %.*s NAME",
+                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
+    }
+    ctl_resource_path(resource, resource->namespaced ? ctl_session_namespace(session) : TT_STR(""),
+                      target->name, &text);
+    tt_buf_c(&text, "/why");
+    int r = ctl_get(session, tt_buf_view(&text), &response, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
+    why->is_blocked |= yyjson_is_true(yyjson_obj_get(root, "blocked"));
+    why->is_paused |= yyjson_is_true(yyjson_obj_get(root, "paused"));
+    if (why->format != CTL_FORMAT_TABLE) {
+        ctl_print_value(why->format, root);
+    } else {
+        tt_buf_reset(&text);
+        ctl_why_format(root, tt_clock_wall_ms(tt_clock_real()), &text);
+        write_scheduled(session, yyjson_arr_get_first(yyjson_obj_get(root, "chain")), &text);
+        ctl_print_buf(&text);
+    }
+    struct tt_str incomplete = tt_json_get_str(root, "incomplete");
+    return incomplete.len > 0 ? TT_FAIL(err, TT_EINTERNAL, "the explanation is incomplete: %.*s",
+                                        TT_STR_ARG(incomplete))
+                              : TT_OK;
+}
+
 static int explain(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_session *session = args->session;
+    struct why *why = args->state;
     TT_AUTO(ctl_resources) resources = NULL;
-    TT_AUTO_BUF struct tt_buf text;
     struct ctl_targets targets = {.count = 0};
-    bool is_blocked = false, is_any_blocked = false;
-    tt_buf_init(&text, TEXT_SIZE_MAX);
-    int r = ctl_resources_load(session, &resources, err);
-    r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
-    struct object_reader *state = TT_NEW(struct object_reader);
-    state->session = session;
-    state->resources = resources;
-    const struct ctl_chain_reader reader = {read_object, read_list, state,
-                                            tt_clock_wall_ms(tt_clock_real())};
+    int r = ctl_resources_load(args->session, &resources, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = ctl_targets_parse(resources, args->words, args->word_count, &targets, err);
     for (size_t i = 0; r == TT_OK && i < targets.count; i++) {
-        const struct ctl_resource *resource = targets.items[i].resource;
-        TT_AUTO_FREE char *version =
-            tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(resource->group),
-                         resource->group.len > 0 ? "/" : "", TT_STR_ARG(resource->version));
-        const struct ctl_object_id id = {.api_version = tt_str_c(version),
-                                         .kind = resource->kind,
-                                         .ns = resource->namespaced ? ctl_session_namespace(session)
-                                                                    : TT_STR(""),
-                                         .name = targets.items[i].name};
-        r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, &is_blocked, err)
-                            : TT_FAIL(err, TT_EBADREQUEST,
-                                      "the name of a %.*s is required: tuttictl why %.*s NAME",
-                                      TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
-        is_any_blocked = is_any_blocked || is_blocked;
-        write_scheduled(session, &id, &text);
+        r = explain_object(why, args->session, &targets.items[i], err);
     }
-    if (r == TT_OK) {
-        write_pause(session, &text);
+    if (why->is_paused && why->format == CTL_FORMAT_TABLE) {
+        ctl_print(PAUSED);
     }
-    ctl_print_buf(&text);
-    free_reader(state);
-    return r == TT_OK && is_any_blocked ? EXIT_NOT_READY : r;
+    return r == TT_OK && why->is_blocked ? EXIT_NOT_READY : r;
 }
 
 /* ---- the command ---- */
@@ -358,14 +298,19 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
     if (!why->can && (why->groups.count > 0 || why->subresource != NULL || why->all_namespaces)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A require --can");
     }
+    struct tt_instance_ref instance;
+    TT_AUTO_FREE char *word = args->word_count == 2 && strchr(args->words[0], '/') == NULL
+                                  ? tt_xasprintf("%s/%s", args->words[0], args->words[1])
+                                  : tt_xasprintf("%s", args->word_count == 1 ? args->words[0] : "");
+    if (!why->can && !ctl_instance_parse(word, &instance)) {
+        int r = ctl_format_parse_data(why->output, &why->format, err);
+        return r != TT_OK ? r : explain(args, err);
+    }
+    if (why->output != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-o applies only to objects of the cluster");
+    }
     if (!why->can) {
-        struct tt_instance_ref instance;
-        TT_AUTO_FREE char *word =
-            args->word_count == 2 && strchr(args->words[0], '/') == NULL
-                ? tt_xasprintf("%s/%s", args->words[0], args->words[1])
-                : tt_xasprintf("%s", args->word_count == 1 ? args->words[0] : "");
-        return ctl_instance_parse(word, &instance) ? explain_instance(args->session, &instance, err)
-                                                   : explain(args, err);
+        return explain_instance(args->session, &instance, err);
     }
     if (args->word_count != 3) {
         return TT_FAIL(
@@ -386,6 +331,7 @@ static const struct ctl_option why_options[] = {
                "With --can, a subresource such as log, scale or status"),
     CTL_OPTION(struct why, all_namespaces, "all-namespaces", 'A', NULL,
                "With --can, check the permission in all namespaces"),
+    CTL_OPTION(struct why, output, "output", 'o', "FORMAT", "Output format: json or yaml"),
     {.name = NULL},
 };
 

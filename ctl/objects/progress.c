@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "ctl/common/output.h"
-#include "ctl/objects/cause.h"
+#include "model/view/why/cause.h"
 #include "ctl/objects/why.h"
 #include "lib/json/json.h"
 #include "model/object/ready.h"
@@ -182,7 +182,7 @@ static bool check(void *ctx, yyjson_val *object)
     tracker->awaits_approval = is_awaiting;
     print_changes(tracker, object);
     tt_buf_reset(&tracker->missing);
-    ctl_cause_readiness(object, &tracker->missing);
+    tt_cause_readiness(object, &tracker->missing);
     return tt_object_is_ready(resource->group, resource->kind, object, missing) ||
            cannot_become_ready(object) ||
            (tracker->has_failed &&

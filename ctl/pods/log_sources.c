@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "ctl/common/listing.h"
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -190,7 +190,7 @@ static int add_owned(struct search *search, const struct ctl_target *target, str
     if (r != TT_OK) {
         return r;
     }
-    ctl_selector_write(&selector, tt_json_get(yyjson_doc_get_root(response.doc), "spec.selector"));
+    tt_selector_write(&selector, tt_json_get(yyjson_doc_get_root(response.doc), "spec.selector"));
     if (selector.len == 0 || !tt_buf_ok(&selector)) {
         return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or use -l SELECTOR",
                        label.ptr);

@@ -1,6 +1,6 @@
 /* Requirements are separated by commas. No comma is written between the buffer's existing contents
  * and the first requirement. */
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 
 #include "lib/json/json.h"
 
@@ -40,7 +40,7 @@ static void write_expression(struct tt_buf *buf, size_t start, yyjson_val *expre
     tt_buf_char(buf, ')');
 }
 
-void ctl_selector_write(struct tt_buf *buf, yyjson_val *selector)
+void tt_selector_write(struct tt_buf *buf, yyjson_val *selector)
 {
     size_t start = buf->len;
     yyjson_val *labels = yyjson_obj_get(selector, "matchLabels");

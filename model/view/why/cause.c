@@ -2,25 +2,23 @@
  * that consists of other objects also points to a dependent that is not ready. A Pod reports what
  * the scheduler or its containers are waiting for, and otherwise points to a volume or its node.
  * The cause_*.c files have the kinds that are not workloads, Stacks or ServerPools. */
-#include "ctl/objects/cause.h"
+#include "model/view/why/cause.h"
 
-#include "ctl/describe/describe.h"
-#include "ctl/describe/events.h"
-#include "ctl/objects/finders.h"
-#include "lib/http/uri.h"
+#include "model/view/why/finders.h"
+#include "model/view/event.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/schema/format.h"
 
-enum { CAUSE_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 16 << 10 };
+enum { CAUSE_SIZE_MAX = 1 << 20 };
 
-void ctl_cause_init(struct ctl_cause *cause)
+void tt_cause_init(struct tt_cause *cause)
 {
-    *cause = (struct ctl_cause){.more = 0};
+    *cause = (struct tt_cause){.more = 0};
     tt_buf_init(&cause->text, CAUSE_SIZE_MAX);
 }
 
-void ctl_cause_fini(struct ctl_cause *cause)
+void tt_cause_fini(struct tt_cause *cause)
 {
     tt_buf_fini(&cause->text);
 }
@@ -44,39 +42,39 @@ void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of
     tt_buf_str(text, message);
 }
 
-struct ctl_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
+struct tt_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
                                     struct tt_str name)
 {
-    return (struct ctl_object_id){tt_str_c(api_version), tt_str_c(kind),
+    return (struct tt_object_id){tt_str_c(api_version), tt_str_c(kind),
                                   tt_json_get_str(from, "metadata.namespace"), name};
 }
 
-struct ctl_object_id finder_global(const char *api_version, const char *kind, struct tt_str name)
+struct tt_object_id finder_global(const char *api_version, const char *kind, struct tt_str name)
 {
     return finder_sibling(NULL, api_version, kind, name);
 }
 
 /* The kinds that finders pass here do not refer back to their users, which bounds the recursion. */
-bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
-                       struct ctl_cause *cause)
+bool finder_blocked_by(const struct cause_lookup *lookup, struct tt_object_id id,
+                       struct tt_cause *cause)
 {
     yyjson_val *object = NULL;
-    struct ctl_cause own;
+    struct tt_cause own;
     if (id.name.len == 0 || !lookup->get(lookup->ctx, &id, &object)) {
         return false;
     }
-    ctl_cause_init(&own);
+    tt_cause_init(&own);
     if (object != NULL) {
-        ctl_cause_find(object, lookup, &own);
+        tt_cause_find(object, lookup, &own);
     }
     bool is_blocked = object == NULL || own.text.len > 0;
-    ctl_cause_fini(&own);
+    tt_cause_fini(&own);
     cause->next = is_blocked ? id : cause->next;
     return is_blocked;
 }
 
-bool finder_is_missing(const struct ctl_lookup *lookup, struct ctl_object_id id,
-                       struct ctl_cause *cause)
+bool finder_is_missing(const struct cause_lookup *lookup, struct tt_object_id id,
+                       struct tt_cause *cause)
 {
     yyjson_val *object = NULL;
     bool is_missing = id.name.len > 0 && lookup->get(lookup->ctx, &id, &object) && object == NULL;
@@ -84,24 +82,31 @@ bool finder_is_missing(const struct ctl_lookup *lookup, struct ctl_object_id id,
     return is_missing;
 }
 
-bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct finder_list *list,
+bool finder_list(const struct cause_lookup *lookup, yyjson_val *from, const struct finder_list *list,
                  yyjson_val **ret_items)
 {
-    TT_AUTO_BUF struct tt_buf path;
-    struct tt_str ns = tt_json_get_str(from, "metadata.namespace");
-    tt_buf_init(&path, PATH_SIZE_MAX);
-    tt_buf_printf(&path, "/api%s/%s%s", strchr(list->api_version, '/') != NULL ? "s" : "",
-                  list->api_version, ns.len > 0 ? "/namespaces/" : "");
-    tt_uri_encode(&path, ns);
-    tt_buf_printf(&path, "/%s", list->plural);
-    if (list->selector.len > 0) {
-        tt_buf_printf(&path, "?%s=", list->query);
-        tt_uri_encode(&path, list->selector);
-    }
-    return lookup->list(lookup->ctx, tt_buf_view(&path), ret_items);
+    bool by_label = list->query != NULL && strcmp(list->query, "labelSelector") == 0;
+    const struct tt_view_list selected = {.api_version = tt_str_c(list->api_version),
+                                          .plural = tt_str_c(list->plural),
+                                          .ns = tt_json_get_str(from, "metadata.namespace"),
+                                          .labels = by_label ? list->selector : TT_STR(""),
+                                          .fields = by_label ? TT_STR("") : list->selector};
+    return lookup->list(lookup->ctx, &selected, ret_items);
 }
 
-void ctl_cause_readiness(yyjson_val *object, struct tt_buf *text)
+yyjson_val *finder_list_related(const struct cause_lookup *lookup, yyjson_val *owner,
+                                const char *api_version, const char *plural, struct tt_str fields)
+{
+    const struct tt_view_list list = {.api_version = tt_str_c(api_version),
+                                      .plural = tt_str_c(plural),
+                                      .ns = tt_json_get_str(owner, "metadata.namespace"),
+                                      .fields = fields,
+                                      .mentions = tt_json_get_str(owner, "metadata.uid")};
+    yyjson_val *items = NULL;
+    return lookup->list(lookup->ctx, &list, &items) ? items : NULL;
+}
+
+void tt_cause_readiness(yyjson_val *object, struct tt_buf *text)
 {
     char missing[TT_MISSING_SIZE];
     if (tt_object_is_ready(group_of(object), tt_json_get_str(object, "kind"), object, missing)) {
@@ -195,8 +200,8 @@ static bool write_pod_state(yyjson_val *pod, struct tt_buf *text)
     return text->len > 0;
 }
 
-static bool find_in_volumes(yyjson_val *pod, const struct ctl_lookup *lookup,
-                            struct ctl_cause *cause)
+static bool find_in_volumes(yyjson_val *pod, const struct cause_lookup *lookup,
+                            struct tt_cause *cause)
 {
     static const struct {
         const char *source, *name, *kind;
@@ -221,7 +226,7 @@ static bool find_in_volumes(yyjson_val *pod, const struct ctl_lookup *lookup,
     return false;
 }
 
-static void find_in_pod(yyjson_val *pod, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_pod(yyjson_val *pod, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
     bool is_pending = write_pod_state(pod, &cause->text);
@@ -241,7 +246,7 @@ static bool is_pod_ready(yyjson_val *pod)
     return text.len == 0;
 }
 
-void finder_pick_pod(yyjson_val *pods, struct ctl_cause *cause)
+void finder_pick_pod(yyjson_val *pods, struct tt_cause *cause)
 {
     yyjson_val *pod;
     size_t i, n, count = 0;
@@ -278,8 +283,7 @@ static int64_t revision_of(yyjson_val *set)
     return tt_str_to_i64(text, &revision) ? revision : 0;
 }
 
-/* Reports whether a Pod or ReplicaSet is ready. `is_pod` is needed because list items have no
- * kind. */
+/* Reports whether a Pod or ReplicaSet is ready. */
 static bool is_item_ready(bool is_pod, yyjson_val *item)
 {
     char missing[TT_MISSING_SIZE];
@@ -288,19 +292,14 @@ static bool is_item_ready(bool is_pod, yyjson_val *item)
 }
 
 /* Sets cause->next to the newest dependent that is not ready. */
-static void pick_dependent(yyjson_val *owner, const struct ctl_lookup *lookup, const char *kind,
-                           struct ctl_cause *cause)
+static void pick_dependent(yyjson_val *owner, const struct cause_lookup *lookup, const char *kind,
+                           struct tt_cause *cause)
 {
     bool is_pod = strcmp(kind, "Pod") == 0;
-    yyjson_val *related = NULL, *item, *best = NULL;
+    yyjson_val *related = finder_list_related(lookup, owner, is_pod ? "v1" : "apps/v1",
+                                              is_pod ? "pods" : "replicasets", TT_STR(""));
+    yyjson_val *item, *best = NULL;
     size_t i, n, count = 0;
-    TT_AUTO_BUF struct tt_buf path;
-    tt_buf_init(&path, PATH_SIZE_MAX);
-    ctl_describe_related(owner, &path);
-    (void)(path.len > 0
-               ? lookup->list(lookup->ctx, tt_buf_view(&path), &related)
-               : finder_list(lookup, owner, &(struct finder_list){"v1", "pods", NULL, TT_STR("")},
-                             &related));
     yyjson_arr_foreach(related, i, n, item)
     {
         if (finder_is_owned_by(item, owner) && !is_item_ready(is_pod, item)) {
@@ -309,7 +308,7 @@ static void pick_dependent(yyjson_val *owner, const struct ctl_lookup *lookup, c
         }
     }
     if (best != NULL) {
-        cause->next = (struct ctl_object_id){
+        cause->next = (struct tt_object_id){
             is_pod ? TT_STR("v1") : TT_STR("apps/v1"), tt_str_c(kind),
             tt_json_get_str(best, "metadata.namespace"), tt_json_get_str(best, "metadata.name")};
         cause->more = count - 1;
@@ -317,15 +316,15 @@ static void pick_dependent(yyjson_val *owner, const struct ctl_lookup *lookup, c
 }
 
 /* Finds the cause in a kind that has no finder of its own. */
-static void find_by_state(yyjson_val *object, const struct ctl_lookup *lookup,
-                          struct ctl_cause *cause)
+static void find_by_state(yyjson_val *object, const struct cause_lookup *lookup,
+                          struct tt_cause *cause)
 {
     struct tt_str group = group_of(object);
     bool is_own = tt_str_ends(group, TT_STR(".tutti.dev"));
     bool is_custom =
         !is_own && tt_str_find(group, '.') >= 0 &&
         (!tt_str_ends(group, TT_STR(".k8s.io")) || tt_str_eq_c(group, "gateway.networking.k8s.io"));
-    ctl_cause_readiness(object, &cause->text);
+    tt_cause_readiness(object, &cause->text);
     if (cause->text.len > 0 && is_own) {
         finder_follow_reference(object, lookup, cause);
     }
@@ -335,8 +334,8 @@ static void find_by_state(yyjson_val *object, const struct ctl_lookup *lookup,
 }
 
 /* Appends why the workload's controller creates no pods, and points to a dependent. */
-static void find_in_pods(yyjson_val *object, const struct ctl_lookup *lookup, const char *kind,
-                         struct ctl_cause *cause)
+static void find_in_pods(yyjson_val *object, const struct cause_lookup *lookup, const char *kind,
+                         struct tt_cause *cause)
 {
     if (cause->text.len == 0) {
         cause->state = tt_json_get_i64(object, "spec.replicas", 1) == 0
@@ -355,22 +354,22 @@ static void find_in_pods(yyjson_val *object, const struct ctl_lookup *lookup, co
     }
 }
 
-static void find_in_deployment(yyjson_val *object, const struct ctl_lookup *lookup,
-                               struct ctl_cause *cause)
+static void find_in_deployment(yyjson_val *object, const struct cause_lookup *lookup,
+                               struct tt_cause *cause)
 {
-    ctl_cause_readiness(object, &cause->text);
+    tt_cause_readiness(object, &cause->text);
     find_in_pods(object, lookup, "ReplicaSet", cause);
 }
 
-static void find_in_set(yyjson_val *object, const struct ctl_lookup *lookup,
-                        struct ctl_cause *cause)
+static void find_in_set(yyjson_val *object, const struct cause_lookup *lookup,
+                        struct tt_cause *cause)
 {
-    ctl_cause_readiness(object, &cause->text);
+    tt_cause_readiness(object, &cause->text);
     find_in_pods(object, lookup, "Pod", cause);
 }
 
-static void find_in_replication_controller(yyjson_val *object, const struct ctl_lookup *lookup,
-                                           struct ctl_cause *cause)
+static void find_in_replication_controller(yyjson_val *object, const struct cause_lookup *lookup,
+                                           struct tt_cause *cause)
 {
     char missing[TT_MISSING_SIZE];
     (void)tt_object_is_ready(TT_STR("apps"), TT_STR("ReplicaSet"), object, missing);
@@ -378,7 +377,7 @@ static void find_in_replication_controller(yyjson_val *object, const struct ctl_
     find_in_pods(object, lookup, "Pod", cause);
 }
 
-static void find_in_job(yyjson_val *job, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_job(yyjson_val *job, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     int64_t desired = tt_json_get_i64(job, "spec.completions", 1);
     int64_t done = tt_json_get_i64(job, "status.succeeded", 0);
@@ -400,31 +399,28 @@ static void find_in_job(yyjson_val *job, const struct ctl_lookup *lookup, struct
 
 /* Reports whether the CronJob has a warning that is newer than its latest Job, `last` or one that
  * was already deleted. The controller reports a Job that it cannot create only as an Event. */
-static bool has_missed_job(yyjson_val *cron, yyjson_val *last, const struct ctl_lookup *lookup)
+static bool has_missed_job(yyjson_val *cron, yyjson_val *last, const struct cause_lookup *lookup)
 {
     TT_AUTO_FREE char *fields = tt_xasprintf("involvedObject.uid=%.*s,type=Warning",
                                              TT_STR_ARG(tt_json_get_str(cron, "metadata.uid")));
-    const struct finder_list list = {"v1", "events", "fieldSelector", tt_str_c(fields)};
-    yyjson_val *events = NULL;
-    (void)finder_list(lookup, cron, &list, &events);
-    struct tt_str warned = tt_json_get_str(ctl_events_last(events), "lastTimestamp");
+    yyjson_val *events = finder_list_related(lookup, cron, "v1", "events", tt_str_c(fields));
+    struct tt_str warned = tt_json_get_str(tt_events_last(events), "lastTimestamp");
     return tt_str_cmp(warned, tt_json_get_str(last, "metadata.creationTimestamp")) > 0 &&
            tt_str_cmp(warned, tt_json_get_str(cron, "status.lastScheduleTime")) > 0 &&
            tt_str_cmp(warned, tt_json_get_str(cron, "status.lastSuccessfulTime")) > 0;
 }
 
 /* Reports on the newest Job, because older ones no longer show the CronJob's state. */
-static void find_in_cron_job(yyjson_val *cron, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_cron_job(yyjson_val *cron, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
-    const struct finder_list list = {"batch/v1", "jobs", NULL, TT_STR("")};
-    yyjson_val *jobs = NULL, *job, *last = NULL;
+    yyjson_val *job, *last = NULL;
     size_t i, n;
     if (yyjson_is_true(tt_json_get(cron, "spec.suspend"))) {
         tt_buf_c(&cause->text, "is suspended");
         return;
     }
-    (void)finder_list(lookup, cron, &list, &jobs);
+    yyjson_val *jobs = finder_list_related(lookup, cron, "batch/v1", "jobs", TT_STR(""));
     yyjson_arr_foreach(jobs, i, n, job)
     {
         if (finder_is_owned_by(job, cron) &&
@@ -446,14 +442,14 @@ static void find_in_cron_job(yyjson_val *cron, const struct ctl_lookup *lookup,
 /* ---- stacks ---- */
 
 /* Returns the object that an entry of status.resources refers to. */
-static struct ctl_object_id object_of(yyjson_val *stack, yyjson_val *entry)
+static struct tt_object_id object_of(yyjson_val *stack, yyjson_val *entry)
 {
     struct tt_str name = tt_json_get_str(entry, "object");
     struct tt_str ns = tt_json_get_str(stack, "metadata.namespace");
     if (tt_str_find(name, '/') >= 0) {
         (void)tt_str_cut(&name, '/', &ns); /* cannot fail: there is a slash */
     }
-    return (struct ctl_object_id){TT_STR(""), tt_json_get_str(entry, "kind"), ns, name};
+    return (struct tt_object_id){TT_STR(""), tt_json_get_str(entry, "kind"), ns, name};
 }
 
 static bool is_at(yyjson_val *entry, const char *step)
@@ -462,13 +458,13 @@ static bool is_at(yyjson_val *entry, const char *step)
 }
 
 /* Finds the cause in a Stack. Failed resources are preferred, and waiting ones are chosen last. */
-static void find_in_stack(yyjson_val *stack, const struct ctl_lookup *lookup,
-                          struct ctl_cause *cause)
+static void find_in_stack(yyjson_val *stack, const struct cause_lookup *lookup,
+                          struct tt_cause *cause)
 {
     yyjson_val *entry, *best = NULL;
     size_t i, n, count = 0;
     (void)lookup;
-    ctl_cause_readiness(stack, &cause->text);
+    tt_cause_readiness(stack, &cause->text);
     yyjson_arr_foreach(tt_json_get(stack, "status.resources"), i, n, entry)
     {
         bool is_better = best == NULL || (is_at(entry, "Failed") && !is_at(best, "Failed")) ||
@@ -489,7 +485,7 @@ static void find_in_stack(yyjson_val *stack, const struct ctl_lookup *lookup,
 
 /* Returns the object outside the Stack that a Waiting entry names in its message: "for the
  * namespace NAME" or "for KIND/NAME:FIELD". Its kind is "" if there is none. */
-static struct ctl_object_id awaited_object(yyjson_val *stack, yyjson_val *entry)
+static struct tt_object_id awaited_object(yyjson_val *stack, yyjson_val *entry)
 {
     const struct tt_str namespace = TT_STR("for the namespace ");
     struct tt_str rest = tt_json_get_str(entry, "message"), kind, name;
@@ -500,13 +496,13 @@ static struct ctl_object_id awaited_object(yyjson_val *stack, yyjson_val *entry)
     if (!is_at(entry, "Waiting") || tt_str_find(rest, '/') <= 0 ||
         tt_str_find(rest, ':') < tt_str_find(rest, '/') || !tt_str_cut(&rest, '/', &kind) ||
         !tt_str_cut(&rest, ':', &name)) {
-        return (struct ctl_object_id){.kind = TT_STR("")};
+        return (struct tt_object_id){.kind = TT_STR("")};
     }
-    return (struct ctl_object_id){TT_STR(""), kind, tt_json_get_str(stack, "metadata.namespace"),
+    return (struct tt_object_id){TT_STR(""), kind, tt_json_get_str(stack, "metadata.namespace"),
                                   name};
 }
 
-static bool is_same_object(const struct ctl_object_id *a, const struct ctl_object_id *b)
+static bool is_same_object(const struct tt_object_id *a, const struct tt_object_id *b)
 {
     return tt_str_eq(a->kind, b->kind) && tt_str_eq(a->name, b->name) &&
            (a->ns.len == 0 || b->ns.len == 0 || tt_str_eq(a->ns, b->ns));
@@ -525,14 +521,14 @@ static yyjson_val *entry_named(yyjson_val *stack, struct tt_str name)
     return NULL;
 }
 
-bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
-                          struct ctl_cause *cause)
+bool tt_cause_from_stack(yyjson_val *stack, const struct tt_object_id *id,
+                          struct tt_cause *cause)
 {
     yyjson_val *entry;
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(stack, "status.resources"), i, n, entry)
     {
-        const struct ctl_object_id object = object_of(stack, entry);
+        const struct tt_object_id object = object_of(stack, entry);
         if (!is_same_object(&object, id)) {
             continue;
         }
@@ -582,7 +578,7 @@ static size_t pool_step_of(yyjson_val *member)
 
 /* Returns the object that blocks a member. A member's objects are named after it, and the DNS
  * records after the pool. */
-static struct ctl_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
+static struct tt_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
 {
     struct tt_str kind = tt_str_c(pool_steps[pool_step_of(member)].kind);
     bool is_record = tt_str_eq_c(kind, "DNSRecordSet");
@@ -591,17 +587,17 @@ static struct ctl_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
     if (tt_str_eq_c(kind, "LoadBalancerBackend") && !is_balanced) {
         kind = TT_STR("Server");
     }
-    return (struct ctl_object_id){TT_STR(""), kind, tt_json_get_str(pool, "metadata.namespace"),
+    return (struct tt_object_id){TT_STR(""), kind, tt_json_get_str(pool, "metadata.namespace"),
                                   is_record ? tt_json_get_str(pool, "metadata.name")
                                             : tt_json_get_str(member, "name")};
 }
 
-static void find_in_pool(yyjson_val *pool, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_pool(yyjson_val *pool, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     yyjson_val *member, *first = NULL;
     size_t i, n, first_step = POOL_STEPS, count = 0;
     (void)lookup;
-    ctl_cause_readiness(pool, &cause->text);
+    tt_cause_readiness(pool, &cause->text);
     yyjson_arr_foreach(tt_json_get(pool, "status.members"), i, n, member)
     {
         size_t step = pool_step_of(member);
@@ -655,7 +651,7 @@ static const struct finder *finder_of(yyjson_val *object)
 }
 
 /* Returns an object that a Stack is deleting, preferring one that does not wait for others. */
-static struct ctl_object_id deleting_object(yyjson_val *stack)
+static struct tt_object_id deleting_object(yyjson_val *stack)
 {
     yyjson_val *entry, *best = NULL;
     size_t i, n;
@@ -667,7 +663,7 @@ static struct ctl_object_id deleting_object(yyjson_val *stack)
     return object_of(stack, best);
 }
 
-static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
+static void find_in_deletion(yyjson_val *object, struct tt_cause *cause)
 {
     struct tt_str kind = tt_json_get_str(object, "kind");
     struct tt_str node = tt_json_get_str(object, "spec.nodeName");
@@ -702,7 +698,7 @@ static yyjson_val *pause_of(yyjson_val *object)
                : tt_condition_with_status(object, "Paused", "True");
 }
 
-void ctl_cause_find(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+void tt_cause_find(yyjson_val *object, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     const struct finder *finder = finder_of(object);
     if (tt_json_get_str(object, "metadata.deletionTimestamp").len > 0) {

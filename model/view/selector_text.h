@@ -3,8 +3,8 @@
  * Ownership: arguments are borrowed.
  * Thread: one at a time.
  * Errors: recorded in the buffer. */
-#ifndef CTL_COMMON_SELECTOR_H
-#define CTL_COMMON_SELECTOR_H
+#ifndef MODEL_VIEW_SELECTOR_TEXT_H
+#define MODEL_VIEW_SELECTOR_TEXT_H
 
 #include <yyjson.h>
 
@@ -12,6 +12,6 @@
 
 /* Appends a LabelSelector, or the plain label map of a Service, in the form "app=web,tier in
  * (a,b),!old". Appends nothing for an empty selector. */
-void ctl_selector_write(struct tt_buf *buf, yyjson_val *selector);
+void tt_selector_write(struct tt_buf *buf, yyjson_val *selector);
 
 #endif

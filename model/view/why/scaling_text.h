@@ -3,18 +3,18 @@
  * Ownership: borrows.
  * Thread: any.
  * Errors: none. */
-#ifndef CTL_COST_SCALING_TEXT_H
-#define CTL_COST_SCALING_TEXT_H
+#ifndef MODEL_VIEW_WHY_SCALING_TEXT_H
+#define MODEL_VIEW_WHY_SCALING_TEXT_H
 
 #include "model/cost/scaling.h"
 
 /* Appends the effective count and one line for each bound, marking the winner and the losers.
  * Appends nothing if the object has no bounds. */
-void ctl_scaling_write(yyjson_val *object, struct tt_buf *text);
+void tt_scaling_write(yyjson_val *object, struct tt_buf *text);
 /* Appends the same for an entry of a Schedule's status.instances. */
-void ctl_scaling_write_instance(yyjson_val *entry, struct tt_buf *text);
+void tt_scaling_write_instance(yyjson_val *entry, struct tt_buf *text);
 /* Appends the node autoscaler's decisions about `object`, which may be NULL. Returns false unless
  * it is an autoscaled ServerPool. */
-bool ctl_node_autoscaling_write(yyjson_val *object, struct tt_buf *text);
+bool tt_node_autoscaling_write(yyjson_val *object, struct tt_buf *text);
 
 #endif

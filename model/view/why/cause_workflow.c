@@ -1,6 +1,6 @@
 /* Finds causes in the workflow kinds. A running Execution points to the Approval, Task or child
  * Execution that it waits for; those say who must act. */
-#include "ctl/objects/finders.h"
+#include "model/view/why/finders.h"
 
 #include "model/kinds/workflow/lookup.h"
 
@@ -17,8 +17,8 @@ static bool is_open(yyjson_val *item)
 }
 
 /* Points to the first open object that the Execution owns. Returns false if there is none. */
-static bool find_awaited(yyjson_val *execution, const struct ctl_lookup *lookup,
-                         struct ctl_cause *cause)
+static bool find_awaited(yyjson_val *execution, const struct cause_lookup *lookup,
+                         struct tt_cause *cause)
 {
     static const char *const kinds[][2] = {
         {"approvals", "Approval"}, {"tasks", "Task"}, {"executions", "Execution"}};
@@ -27,10 +27,9 @@ static bool find_awaited(yyjson_val *execution, const struct ctl_lookup *lookup,
     size_t i, n, count = 0;
     for (size_t k = 0; k < sizeof kinds / sizeof kinds[0] && count == 0; k++) {
         bool is_child = strcmp(kinds[k][1], "Execution") == 0;
-        const struct finder_list list = {API, kinds[k][0], "fieldSelector",
-                                         tt_str_c(is_child ? "status.phase=Running" : own)};
-        yyjson_val *items = NULL, *item;
-        (void)finder_list(lookup, execution, &list, &items);
+        yyjson_val *item, *items =
+            finder_list_related(lookup, execution, API, kinds[k][0],
+                                tt_str_c(is_child ? "status.phase=Running" : own));
         yyjson_arr_foreach(items, i, n, item)
         {
             if (finder_is_owned_by(item, execution) && is_open(item) && count++ == 0) {
@@ -52,8 +51,8 @@ static void write_field(struct tt_buf *text, const char *before, yyjson_val *obj
     tt_buf_str(text, value);
 }
 
-static void find_in_execution(yyjson_val *execution, const struct ctl_lookup *lookup,
-                              struct ctl_cause *cause)
+static void find_in_execution(yyjson_val *execution, const struct cause_lookup *lookup,
+                              struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(execution, "status.phase");
     struct tt_buf *text = &cause->text;
@@ -82,8 +81,8 @@ static void find_in_execution(yyjson_val *execution, const struct ctl_lookup *lo
 
 /* ---- approvals and tasks ---- */
 
-static void find_in_approval(yyjson_val *approval, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_approval(yyjson_val *approval, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     struct tt_str decision = tt_json_get_str(approval, "status.decision");
     struct tt_buf *text = &cause->text;
@@ -107,7 +106,7 @@ static void find_in_approval(yyjson_val *approval, const struct ctl_lookup *look
     write_field(text, " -n ", approval, "metadata.namespace");
 }
 
-static void find_in_task(yyjson_val *task, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_task(yyjson_val *task, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(task, "status.phase");
     struct tt_buf *text = &cause->text;
@@ -132,20 +131,20 @@ static void find_in_task(yyjson_val *task, const struct ctl_lookup *lookup, stru
 
 /* ---- definitions ---- */
 
-static void find_in_machine(yyjson_val *machine, const struct ctl_lookup *lookup,
-                            struct ctl_cause *cause)
+static void find_in_machine(yyjson_val *machine, const struct cause_lookup *lookup,
+                            struct tt_cause *cause)
 {
     struct tt_str account = tt_json_get_str(machine, "spec.serviceAccountName");
     if (finder_is_missing(lookup, finder_sibling(machine, "v1", "ServiceAccount", account),
                           cause)) {
         tt_buf_c(&cause->text, "runs as a service account that does not exist");
     } else {
-        ctl_cause_readiness(machine, &cause->text);
+        tt_cause_readiness(machine, &cause->text);
     }
 }
 
-static void find_in_activity(yyjson_val *activity, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_activity(yyjson_val *activity, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     TT_AUTO_FREE char *selector = tt_xasprintf("spec.resource=" TT_ARN_PREFIX "activity:%.*s",
                                                TT_STR_ARG(tt_workflow_title(activity)));
@@ -164,8 +163,8 @@ static void find_in_activity(yyjson_val *activity, const struct ctl_lookup *look
     cause->more = count > 0 ? count - 1 : 0;
 }
 
-static void find_in_function(yyjson_val *function, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_function(yyjson_val *function, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     struct tt_str secret = tt_json_get_str(function, "spec.secret");
     cause->state = "exists; whether its endpoint is reachable is unknown";

@@ -1,8 +1,8 @@
 /* Finds causes in the kinds for infrastructure and sites, except Stacks and ServerPools. A
  * controller reports Ready for an object that selects nothing; these finders do not. */
-#include "ctl/objects/finders.h"
+#include "model/view/why/finders.h"
 
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "model/object/strategy.h"
 
 enum { SELECTOR_SIZE_MAX = 16 << 10 };
@@ -26,12 +26,12 @@ static const struct {
     {NULL, "spec.sshKeySecretRef.name", "v1", "Secret", false},
 };
 
-void finder_follow_reference(yyjson_val *object, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+void finder_follow_reference(yyjson_val *object, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     for (size_t i = 0; i < sizeof references / sizeof references[0]; i++) {
         const char *kind = references[i].kind;
-        const struct ctl_object_id id =
+        const struct tt_object_id id =
             finder_sibling(references[i].is_global ? NULL : object, references[i].api_version,
                            references[i].target, tt_json_get_str(object, references[i].field));
         if ((kind == NULL || tt_str_eq_c(tt_json_get_str(object, "kind"), kind)) &&
@@ -45,34 +45,34 @@ void finder_follow_reference(yyjson_val *object, const struct ctl_lookup *lookup
     }
 }
 
-static void find_in_balancer(yyjson_val *balancer, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_balancer(yyjson_val *balancer, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     yyjson_val *reference = tt_json_get(balancer, "spec.aws.credentialsSecretRef");
-    const struct ctl_object_id secret = {TT_STR("v1"), TT_STR("Secret"),
+    const struct tt_object_id secret = {TT_STR("v1"), TT_STR("Secret"),
                                          tt_json_get_str(reference, "namespace"),
                                          tt_json_get_str(reference, "name")};
-    ctl_cause_readiness(balancer, &cause->text);
+    tt_cause_readiness(balancer, &cause->text);
     if (cause->text.len > 0) {
         (void)finder_is_missing(lookup, secret, cause);
     }
 }
 
-static void find_in_firewall_rule(yyjson_val *rule, const struct ctl_lookup *lookup,
-                                  struct ctl_cause *cause)
+static void find_in_firewall_rule(yyjson_val *rule, const struct cause_lookup *lookup,
+                                  struct tt_cause *cause)
 {
     TT_AUTO_BUF struct tt_buf labels;
     yyjson_val *servers = NULL, *server;
     size_t i, n, count = 0;
     tt_buf_init(&labels, SELECTOR_SIZE_MAX);
-    ctl_selector_write(&labels, tt_json_get(rule, "spec.servers"));
+    tt_selector_write(&labels, tt_json_get(rule, "spec.servers"));
     const struct finder_list list = {INFRA "/v1", "servers", "labelSelector", tt_buf_view(&labels)};
     if (finder_list(lookup, rule, &list, &servers) && yyjson_arr_size(servers) == 0) {
         tt_buf_printf(&cause->text, "is not enforced: no Server matches its selector %.*s",
                       TT_STR_ARG(list.selector));
         return;
     }
-    ctl_cause_readiness(rule, &cause->text);
+    tt_cause_readiness(rule, &cause->text);
     yyjson_arr_foreach(servers, i, n, server)
     {
         if (cause->text.len > 0 && !tt_condition_is_true(server, "Ready") && count++ == 0) {
@@ -83,8 +83,8 @@ static void find_in_firewall_rule(yyjson_val *rule, const struct ctl_lookup *loo
     cause->more = count > 0 ? count - 1 : 0;
 }
 
-static void find_in_quarantine(yyjson_val *quarantine, const struct ctl_lookup *lookup,
-                               struct ctl_cause *cause)
+static void find_in_quarantine(yyjson_val *quarantine, const struct cause_lookup *lookup,
+                               struct tt_cause *cause)
 {
     struct tt_str resource = tt_json_get_str(quarantine, "spec.object.resource");
     struct tt_str name = tt_json_get_str(quarantine, "spec.object.name");
@@ -97,8 +97,8 @@ static void find_in_quarantine(yyjson_val *quarantine, const struct ctl_lookup *
                   TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
 }
 
-static void find_in_terraform_state(yyjson_val *state, const struct ctl_lookup *lookup,
-                                    struct ctl_cause *cause)
+static void find_in_terraform_state(yyjson_val *state, const struct cause_lookup *lookup,
+                                    struct tt_cause *cause)
 {
     (void)lookup;
     if (tt_json_get_str(state, "status.lock.id").len > 0) {
@@ -110,10 +110,10 @@ static void find_in_terraform_state(yyjson_val *state, const struct ctl_lookup *
 
 /* ---- sites ---- */
 
-static void find_in_site(yyjson_val *site, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_site(yyjson_val *site, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     (void)lookup;
-    ctl_cause_readiness(site, &cause->text);
+    tt_cause_readiness(site, &cause->text);
     if (tt_str_eq_c(tt_json_get_str(tt_condition_find(site, "Ready"), "reason"), "NotJoined")) {
         tt_buf_c(&cause->text, "; its cluster has not joined the hub");
     }
@@ -125,11 +125,11 @@ static void write_unmatched(struct tt_buf *text, const char *problem, yyjson_val
 {
     tt_buf_printf(text, "places nothing: %s", problem);
     tt_buf_c(text, yyjson_obj_size(tt_json_get(placement, field)) > 0 ? " " : "");
-    ctl_selector_write(text, tt_json_get(placement, field));
+    tt_selector_write(text, tt_json_get(placement, field));
 }
 
-static void find_in_placement(yyjson_val *placement, const struct ctl_lookup *lookup,
-                              struct ctl_cause *cause)
+static void find_in_placement(yyjson_val *placement, const struct cause_lookup *lookup,
+                              struct tt_cause *cause)
 {
     yyjson_val *sites = tt_json_get(placement, "status.unreachableSites");
     struct tt_str reason = tt_json_get_str(tt_condition_find(placement, "Ready"), "reason");
@@ -146,7 +146,7 @@ static void find_in_placement(yyjson_val *placement, const struct ctl_lookup *lo
         write_unmatched(&cause->text, "no object matches its selector", placement, "spec.selector");
         return;
     }
-    ctl_cause_readiness(placement, &cause->text);
+    tt_cause_readiness(placement, &cause->text);
     if (cause->text.len > 0 && yyjson_arr_size(sites) > 0) {
         cause->next =
             finder_global(SITE "/v1", "Site", tt_json_get_str(yyjson_arr_get_first(sites), "name"));
@@ -154,8 +154,8 @@ static void find_in_placement(yyjson_val *placement, const struct ctl_lookup *lo
     }
 }
 
-static void find_in_delivery(yyjson_val *delivery, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_delivery(yyjson_val *delivery, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     int64_t desired = tt_json_get_i64(delivery, "status.replicas", 0);
     int64_t ready = tt_json_get_i64(delivery, "status.readyReplicas", 0);

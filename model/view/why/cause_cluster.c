@@ -1,8 +1,8 @@
 /* Finds causes in the kinds for networking, storage, nodes, access control and API extension. Most
  * have no Ready condition, so each finder checks whether anything serves the object. */
-#include "ctl/objects/finders.h"
+#include "model/view/why/finders.h"
 
-#include "ctl/common/selector.h"
+#include "model/view/selector_text.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/condition.h"
 #include "model/schema/quantity.h"
@@ -32,12 +32,12 @@ static bool has_ready_endpoint(yyjson_val *slice)
 
 /* Appends the problem of the pods that `selector` matches, and points to one that is not ready. */
 static void find_in_selected(yyjson_val *owner, yyjson_val *selector,
-                             const struct ctl_lookup *lookup, struct ctl_cause *cause)
+                             const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     TT_AUTO_BUF struct tt_buf labels;
     yyjson_val *pods = NULL;
     tt_buf_init(&labels, SELECTOR_SIZE_MAX);
-    ctl_selector_write(&labels, selector);
+    tt_selector_write(&labels, selector);
     const struct finder_list list = {"v1", "pods", "labelSelector", tt_buf_view(&labels)};
     if (finder_list(lookup, owner, &list, &pods) && yyjson_arr_size(pods) == 0) {
         tt_buf_printf(&cause->text, ": no pod matches its selector %.*s",
@@ -46,8 +46,8 @@ static void find_in_selected(yyjson_val *owner, yyjson_val *selector,
     finder_pick_pod(pods, cause);
 }
 
-static void find_in_endpoints_of(yyjson_val *service, const struct ctl_lookup *lookup,
-                                 struct ctl_cause *cause)
+static void find_in_endpoints_of(yyjson_val *service, const struct cause_lookup *lookup,
+                                 struct tt_cause *cause)
 {
     TT_AUTO_FREE char *label = tt_xasprintf("kubernetes.io/service-name=%.*s",
                                             TT_STR_ARG(tt_json_get_str(service, "metadata.name")));
@@ -83,8 +83,8 @@ static bool has_address(yyjson_val *object)
     return yyjson_arr_size(tt_json_get(object, "status.loadBalancer.ingress")) > 0;
 }
 
-static void find_in_service(yyjson_val *service, const struct ctl_lookup *lookup,
-                            struct ctl_cause *cause)
+static void find_in_service(yyjson_val *service, const struct cause_lookup *lookup,
+                            struct tt_cause *cause)
 {
     struct tt_str type = tt_json_get_str(service, "spec.type");
     /* Nodes route the Service of the API to their servers, whether or not it lists endpoints. */
@@ -100,8 +100,8 @@ static void find_in_service(yyjson_val *service, const struct ctl_lookup *lookup
     }
 }
 
-static void find_in_slice(yyjson_val *slice, const struct ctl_lookup *lookup,
-                          struct ctl_cause *cause)
+static void find_in_slice(yyjson_val *slice, const struct cause_lookup *lookup,
+                          struct tt_cause *cause)
 {
     yyjson_val *labels = tt_json_get(slice, "metadata.labels");
     struct tt_str service = tt_json_str_of(yyjson_obj_get(labels, "kubernetes.io/service-name"));
@@ -111,8 +111,8 @@ static void find_in_slice(yyjson_val *slice, const struct ctl_lookup *lookup,
     }
 }
 
-static void find_in_endpoints(yyjson_val *endpoints, const struct ctl_lookup *lookup,
-                              struct ctl_cause *cause)
+static void find_in_endpoints(yyjson_val *endpoints, const struct cause_lookup *lookup,
+                              struct tt_cause *cause)
 {
     struct tt_str name = tt_json_get_str(endpoints, "metadata.name");
     yyjson_val *subset;
@@ -129,14 +129,14 @@ static void find_in_endpoints(yyjson_val *endpoints, const struct ctl_lookup *lo
 
 /* Reports whether the Service of a backend is missing or has no endpoints, and points to it. */
 static bool is_backend_blocked(yyjson_val *ingress, yyjson_val *backend,
-                               const struct ctl_lookup *lookup, struct ctl_cause *cause)
+                               const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     struct tt_str name = tt_json_get_str(backend, "service.name");
     return finder_blocked_by(lookup, finder_sibling(ingress, "v1", "Service", name), cause);
 }
 
-static void find_in_ingress(yyjson_val *ingress, const struct ctl_lookup *lookup,
-                            struct ctl_cause *cause)
+static void find_in_ingress(yyjson_val *ingress, const struct cause_lookup *lookup,
+                            struct tt_cause *cause)
 {
     yyjson_val *rule, *path;
     size_t i, n, j, m;
@@ -169,8 +169,8 @@ static void find_in_ingress(yyjson_val *ingress, const struct ctl_lookup *lookup
     }
 }
 
-static void find_in_ingress_class(yyjson_val *class, const struct ctl_lookup *lookup,
-                                  struct ctl_cause *cause)
+static void find_in_ingress_class(yyjson_val *class, const struct cause_lookup *lookup,
+                                  struct tt_cause *cause)
 {
     (void)class;
     (void)lookup;
@@ -179,12 +179,12 @@ static void find_in_ingress_class(yyjson_val *class, const struct ctl_lookup *lo
 
 /* ---- storage ---- */
 
-static void find_in_claim(yyjson_val *claim, const struct ctl_lookup *lookup,
-                          struct ctl_cause *cause)
+static void find_in_claim(yyjson_val *claim, const struct cause_lookup *lookup,
+                          struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(claim, "status.phase");
     struct tt_str class = tt_json_get_str(claim, "spec.storageClassName");
-    const struct ctl_object_id volume =
+    const struct tt_object_id volume =
         finder_global("v1", "PersistentVolume", tt_json_get_str(claim, "spec.volumeName"));
     if (tt_str_eq_c(phase, "Lost")) {
         tt_buf_c(&cause->text, "has lost its volume");
@@ -201,8 +201,8 @@ static void find_in_claim(yyjson_val *claim, const struct ctl_lookup *lookup,
     }
 }
 
-static void find_in_volume(yyjson_val *volume, const struct ctl_lookup *lookup,
-                           struct ctl_cause *cause)
+static void find_in_volume(yyjson_val *volume, const struct cause_lookup *lookup,
+                           struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(volume, "status.phase");
     (void)lookup;
@@ -217,8 +217,8 @@ static void find_in_volume(yyjson_val *volume, const struct ctl_lookup *lookup,
     }
 }
 
-static void find_in_storage_class(yyjson_val *class, const struct ctl_lookup *lookup,
-                                  struct ctl_cause *cause)
+static void find_in_storage_class(yyjson_val *class, const struct cause_lookup *lookup,
+                                  struct tt_cause *cause)
 {
     struct tt_str provisioner = tt_json_get_str(class, "provisioner");
     (void)lookup;
@@ -234,7 +234,7 @@ static void find_in_storage_class(yyjson_val *class, const struct ctl_lookup *lo
 
 /* ---- nodes, disruptions and quotas ---- */
 
-static void find_in_node(yyjson_val *node, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+static void find_in_node(yyjson_val *node, const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     yyjson_val *condition;
     size_t i, n;
@@ -242,7 +242,7 @@ static void find_in_node(yyjson_val *node, const struct ctl_lookup *lookup, stru
     if (tt_condition_find(node, "Ready") == NULL) {
         tt_buf_c(&cause->text, "its agent has never reported a status");
     }
-    ctl_cause_readiness(node, &cause->text);
+    tt_cause_readiness(node, &cause->text);
     yyjson_arr_foreach(tt_json_get(node, "status.conditions"), i, n, condition)
     {
         struct tt_str type = tt_json_get_str(condition, "type");
@@ -258,8 +258,8 @@ static void find_in_node(yyjson_val *node, const struct ctl_lookup *lookup, stru
     }
 }
 
-static void find_in_budget(yyjson_val *budget, const struct ctl_lookup *lookup,
-                           struct ctl_cause *cause)
+static void find_in_budget(yyjson_val *budget, const struct cause_lookup *lookup,
+                           struct tt_cause *cause)
 {
     if (tt_json_get(budget, "spec.selector") == NULL) {
         tt_buf_c(&cause->text, "protects no pods: it has no selector");
@@ -271,8 +271,8 @@ static void find_in_budget(yyjson_val *budget, const struct ctl_lookup *lookup,
     }
 }
 
-static void find_in_autoscaler(yyjson_val *autoscaler, const struct ctl_lookup *lookup,
-                               struct ctl_cause *cause)
+static void find_in_autoscaler(yyjson_val *autoscaler, const struct cause_lookup *lookup,
+                               struct tt_cause *cause)
 {
     yyjson_val *failed = tt_condition_with_status(autoscaler, "AbleToScale", "False");
     (void)lookup;
@@ -284,8 +284,8 @@ static void find_in_autoscaler(yyjson_val *autoscaler, const struct ctl_lookup *
     }
 }
 
-static void find_in_quota(yyjson_val *quota, const struct ctl_lookup *lookup,
-                          struct ctl_cause *cause)
+static void find_in_quota(yyjson_val *quota, const struct cause_lookup *lookup,
+                          struct tt_cause *cause)
 {
     yyjson_val *key, *limit;
     size_t i, n;
@@ -306,11 +306,11 @@ static void find_in_quota(yyjson_val *quota, const struct ctl_lookup *lookup,
 
 /* ---- access control ---- */
 
-static void find_in_role_binding(yyjson_val *binding, const struct ctl_lookup *lookup,
-                                 struct ctl_cause *cause)
+static void find_in_role_binding(yyjson_val *binding, const struct cause_lookup *lookup,
+                                 struct tt_cause *cause)
 {
     bool is_role = tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "Role");
-    const struct ctl_object_id role =
+    const struct tt_object_id role =
         finder_sibling(is_role ? binding : NULL, RBAC "/v1", is_role ? "Role" : "ClusterRole",
                        tt_json_get_str(binding, "roleRef.name"));
     yyjson_val *subjects = yyjson_obj_get(binding, "subjects"), *subject;
@@ -323,7 +323,7 @@ static void find_in_role_binding(yyjson_val *binding, const struct ctl_lookup *l
     yyjson_arr_foreach(subjects, i, n, subject)
     {
         struct tt_str ns = tt_json_get_str(subject, "namespace");
-        struct ctl_object_id account =
+        struct tt_object_id account =
             finder_sibling(binding, "v1", "ServiceAccount", tt_json_get_str(subject, "name"));
         account.ns = ns.len > 0 ? ns : account.ns;
         if (cause->text.len == 0 && tt_str_eq(tt_json_get_str(subject, "kind"), account.kind) &&
@@ -333,8 +333,8 @@ static void find_in_role_binding(yyjson_val *binding, const struct ctl_lookup *l
     }
 }
 
-static void find_in_secret(yyjson_val *secret, const struct ctl_lookup *lookup,
-                           struct ctl_cause *cause)
+static void find_in_secret(yyjson_val *secret, const struct cause_lookup *lookup,
+                           struct tt_cause *cause)
 {
     (void)lookup;
     if (tt_str_eq_c(tt_json_get_str(secret, "type"), "kubernetes.io/service-account-token") &&
@@ -343,8 +343,8 @@ static void find_in_secret(yyjson_val *secret, const struct ctl_lookup *lookup,
     }
 }
 
-static void find_in_signing_request(yyjson_val *request, const struct ctl_lookup *lookup,
-                                    struct ctl_cause *cause)
+static void find_in_signing_request(yyjson_val *request, const struct cause_lookup *lookup,
+                                    struct tt_cause *cause)
 {
     yyjson_val *denied = tt_condition_with_status(request, "Denied", "True");
     yyjson_val *failed = tt_condition_with_status(request, "Failed", "True");
@@ -364,9 +364,9 @@ static void find_in_signing_request(yyjson_val *request, const struct ctl_lookup
 
 /* Appends why the webhook `name` cannot be called through the Service of `config`, if it cannot. */
 static void find_in_client_config(struct tt_str name, yyjson_val *config,
-                                  const struct ctl_lookup *lookup, struct ctl_cause *cause)
+                                  const struct cause_lookup *lookup, struct tt_cause *cause)
 {
-    const struct ctl_object_id id = {TT_STR("v1"), TT_STR("Service"),
+    const struct tt_object_id id = {TT_STR("v1"), TT_STR("Service"),
                                      tt_json_get_str(config, "service.namespace"),
                                      tt_json_get_str(config, "service.name")};
     int64_t number = tt_json_get_i64(config, "service.port", 443);
@@ -390,8 +390,8 @@ static void find_in_client_config(struct tt_str name, yyjson_val *config,
     }
 }
 
-static void find_in_definition(yyjson_val *definition, const struct ctl_lookup *lookup,
-                               struct ctl_cause *cause)
+static void find_in_definition(yyjson_val *definition, const struct cause_lookup *lookup,
+                               struct tt_cause *cause)
 {
     yyjson_val *config = tt_json_get(definition, "spec.conversion.webhook.clientConfig");
     if (!tt_condition_is_true(definition, "Established")) {
@@ -403,8 +403,8 @@ static void find_in_definition(yyjson_val *definition, const struct ctl_lookup *
     }
 }
 
-static void find_in_webhooks(yyjson_val *configuration, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
+static void find_in_webhooks(yyjson_val *configuration, const struct cause_lookup *lookup,
+                             struct tt_cause *cause)
 {
     yyjson_val *webhook;
     size_t i, n;
@@ -417,8 +417,8 @@ static void find_in_webhooks(yyjson_val *configuration, const struct ctl_lookup 
     }
 }
 
-static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
-                           struct ctl_cause *cause)
+static void find_in_policy(yyjson_val *policy, const struct cause_lookup *lookup,
+                           struct tt_cause *cause)
 {
     bool is_mutating = tt_json_get(policy, "spec.mutations") != NULL;
     const struct finder_list list = {ADMISSION "/v1",
@@ -430,7 +430,7 @@ static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
     bool is_bound = !finder_list(lookup, policy, &list, &bindings);
     yyjson_arr_foreach(bindings, i, n, binding)
     {
-        const struct ctl_object_id id = finder_global(
+        const struct tt_object_id id = finder_global(
             ADMISSION "/v1",
             is_mutating ? "MutatingAdmissionPolicyBinding" : "ValidatingAdmissionPolicyBinding",
             tt_json_get_str(binding, "metadata.name"));
@@ -447,11 +447,11 @@ static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
     tt_buf_c(&cause->text, is_bound ? "" : "is not enforced: no binding refers to it");
 }
 
-static void find_in_policy_binding(yyjson_val *binding, const struct ctl_lookup *lookup,
-                                   struct ctl_cause *cause)
+static void find_in_policy_binding(yyjson_val *binding, const struct cause_lookup *lookup,
+                                   struct tt_cause *cause)
 {
     bool is_mutating = tt_json_get(binding, "spec.validationActions") == NULL;
-    const struct ctl_object_id policy = finder_global(
+    const struct tt_object_id policy = finder_global(
         ADMISSION "/v1", is_mutating ? "MutatingAdmissionPolicy" : "ValidatingAdmissionPolicy",
         tt_json_get_str(binding, "spec.policyName"));
     yyjson_val *reference = tt_json_get(binding, "spec.paramRef"), *found = NULL;
@@ -462,7 +462,7 @@ static void find_in_policy_binding(yyjson_val *binding, const struct ctl_lookup 
     if (reference == NULL || !lookup->get(lookup->ctx, &policy, &found)) {
         return;
     }
-    const struct ctl_object_id parameters = {tt_json_get_str(found, "spec.paramKind.apiVersion"),
+    const struct tt_object_id parameters = {tt_json_get_str(found, "spec.paramKind.apiVersion"),
                                              tt_json_get_str(found, "spec.paramKind.kind"),
                                              tt_json_get_str(reference, "namespace"),
                                              tt_json_get_str(reference, "name")};

@@ -2,17 +2,17 @@
  *   Scaling: Running, with 3 of the 3 replicas that the spec or autoscaler requests.
  *     wins:  Override (override-deployment-web), at least 1: woken manually
  *     loses: Schedule (Schedule/office-hours), stopped: Schedule office-hours is closed ... */
-#include "ctl/cost/scaling_text.h"
+#include "model/view/why/scaling_text.h"
 
 #include "base/clock.h"
-#include "ctl/common/output.h"
+#include "base/printable.h"
 #include "model/kinds/infra/node_pool.h"
 
 static void write_bound(const struct tt_scaling_bound *bound, const char *role, struct tt_buf *text)
 {
     char until[TT_TIME_TEXT_SIZE];
     tt_buf_printf(text, "  %-6s %s (", role, tt_scaling_sources[bound->source]);
-    (void)ctl_write_printable(text, bound->owner.len > 0 ? bound->owner : bound->name);
+    (void)tt_buf_printable(text, bound->owner.len > 0 ? bound->owner : bound->name);
     tt_buf_c(text, bound->max == 0 ? "), stopped" : ")");
     if (bound->min > 0) {
         tt_buf_printf(text, ", at least %lld", (long long)bound->min);
@@ -24,7 +24,7 @@ static void write_bound(const struct tt_scaling_bound *bound, const char *role, 
         tt_buf_printf(text, ", until %.*s", (int)tt_time_format(bound->until_ms, until), until);
     }
     tt_buf_c(text, bound->reason.len > 0 ? ": " : "");
-    (void)ctl_write_printable(text, bound->reason);
+    (void)tt_buf_printable(text, bound->reason);
     tt_buf_char(text, '\n');
 }
 
@@ -48,20 +48,20 @@ static void write_bounds(yyjson_val *entries, int64_t desired, struct tt_buf *te
     }
 }
 
-void ctl_scaling_write_instance(yyjson_val *entry, struct tt_buf *text)
+void tt_scaling_write_instance(yyjson_val *entry, struct tt_buf *text)
 {
     struct tt_str message = tt_json_get_str(entry, "message");
     tt_buf_c(text, "Scaling: ");
-    (void)ctl_write_printable(text, tt_json_get_str(entry, "state"));
+    (void)tt_buf_printable(text, tt_json_get_str(entry, "state"));
     tt_buf_c(text, "; the desired state is ");
-    (void)ctl_write_printable(text, tt_json_get_str(entry, "desiredState"));
+    (void)tt_buf_printable(text, tt_json_get_str(entry, "desiredState"));
     tt_buf_c(text, message.len > 0 ? ", but: " : ".");
-    (void)ctl_write_printable(text, message);
+    (void)tt_buf_printable(text, message);
     tt_buf_char(text, '\n');
     write_bounds(yyjson_obj_get(entry, "bounds"), 1, text);
 }
 
-void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
+void tt_scaling_write(yyjson_val *object, struct tt_buf *text)
 {
     const struct tt_scaling_kind *kind = tt_scaling_kind(tt_json_get_str(object, "kind"));
     yyjson_val *entries = tt_json_get(object, "status.scaling.bounds");
@@ -71,7 +71,7 @@ void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
         return;
     }
     tt_buf_c(text, "Scaling: ");
-    (void)ctl_write_printable(text, tt_json_get_str(object, "status.scaling.phase"));
+    (void)tt_buf_printable(text, tt_json_get_str(object, "status.scaling.phase"));
     if (kind->has_replicas) {
         tt_buf_printf(text, ", with %lld of the %lld replicas that the spec or autoscaler requests",
                       (long long)decision.count, (long long)desired);
@@ -85,15 +85,15 @@ static void write_member(yyjson_val *entry, const char *state, const char *other
 {
     struct tt_str message = tt_json_get_str(entry, "message");
     tt_buf_c(text, "  ");
-    (void)ctl_write_printable(text, tt_json_get_str(entry, "name"));
+    (void)tt_buf_printable(text, tt_json_get_str(entry, "name"));
     tt_buf_printf(text, " has been %s since ", state);
-    (void)ctl_write_printable(text, tt_json_get_str(entry, "since"));
+    (void)tt_buf_printable(text, tt_json_get_str(entry, "since"));
     tt_buf_c(text, ": ");
-    (void)ctl_write_printable(text, message.len > 0 ? message : tt_str_c(otherwise));
+    (void)tt_buf_printable(text, message.len > 0 ? message : tt_str_c(otherwise));
     tt_buf_char(text, '\n');
 }
 
-bool ctl_node_autoscaling_write(yyjson_val *object, struct tt_buf *text)
+bool tt_node_autoscaling_write(yyjson_val *object, struct tt_buf *text)
 {
     yyjson_val *settings = tt_json_get(object, "spec.nodeAutoscaling"), *entry;
     yyjson_val *state = tt_json_get(object, "status.nodeAutoscaling");

@@ -1,12 +1,13 @@
 /* Tests `tuttictl why`: each tests/golden/ctl/why_*.json describes a cluster, {"ask", "objects",
  * "lists"}. The cause chain for the object in "ask" must match why_*.txt. */
-#include "ctl/objects/chain.h"
+#include "ctl/objects/why.h"
 
 #include "base/clock.h"
 #include "lib/json/json.h"
+#include "model/view/why/why.h"
 #include "tests/support/golden.h"
 
-static int get(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
+static int get(void *ctx, const struct tt_object_id *id, yyjson_val **ret_object,
                struct tt_err *err)
 {
     yyjson_val *object;
@@ -23,10 +24,14 @@ static int get(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_objec
                                            : TT_OK;
 }
 
-static int list(void *ctx, struct tt_str path, yyjson_val **ret_items, struct tt_err *err)
+static int list(void *ctx, const struct tt_view_list *wanted, yyjson_val **ret_items,
+                struct tt_err *err)
 {
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("%.*s %.*s", TT_STR_ARG(wanted->plural), TT_STR_ARG(wanted->fields));
+    struct tt_str name = tt_str_trim(tt_str_c(key));
     (void)err;
-    *ret_items = yyjson_obj_getn(yyjson_obj_get(ctx, "lists"), path.ptr, path.len);
+    *ret_items = yyjson_obj_getn(yyjson_obj_get(ctx, "lists"), name.ptr, name.len);
     return TT_OK;
 }
 
@@ -35,15 +40,21 @@ static int explain(const char *name, struct tt_buf *text)
     struct tt_err err;
     yyjson_doc *doc = golden_json("ctl", name);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    struct ctl_chain_reader reader = {get, list, root, 0};
-    const struct ctl_object_id id = {TT_STR(""), tt_json_get_str(root, "ask.kind"),
+    TT_AUTO(tt_registry) registry = NULL;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
+    struct tt_view_reader reader = {.get = get, .list = list, .ctx = root, .kinds = kinds};
+    const struct tt_object_id id = {TT_STR(""), tt_json_get_str(root, "ask.kind"),
                                      tt_json_get_str(root, "ask.ns"),
                                      tt_json_get_str(root, "ask.name")};
     assert_true(tt_time_parse(TT_STR("2026-12-23T12:00:00Z"), &reader.now_ms));
     tt_err_init(&err);
     tt_buf_init(text, GOLDEN_SIZE_MAX);
-    bool is_blocked;
-    int r = ctl_chain_write(&reader, &id, text, &is_blocked, &err);
+    int r = tt_why_write(&reader, &id, false, text, &err);
+    yyjson_doc *why = yyjson_read(text->ptr, text->len, YYJSON_READ_NUMBER_AS_RAW);
+    tt_buf_reset(text);
+    ctl_why_format(yyjson_doc_get_root(why), reader.now_ms, text);
+    yyjson_doc_free(why);
     yyjson_doc_free(doc);
     return r;
 }

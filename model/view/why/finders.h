@@ -1,36 +1,36 @@
-/* The functions that implement ctl_cause_find for each kind, and their helpers.
+/* The functions that implement tt_cause_find for each kind, and their helpers.
  *
  * Ownership: as in cause.h.
  * Thread: one at a time.
  * Errors: none; an object that cannot be read is not reported as missing. */
-#ifndef CTL_OBJECTS_FINDERS_H
-#define CTL_OBJECTS_FINDERS_H
+#ifndef MODEL_VIEW_WHY_FINDERS_H
+#define MODEL_VIEW_WHY_FINDERS_H
 
-#include "ctl/objects/cause.h"
+#include "model/view/why/cause.h"
 #include "lib/json/json.h"
 #include "model/object/condition.h"
 
 /* A row of a table of kinds. A table ends with a NULL kind. */
 struct finder {
     const char *group, *kind;
-    /* Implements ctl_cause_find. NULL: the kind is not served, as `unserved` explains. */
-    void (*find)(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause);
+    /* Implements tt_cause_find. NULL: the kind is not served, as `unserved` explains. */
+    void (*find)(yyjson_val *object, const struct cause_lookup *lookup, struct tt_cause *cause);
     const char *unserved;
 };
 extern const struct finder finders_cluster[], finders_infrastructure[], finders_workflow[];
 
 /* Returns the ID of the object `name` in the namespace of `from`. */
-struct ctl_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
+struct tt_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
                                     struct tt_str name);
 /* Returns the ID of a cluster-scoped object. */
-struct ctl_object_id finder_global(const char *api_version, const char *kind, struct tt_str name);
+struct tt_object_id finder_global(const char *api_version, const char *kind, struct tt_str name);
 /* Sets cause->next to `id` and returns true if that object is missing or not ready. Returns false
  * if `id` has no name. */
-bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
-                       struct ctl_cause *cause);
+bool finder_blocked_by(const struct cause_lookup *lookup, struct tt_object_id id,
+                       struct tt_cause *cause);
 /* Sets cause->next to `id` and returns true if that object is known not to exist. */
-bool finder_is_missing(const struct ctl_lookup *lookup, struct ctl_object_id id,
-                       struct ctl_cause *cause);
+bool finder_is_missing(const struct cause_lookup *lookup, struct tt_object_id id,
+                       struct tt_cause *cause);
 /* Lists the resource `plural` of `api_version` in the namespace of `from`. `query` is
  * "labelSelector" or "fieldSelector", and an empty `selector` selects all. Returns false if the
  * items are unknown. */
@@ -38,14 +38,18 @@ struct finder_list {
     const char *api_version, *plural, *query;
     struct tt_str selector;
 };
-bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct finder_list *list,
+bool finder_list(const struct cause_lookup *lookup, yyjson_val *from, const struct finder_list *list,
                  yyjson_val **ret_items);
+/* Returns the objects that match the field selector `fields` and may refer to `owner` by its UID,
+ * or NULL if they are unknown. */
+yyjson_val *finder_list_related(const struct cause_lookup *lookup, yyjson_val *owner,
+                                const char *api_version, const char *plural, struct tt_str fields);
 bool finder_is_owned_by(yyjson_val *object, yyjson_val *owner);
 /* Sets cause->next to a Pod of `pods` that is not ready, if there is one. */
-void finder_pick_pod(yyjson_val *pods, struct ctl_cause *cause);
+void finder_pick_pod(yyjson_val *pods, struct tt_cause *cause);
 /* Points to a missing or unready object that a field of one of tutti's own kinds refers to. */
-void finder_follow_reference(yyjson_val *object, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause);
+void finder_follow_reference(yyjson_val *object, const struct cause_lookup *lookup,
+                             struct tt_cause *cause);
 /* Appends `before` and "REASON: message" of a condition or status, omitting an empty part. Appends
  * nothing if `of` has neither. */
 void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of);

@@ -1,0 +1,27 @@
+/* Replaces invalid UTF-8 and the C0 and C1 control characters. */
+#include "base/printable.h"
+
+/* Appends the first character of `rest`, or '?' if it is unprintable. Returns the bytes
+ * consumed. */
+static size_t add_character(struct tt_buf *buf, struct tt_str rest)
+{
+    size_t size = tt_utf8_sequence(rest);
+    unsigned char c = (unsigned char)rest.ptr[0];
+    bool is_c1 = size == 2 && c == 0xc2 && (unsigned char)rest.ptr[1] < 0xa0;
+    if (size == 0 || c < 0x20 || c == 0x7f || is_c1) {
+        tt_buf_char(buf, '?');
+        return size > 0 ? size : 1;
+    }
+    tt_buf_append(buf, rest.ptr, size);
+    return size;
+}
+
+size_t tt_buf_printable(struct tt_buf *buf, struct tt_str text)
+{
+    size_t width = 0;
+    while (text.len > 0) {
+        text = tt_str_skip(text, add_character(buf, text));
+        width++;
+    }
+    return width;
+}

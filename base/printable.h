@@ -1,0 +1,14 @@
+/* Makes stored text safe to show on one line of a terminal.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any.
+ * Errors: recorded in the buffer. */
+#ifndef BASE_PRINTABLE_H
+#define BASE_PRINTABLE_H
+
+#include "base/buf.h"
+
+/* Appends `text` with '?' for each unprintable character. Returns the number of characters. */
+size_t tt_buf_printable(struct tt_buf *buf, struct tt_str text);
+
+#endif
