@@ -4,7 +4,10 @@
 #include "api/routes/views/features.h"
 
 const struct api_feature *const tt_api_features[] = {
-    &api_view_feature, &api_why_feature,
+    &api_view_feature,
+    &api_why_feature,
+    &api_summary_feature,
+    &api_doctor_feature,
     &api_get_feature,
     &api_list_feature,
     &api_watch_feature,

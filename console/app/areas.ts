@@ -2,12 +2,14 @@
 import type { Area } from './area';
 import kinds from '../pages/kinds';
 import object from '../pages/object';
+import overview from '../pages/overview';
 import plan from '../pages/plan';
 import pods from '../pages/pods';
 
 export const areas: Area[] = [
   kinds,
   object,
+  overview,
   plan,
   pods,
 ];

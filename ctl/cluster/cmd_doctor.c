@@ -2,18 +2,25 @@
  * tuttictl cluster finalize-upgrade allows the cluster to write data that only its current release
  * can read.
  *
- * doctor collects the leader's status, each member's metrics and the nodes; doctor.c evaluates
- * them. If no server responds, the command fails and the connection error is the diagnosis. */
+ * doctor prints the leader's diagnosis. If there is no leader, or it cannot provide one, doctor
+ * collects the members' metrics itself and evaluates them with the same function. If no server
+ * responds, the command fails and the connection error is the diagnosis. */
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "ctl/cluster/doctor.h"
+#include "base/elide.h"
+#include "ctl/cluster/diagnosis.h"
 #include "ctl/cluster/leader.h"
 #include "ctl/common/output.h"
 #include "lib/json/json.h"
+#include "model/view/doctor/doctor.h"
 
 enum { SCRAPE_TIMEOUT_S = 3, TEXT_MAX = 1 << 20 };
 
+struct doctor {
+    const char *output; /* -o; NULL: text */
+    enum ctl_format format;
+};
 /* The /metrics responses, in member order. */
 struct scrape {
     struct ctl_response *responses; /* owned; backing storage of `metrics` */
@@ -53,43 +60,78 @@ static void scrape_members(const struct ctl_common *common, yyjson_val *members,
     }
 }
 
-/* Prints the findings. Returns CTL_CHANGES if there are any. */
-static int print_findings(struct ctl_session *session, struct ctl_doctor_input *input,
-                          struct tt_err *err)
+size_t ctl_diagnosis_format(yyjson_val *diagnosis, struct tt_buf *text)
 {
-    CTL_AUTO_RESPONSE struct ctl_response nodes = {0};
-    CTL_AUTO_RESPONSE struct ctl_response quarantines = {0};
+    yyjson_val *finding;
+    size_t i, count;
+    yyjson_arr_foreach(yyjson_obj_get(diagnosis, "findings"), i, count, finding)
+    {
+        (void)ctl_write_printable(text, tt_json_get_str(finding, "message"));
+        tt_buf_c(text, "\n  next: ");
+        (void)ctl_write_printable(text, tt_json_get_str(finding, "next"));
+        tt_buf_char(text, '\n');
+    }
+    return count;
+}
+
+/* Prints the diagnosis. Returns CTL_CHANGES if it has findings. */
+static int print_diagnosis(enum ctl_format format, yyjson_val *diagnosis, struct tt_err *err)
+{
+    struct tt_str incomplete = tt_json_get_str(diagnosis, "incomplete");
     TT_AUTO_BUF struct tt_buf text;
-    int r = TT_OK;
     tt_buf_init(&text, TEXT_MAX);
-    if (tt_json_get_str(input->status, "leader").len > 0) {
-        r = ctl_get(session, TT_STR("/api/v1/nodes"), &nodes, err);
-        input->nodes = yyjson_obj_get(yyjson_doc_get_root(nodes.doc), "items");
-        /* Servers of the previous release do not have this resource. */
-        if (ctl_get(session, TT_STR("/apis/infra.tutti.dev/v1/quarantines"), &quarantines, NULL) ==
-            TT_OK) {
-            input->quarantines = yyjson_obj_get(yyjson_doc_get_root(quarantines.doc), "items");
-        }
+    size_t count = ctl_diagnosis_format(diagnosis, &text);
+    if (count == 0 && incomplete.len == 0) {
+        tt_buf_c(&text, "no problems found with the servers and nodes\n");
     }
-    uint32_t count = ctl_doctor_write(input, &text);
-    ctl_print_buf(&text);
-    if (r != TT_OK) {
-        return TT_WRAP(err, r, "cannot list the nodes");
+    if (format == CTL_FORMAT_TABLE) {
+        ctl_print_buf(&text);
+    } else {
+        ctl_print_value(format, diagnosis);
     }
-    if (count == 0) {
-        ctl_print("no problems found with the servers and nodes\n");
+    if (incomplete.len > 0) {
+        return TT_FAIL(err, TT_EINTERNAL, "the nodes were not checked: %.*s",
+                       TT_STR_ARG(incomplete));
     }
     return count == 0 ? TT_OK : CTL_CHANGES;
 }
 
-static int diagnose(const struct ctl_common *common, struct tt_err *err)
+/* Checks only the servers, from this host. `failure` is why the leader provided no diagnosis, or
+ * NULL if there is no leader. */
+static int diagnose_here(const struct ctl_args *args, yyjson_val *status,
+                         const struct tt_err *failure, struct tt_err *err)
 {
+    const struct doctor *doctor = args->state;
+    TT_AUTO_FREE char *incomplete = failure != NULL ? tt_err_text(failure) : NULL;
+    TT_AUTO_BUF struct tt_buf json;
+    struct scrape scrape = {0};
+    tt_buf_init(&json, TEXT_MAX);
+    scrape_members(&args->common, yyjson_obj_get(status, "members"), &scrape);
+    const struct tt_doctor_input input = {.status = status,
+                                          .metrics = scrape.metrics,
+                                          .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000,
+                                          .incomplete = incomplete};
+    tt_doctor_write(&input, &json);
+    scrape_free(&scrape);
+    yyjson_doc *doc = yyjson_read(json.ptr, json.len, 0);
+    int r = doc != NULL ? print_diagnosis(doctor->format, yyjson_doc_get_root(doc), err)
+                        : TT_FAIL(err, TT_ETOOLARGE, "the diagnosis is too large");
+    yyjson_doc_free(doc);
+    return r;
+}
+
+static int run_doctor(const struct ctl_args *args, struct tt_err *err)
+{
+    struct doctor *doctor = args->state;
     TT_AUTO(ctl_session) session = NULL;
     CTL_AUTO_RESPONSE struct ctl_response status = {0};
-    CTL_AUTO_RESPONSE struct ctl_response leases = {0};
-    struct scrape scrape = {0};
-    uint64_t started_ms = tt_clock_ms(tt_clock_real());
-    int r = ctl_leader_open(common, &session, &status, err);
+    CTL_AUTO_RESPONSE struct ctl_response diagnosis = {0};
+    struct tt_err failure;
+    int r = ctl_format_parse_data(doctor->output, &doctor->format, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = ctl_leader_open(&args->common, &session, &status, err);
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
         return TT_WRAP(err, r,
                        "no server in the kubeconfig responds; on a server host, run \"journalctl "
@@ -98,24 +140,18 @@ static int diagnose(const struct ctl_common *common, struct tt_err *err)
     if (r != TT_OK) {
         return r; /* missing kubeconfig or invalid credentials; the error has a hint */
     }
-    struct ctl_doctor_input input = {.status = yyjson_doc_get_root(status.doc),
-                                     .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000};
-    if (tt_json_get_str(input.status, "leader").len > 0 &&
-        ctl_get(session, TT_STR("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"),
-                &leases, NULL) == TT_OK) {
-        input.leases = yyjson_obj_get(yyjson_doc_get_root(leases.doc), "items");
-        input.leases_age_s = (tt_clock_ms(tt_clock_real()) - started_ms) / 1000;
+    yyjson_val *root = yyjson_doc_get_root(status.doc);
+    if (tt_json_get_str(root, "leader").len == 0) {
+        return diagnose_here(args, root, NULL, err);
     }
-    scrape_members(common, yyjson_obj_get(input.status, "members"), &scrape);
-    input.metrics = scrape.metrics;
-    r = print_findings(session, &input, err);
-    scrape_free(&scrape);
-    return r;
-}
-
-static int run_doctor(const struct ctl_args *args, struct tt_err *err)
-{
-    return diagnose(&args->common, err);
+    tt_err_init(&failure);
+    r = ctl_get(session, TT_STR("/tutti/v1/doctor"), &diagnosis, &failure);
+    if (r == TT_EFORBIDDEN) {
+        *err = failure;
+        return r;
+    }
+    return r == TT_OK ? print_diagnosis(doctor->format, yyjson_doc_get_root(diagnosis.doc), err)
+                      : diagnose_here(args, root, &failure, err);
 }
 
 static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
@@ -143,16 +179,23 @@ static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
     return TT_OK;
 }
 
+static const struct ctl_option doctor_options[] = {
+    CTL_OPTION(struct doctor, output, "output", 'o', "FORMAT", "Output format: json or yaml"),
+    {.name = NULL},
+};
+
 const struct ctl_command ctl_doctor_commands[] = {
     {
         .name = "doctor",
-        .usage = "",
+        .usage = "[OPTIONS]",
         .summary = "Diagnose servers, controllers and nodes, and suggest the next command.",
         .help = "Exit codes: 0 no problems; 2 problems were found. See docs/ops/monitoring.md for\n"
                 "the checks.\n\n"
                 "Examples:\n"
                 "  tuttictl doctor",
         .has_connection_options = true,
+        .options = doctor_options,
+        .state = CTL_ZERO_STATE(struct doctor),
         .run = run_doctor,
     },
     {

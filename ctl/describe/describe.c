@@ -2,9 +2,9 @@
 #include "ctl/describe/describe.h"
 
 #include "ctl/common/output.h"
-#include "model/view/selector_text.h"
 #include "ctl/describe/describe_parts.h"
 #include "lib/http/uri.h"
+#include "model/view/selector_text.h"
 
 enum { TEXT_SIZE_MAX = 64 << 20, SELECTOR_SIZE_MAX = 8192 };
 

@@ -1,8 +1,8 @@
 /* Implements field tables and the formatters that several layouts share. */
 #include "ctl/describe/describe_parts.h"
 
-#include "model/view/selector_text.h"
 #include "ctl/describe/events.h"
+#include "model/view/selector_text.h"
 
 enum { VALUE_SIZE_MAX = 4 << 20, FORMATTED_SIZE_MAX = 64 << 10, ANNOTATION_SIZE_MAX = 200 };
 

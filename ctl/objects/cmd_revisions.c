@@ -6,11 +6,11 @@
  * mere status update can cause a conflict, so it is tried up to TRIES_MAX times. */
 #include <stdio.h>
 
-#include "model/view/selector_text.h"
 #include "ctl/common/table.h"
 #include "ctl/common/workload.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/view/selector_text.h"
 
 enum {
     TRIES_MAX = 5,
@@ -124,7 +124,7 @@ static int list_revisions(const struct revisions *revisions, const char *kind,
     ctl_resource_path(resource, ctl_session_namespace(workload->session), TT_STR(""), &path);
     tt_buf_c(&path, "?labelSelector=");
     tt_selector_write(&selector,
-                       tt_json_get(yyjson_doc_get_root(history->workload.doc), "spec.selector"));
+                      tt_json_get(yyjson_doc_get_root(history->workload.doc), "spec.selector"));
     tt_uri_encode(&path, tt_buf_view(&selector));
     r = ctl_get(workload->session, tt_buf_view(&path), &history->sources, err);
     size_t index;

@@ -9,9 +9,9 @@
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
 #include "ctl/cost/instances.h"
-#include "model/view/why/scaling_text.h"
 #include "ctl/objects/why.h"
 #include "lib/json/json.h"
+#include "model/view/why/scaling_text.h"
 
 enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20 };
 enum { EXIT_NOT_READY = 3 };
@@ -27,7 +27,7 @@ struct why {
     struct tt_str what, name;            /* KIND/NAME, or a URL path without a name */
     const struct ctl_resource *resource; /* NULL if `what` is a URL path */
     struct tt_str ns;                    /* "": cluster-wide */
-    const char *output; /* -o; NULL: text */
+    const char *output;                  /* -o; NULL: text */
     enum ctl_format format;
     bool is_blocked, is_paused; /* reported by any explanation so far */
 };
@@ -218,7 +218,8 @@ static int explain_object(struct why *why, struct ctl_session *session,
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     if (target->name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the name of a %.*s is required: tuttictl why %.*s NAME",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the name of a %.*s is required: tuttictl why %.*s NAME",
                        TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
     }
     ctl_resource_path(resource, resource->namespaced ? ctl_session_namespace(session) : TT_STR(""),

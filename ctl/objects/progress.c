@@ -10,10 +10,10 @@
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "ctl/common/output.h"
-#include "model/view/why/cause.h"
 #include "ctl/objects/why.h"
 #include "lib/json/json.h"
 #include "model/object/ready.h"
+#include "model/view/why/cause.h"
 
 enum { RESOURCES_SHOWN_MAX = 100, LINE_SIZE_MAX = 64 << 10, DEPTH_MAX = 16 };
 enum { SAMPLE_MS_MIN = 2000, SAMPLE_MS_MAX = 15000 };

@@ -8,9 +8,9 @@
 #include <stdio.h>
 
 #include "ctl/common/listing.h"
-#include "model/view/selector_text.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/view/selector_text.h"
 
 enum { SELECTOR_SIZE_MAX = 8192 };
 #define DEFAULT_CONTAINER "kubectl.kubernetes.io/default-container"

@@ -208,9 +208,13 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     struct ctl_session *session = planning->session;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
-    struct ctl_drift drift = {
-        .arena = arena, .doc = tt_json_new(arena), .all_namespaces = planning->all_namespaces};
+    struct ctl_drift drift = {.doc = tt_json_new(arena),
+                              .all_namespaces = planning->all_namespaces};
     int found = ctl_drift_find(session, stack, &drift, err);
+    if (drift.list == NULL) {
+        ctl_drift_fini(&drift);
+        return found;
+    }
     struct tt_err cause;
     tt_err_init(&cause);
     int planned = plan_stacks(session, &drift, &response, &cause);

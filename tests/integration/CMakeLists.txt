@@ -45,6 +45,7 @@ tt_integration_test(token 10 API_SERVER)
 tt_integration_test(webhooks 30)
 tt_integration_test(why 10)
 tt_integration_test(graph 5)
+tt_integration_test(views 10)
 tt_integration_test(schedule 40)
 tt_integration_test(cost 10)
 

@@ -360,8 +360,8 @@ class Why(unittest.TestCase):
         self.assertFalse(
             sorted(self.kinds.keys() - broken - set(DATA)),
             "for each of these kinds, add a broken object and its cause to CASES in why_test.py "
-            "(and a finder to model/view/why/cause*.c if `why` does not name the cause), or add the "
-            "kind to DATA if nothing can block its objects",
+            "(and a finder to model/view/why/cause*.c if `why` does not name the cause), or add "
+            "the kind to DATA if nothing can block its objects",
         )
         self.assertFalse(set(DATA) - (self.kinds.keys() - broken), "remove these kinds from DATA")
         for kind in ("ClusterRoleBinding", "Namespace"):  # built-in objects have no problem

@@ -54,10 +54,10 @@ int api_view_authorize(struct api_view_context *view, const struct tt_auth_reque
 static int charge(struct api_view_context *view, size_t size, struct tt_err *err)
 {
     view->work += ITEM_WORK + size;
-    return view->work <= WORK_MAX
+    return view->work <= view->work_max
                ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "the view needs more than %d MiB of objects",
-                         WORK_MAX >> 20);
+               : TT_FAIL(err, TT_ETOOLARGE, "the view needs more than %zu MiB of objects",
+                         view->work_max >> 20);
 }
 
 /* Authorizes a get, or a list if `name` is NULL, and appends the key or prefix to read. */
@@ -132,8 +132,9 @@ static int read_object(void *ctx, const struct tt_object_id *id, yyjson_val **re
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     *ret_object = NULL;
     if (kind == NULL) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the server does not serve the kind %.*s",
-                       TT_STR_ARG(id->kind));
+        return TT_FAIL(err, TT_ENOTFOUND, "no matches for kind \"%.*s\"%s%.*s",
+                       TT_STR_ARG(id->kind), id->api_version.len > 0 ? " in version " : "",
+                       TT_STR_ARG(id->api_version));
     }
     if (id->name.len == 0 || tt_str_find(id->name, '/') >= 0) {
         return TT_OK; /* no object has such a name */
@@ -269,6 +270,7 @@ void api_view_context_init(struct api_view_context *view, struct api_request *rq
                                                  tt_clock_wall_ms(rq->worker->api->config.clock)},
                                       .rq = rq,
                                       .version = version,
+                                      .work_max = WORK_MAX,
                                       .arena = tt_arena_new(CHUNK_SIZE, ARENA_SIZE_MAX)};
     if (rq->kind != NULL) {
         view->id = (struct tt_object_id){rq->kind->api_version, rq->kind->kind, rq->path.ns,

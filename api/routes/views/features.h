@@ -11,6 +11,6 @@
 /* Holds the watches of all views. */
 extern const struct api_feature api_view_feature;
 extern const struct api_feature api_graph_feature;
-extern const struct api_feature api_why_feature;
+extern const struct api_feature api_why_feature, api_summary_feature, api_doctor_feature;
 
 #endif

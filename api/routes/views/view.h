@@ -32,6 +32,7 @@ struct api_view_context {
     struct tt_arena *arena;
     struct api_view_sources sources; /* what was read so far */
     size_t work;                     /* bytes parsed so far, or their equivalent */
+    size_t work_max;                 /* a view may lower it */
 };
 /* Appends the document, without any newline, to `out`. Must not respond or suspend the request. */
 typedef int (*api_view_render)(struct api_view_context *view, struct tt_buf *out,

@@ -4,11 +4,11 @@
  * The cause_*.c files have the kinds that are not workloads, Stacks or ServerPools. */
 #include "model/view/why/cause.h"
 
-#include "model/view/why/finders.h"
-#include "model/view/event.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/schema/format.h"
+#include "model/view/event.h"
+#include "model/view/why/finders.h"
 
 enum { CAUSE_SIZE_MAX = 1 << 20 };
 
@@ -43,10 +43,10 @@ void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of
 }
 
 struct tt_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
-                                    struct tt_str name)
+                                   struct tt_str name)
 {
     return (struct tt_object_id){tt_str_c(api_version), tt_str_c(kind),
-                                  tt_json_get_str(from, "metadata.namespace"), name};
+                                 tt_json_get_str(from, "metadata.namespace"), name};
 }
 
 struct tt_object_id finder_global(const char *api_version, const char *kind, struct tt_str name)
@@ -82,8 +82,8 @@ bool finder_is_missing(const struct cause_lookup *lookup, struct tt_object_id id
     return is_missing;
 }
 
-bool finder_list(const struct cause_lookup *lookup, yyjson_val *from, const struct finder_list *list,
-                 yyjson_val **ret_items)
+bool finder_list(const struct cause_lookup *lookup, yyjson_val *from,
+                 const struct finder_list *list, yyjson_val **ret_items)
 {
     bool by_label = list->query != NULL && strcmp(list->query, "labelSelector") == 0;
     const struct tt_view_list selected = {.api_version = tt_str_c(list->api_version),
@@ -499,7 +499,7 @@ static struct tt_object_id awaited_object(yyjson_val *stack, yyjson_val *entry)
         return (struct tt_object_id){.kind = TT_STR("")};
     }
     return (struct tt_object_id){TT_STR(""), kind, tt_json_get_str(stack, "metadata.namespace"),
-                                  name};
+                                 name};
 }
 
 static bool is_same_object(const struct tt_object_id *a, const struct tt_object_id *b)
@@ -521,8 +521,7 @@ static yyjson_val *entry_named(yyjson_val *stack, struct tt_str name)
     return NULL;
 }
 
-bool tt_cause_from_stack(yyjson_val *stack, const struct tt_object_id *id,
-                          struct tt_cause *cause)
+bool tt_cause_from_stack(yyjson_val *stack, const struct tt_object_id *id, struct tt_cause *cause)
 {
     yyjson_val *entry;
     size_t i, n;
@@ -588,11 +587,12 @@ static struct tt_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
         kind = TT_STR("Server");
     }
     return (struct tt_object_id){TT_STR(""), kind, tt_json_get_str(pool, "metadata.namespace"),
-                                  is_record ? tt_json_get_str(pool, "metadata.name")
-                                            : tt_json_get_str(member, "name")};
+                                 is_record ? tt_json_get_str(pool, "metadata.name")
+                                           : tt_json_get_str(member, "name")};
 }
 
-static void find_in_pool(yyjson_val *pool, const struct cause_lookup *lookup, struct tt_cause *cause)
+static void find_in_pool(yyjson_val *pool, const struct cause_lookup *lookup,
+                         struct tt_cause *cause)
 {
     yyjson_val *member, *first = NULL;
     size_t i, n, first_step = POOL_STEPS, count = 0;

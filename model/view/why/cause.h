@@ -10,10 +10,10 @@
 #include "model/view/reader.h"
 
 struct tt_cause {
-    struct tt_buf text;        /* the problem; empty if there is none */
+    struct tt_buf text;       /* the problem; empty if there is none */
     struct tt_object_id next; /* the blocking object */
-    size_t more;               /* number of other objects in the state of `next` */
-    const char *state; /* static; describes an object without a problem; NULL: it is ready */
+    size_t more;              /* number of other objects in the state of `next` */
+    const char *state;        /* static; describes an object without a problem; NULL: it is ready */
 };
 /* Reads other objects. The results must outlive the cause. */
 struct cause_lookup {
@@ -36,7 +36,6 @@ void tt_cause_readiness(yyjson_val *object, struct tt_buf *text);
 /* Stores in `cause` why the object `id` is not ready, according to the status of the Stack that
  * manages it: the object that it waits for, and a message unless its step is Ready or Progressing.
  * The object need not exist. Returns false if the Stack does not list it. */
-bool tt_cause_from_stack(yyjson_val *stack, const struct tt_object_id *id,
-                          struct tt_cause *cause);
+bool tt_cause_from_stack(yyjson_val *stack, const struct tt_object_id *id, struct tt_cause *cause);
 
 #endif

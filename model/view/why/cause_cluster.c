@@ -2,10 +2,10 @@
  * have no Ready condition, so each finder checks whether anything serves the object. */
 #include "model/view/why/finders.h"
 
-#include "model/view/selector_text.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/condition.h"
 #include "model/schema/quantity.h"
+#include "model/view/selector_text.h"
 
 enum { SELECTOR_SIZE_MAX = 16 << 10 };
 
@@ -234,7 +234,8 @@ static void find_in_storage_class(yyjson_val *class, const struct cause_lookup *
 
 /* ---- nodes, disruptions and quotas ---- */
 
-static void find_in_node(yyjson_val *node, const struct cause_lookup *lookup, struct tt_cause *cause)
+static void find_in_node(yyjson_val *node, const struct cause_lookup *lookup,
+                         struct tt_cause *cause)
 {
     yyjson_val *condition;
     size_t i, n;
@@ -367,8 +368,8 @@ static void find_in_client_config(struct tt_str name, yyjson_val *config,
                                   const struct cause_lookup *lookup, struct tt_cause *cause)
 {
     const struct tt_object_id id = {TT_STR("v1"), TT_STR("Service"),
-                                     tt_json_get_str(config, "service.namespace"),
-                                     tt_json_get_str(config, "service.name")};
+                                    tt_json_get_str(config, "service.namespace"),
+                                    tt_json_get_str(config, "service.name")};
     int64_t number = tt_json_get_i64(config, "service.port", 443);
     yyjson_val *service = NULL, *port;
     size_t i, n;
@@ -463,9 +464,9 @@ static void find_in_policy_binding(yyjson_val *binding, const struct cause_looku
         return;
     }
     const struct tt_object_id parameters = {tt_json_get_str(found, "spec.paramKind.apiVersion"),
-                                             tt_json_get_str(found, "spec.paramKind.kind"),
-                                             tt_json_get_str(reference, "namespace"),
-                                             tt_json_get_str(reference, "name")};
+                                            tt_json_get_str(found, "spec.paramKind.kind"),
+                                            tt_json_get_str(reference, "namespace"),
+                                            tt_json_get_str(reference, "name")};
     if (parameters.kind.len > 0 && parameters.ns.len == 0) {
         cause->state = "exists; its parameters are looked up for each request";
     } else if (parameters.kind.len > 0 && finder_is_missing(lookup, parameters, cause)) {

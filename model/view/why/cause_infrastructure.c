@@ -2,8 +2,8 @@
  * controller reports Ready for an object that selects nothing; these finders do not. */
 #include "model/view/why/finders.h"
 
-#include "model/view/selector_text.h"
 #include "model/object/strategy.h"
+#include "model/view/selector_text.h"
 
 enum { SELECTOR_SIZE_MAX = 16 << 10 };
 
@@ -50,8 +50,8 @@ static void find_in_balancer(yyjson_val *balancer, const struct cause_lookup *lo
 {
     yyjson_val *reference = tt_json_get(balancer, "spec.aws.credentialsSecretRef");
     const struct tt_object_id secret = {TT_STR("v1"), TT_STR("Secret"),
-                                         tt_json_get_str(reference, "namespace"),
-                                         tt_json_get_str(reference, "name")};
+                                        tt_json_get_str(reference, "namespace"),
+                                        tt_json_get_str(reference, "name")};
     tt_cause_readiness(balancer, &cause->text);
     if (cause->text.len > 0) {
         (void)finder_is_missing(lookup, secret, cause);
@@ -110,7 +110,8 @@ static void find_in_terraform_state(yyjson_val *state, const struct cause_lookup
 
 /* ---- sites ---- */
 
-static void find_in_site(yyjson_val *site, const struct cause_lookup *lookup, struct tt_cause *cause)
+static void find_in_site(yyjson_val *site, const struct cause_lookup *lookup,
+                         struct tt_cause *cause)
 {
     (void)lookup;
     tt_cause_readiness(site, &cause->text);

@@ -27,9 +27,9 @@ static bool find_awaited(yyjson_val *execution, const struct cause_lookup *looku
     size_t i, n, count = 0;
     for (size_t k = 0; k < sizeof kinds / sizeof kinds[0] && count == 0; k++) {
         bool is_child = strcmp(kinds[k][1], "Execution") == 0;
-        yyjson_val *item, *items =
-            finder_list_related(lookup, execution, API, kinds[k][0],
-                                tt_str_c(is_child ? "status.phase=Running" : own));
+        yyjson_val *item,
+            *items = finder_list_related(lookup, execution, API, kinds[k][0],
+                                         tt_str_c(is_child ? "status.phase=Running" : own));
         yyjson_arr_foreach(items, i, n, item)
         {
             if (finder_is_owned_by(item, execution) && is_open(item) && count++ == 0) {
@@ -106,7 +106,8 @@ static void find_in_approval(yyjson_val *approval, const struct cause_lookup *lo
     write_field(text, " -n ", approval, "metadata.namespace");
 }
 
-static void find_in_task(yyjson_val *task, const struct cause_lookup *lookup, struct tt_cause *cause)
+static void find_in_task(yyjson_val *task, const struct cause_lookup *lookup,
+                         struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(task, "status.phase");
     struct tt_buf *text = &cause->text;

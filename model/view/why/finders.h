@@ -6,9 +6,9 @@
 #ifndef MODEL_VIEW_WHY_FINDERS_H
 #define MODEL_VIEW_WHY_FINDERS_H
 
-#include "model/view/why/cause.h"
 #include "lib/json/json.h"
 #include "model/object/condition.h"
+#include "model/view/why/cause.h"
 
 /* A row of a table of kinds. A table ends with a NULL kind. */
 struct finder {
@@ -21,7 +21,7 @@ extern const struct finder finders_cluster[], finders_infrastructure[], finders_
 
 /* Returns the ID of the object `name` in the namespace of `from`. */
 struct tt_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
-                                    struct tt_str name);
+                                   struct tt_str name);
 /* Returns the ID of a cluster-scoped object. */
 struct tt_object_id finder_global(const char *api_version, const char *kind, struct tt_str name);
 /* Sets cause->next to `id` and returns true if that object is missing or not ready. Returns false
@@ -38,8 +38,8 @@ struct finder_list {
     const char *api_version, *plural, *query;
     struct tt_str selector;
 };
-bool finder_list(const struct cause_lookup *lookup, yyjson_val *from, const struct finder_list *list,
-                 yyjson_val **ret_items);
+bool finder_list(const struct cause_lookup *lookup, yyjson_val *from,
+                 const struct finder_list *list, yyjson_val **ret_items);
 /* Returns the objects that match the field selector `fields` and may refer to `owner` by its UID,
  * or NULL if they are unknown. */
 yyjson_val *finder_list_related(const struct cause_lookup *lookup, yyjson_val *owner,

@@ -24,15 +24,15 @@ struct link {
 struct chain {
     const struct tt_view_reader *reader; /* borrowed */
     struct link links[LINKS_MAX];
-    size_t depth;                 /* number of links */
-    yyjson_val *first;            /* the object that is explained; may be NULL */
-    yyjson_val *unscheduled;      /* a Pod of the chain without a node; may be NULL */
-    struct tt_object_id last;     /* the last object with a problem; kind "" if none */
-    yyjson_val *quarantines;      /* NULL if they cannot be listed */
-    bool has_quarantines;         /* the list was requested */
-    struct cause_lookup lookup;   /* the reader; its failures are recorded below */
-    struct tt_buf forbidden;      /* what the user may not read, each after a newline */
-    struct tt_err failure;        /* the first other failure of the lookup */
+    size_t depth;               /* number of links */
+    yyjson_val *first;          /* the object that is explained; may be NULL */
+    yyjson_val *unscheduled;    /* a Pod of the chain without a node; may be NULL */
+    struct tt_object_id last;   /* the last object with a problem; kind "" if none */
+    yyjson_val *quarantines;    /* NULL if they cannot be listed */
+    bool has_quarantines;       /* the list was requested */
+    struct cause_lookup lookup; /* the reader; its failures are recorded below */
+    struct tt_buf forbidden;    /* what the user may not read, each after a newline */
+    struct tt_err failure;      /* the first other failure of the lookup */
 };
 
 /* Records the failure to read `what`. Returns true if `r` is no failure. */
@@ -97,7 +97,7 @@ static void check_owning_stack(struct chain *chain, yyjson_val *object,
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations"), *stack = NULL;
     struct tt_object_id owner = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
-                                  tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION))};
+                                 tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION))};
     if (owner.name.len > 0 && tt_str_cut(&owner.name, '/', &owner.ns) &&
         lookup_get(chain, &owner, &stack)) {
         (void)tt_cause_from_stack(stack, id, cause); /* nothing to add if it is not listed */
@@ -129,12 +129,12 @@ static bool search_stacks(struct chain *chain, const struct tt_object_id *id,
 static bool find_quarantine(struct chain *chain, yyjson_val *object, struct tt_cause *cause)
 {
     struct tt_str uid = tt_json_get_str(object, "metadata.uid");
-    const struct tt_view_list list = {TT_STR("infra.tutti.dev/v1"), .plural = TT_STR("quarantines")};
+    const struct tt_view_list list = {TT_STR("infra.tutti.dev/v1"),
+                                      .plural = TT_STR("quarantines")};
     yyjson_val *quarantine;
     size_t i, n;
     if (!chain->has_quarantines &&
-        chain->reader->list(chain->reader->ctx, &list,
-                            &chain->quarantines, NULL) != TT_OK) {
+        chain->reader->list(chain->reader->ctx, &list, &chain->quarantines, NULL) != TT_OK) {
         chain->quarantines = NULL;
     }
     chain->has_quarantines = true;
@@ -224,7 +224,7 @@ static int follow(struct chain *chain, const struct tt_object_id *id, size_t mor
     if (cause->text.len == 0) { /* its dependents will be ready shortly */
         if (chain->depth == 0) {
             add_link(chain, id, state_of(chain, object, false), 0,
-                       tt_str_c(cause->state != NULL ? cause->state : "exists and is ready"));
+                     tt_str_c(cause->state != NULL ? cause->state : "exists and is ready"));
         }
         return TT_OK;
     }
@@ -279,13 +279,13 @@ static bool find_owner(yyjson_val *object, const struct tt_object_id *id,
     {
         if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
             *ret_owner = (struct tt_object_id){tt_json_get_str(owner, "apiVersion"),
-                                                tt_json_get_str(owner, "kind"), id->ns,
-                                                tt_json_get_str(owner, "name")};
+                                               tt_json_get_str(owner, "kind"), id->ns,
+                                               tt_json_get_str(owner, "name")};
             return true;
         }
     }
-    *ret_owner = (struct tt_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
-                                        stack_ref};
+    *ret_owner =
+        (struct tt_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""), stack_ref};
     return stack_ref.len > 0 && tt_str_cut(&ret_owner->name, '/', &ret_owner->ns);
 }
 
@@ -361,8 +361,9 @@ static void write_autoscaler_event(struct chain *chain, yyjson_val *object, cons
     TT_AUTO_FREE char *fields =
         tt_xasprintf("involvedObject.uid=%.*s,source=node-autoscaler", TT_STR_ARG(uid));
     yyjson_val *event =
-        object != NULL ? last_event(chain, tt_json_get_str(object, "metadata.namespace"), fields, uid)
-                       : NULL;
+        object != NULL
+            ? last_event(chain, tt_json_get_str(object, "metadata.namespace"), fields, uid)
+            : NULL;
     if (event != NULL) {
         write_note(w, tt_str_c(title), event);
     }
@@ -386,7 +387,8 @@ static void write_notes(struct chain *chain, struct tt_json_writer *w)
 
 static void write_gaps(const struct chain *chain, struct tt_json_writer *w)
 {
-    struct tt_str rest = tt_str_skip(tt_buf_view(&chain->forbidden), chain->forbidden.len > 0), name;
+    struct tt_str rest = tt_str_skip(tt_buf_view(&chain->forbidden), chain->forbidden.len > 0),
+                  name;
     tt_json_array(w, "unreadable");
     while (rest.len > 0 && tt_str_cut(&rest, '\n', &name)) {
         tt_json_str(w, NULL, name);

@@ -1,10 +1,11 @@
 /* Each tests/golden/ctl/doctor_*.json is a snapshot of a cluster, {"status", "metrics", "nodes"}.
  * Its findings must match doctor_*.txt. */
-#include "ctl/cluster/doctor.h"
+#include "model/view/doctor/doctor.h"
 
 #include "base/clock.h"
-#include "ctl/cluster/doctor_metrics.h"
+#include "ctl/cluster/diagnosis.h"
 #include "lib/json/json.h"
+#include "model/view/doctor/doctor_metrics.h"
 #include "tests/support/golden.h"
 
 static void assert_findings(const char *name, uint32_t expected)
@@ -13,8 +14,8 @@ static void assert_findings(const char *name, uint32_t expected)
     uint64_t now_ms = 0;
     yyjson_doc *doc = golden_json("ctl", name);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    struct ctl_doctor_input facts = {.status = yyjson_obj_get(root, "status"),
-                                     .nodes = yyjson_obj_get(root, "nodes")};
+    struct tt_doctor_input facts = {.status = yyjson_obj_get(root, "status"),
+                                    .nodes = yyjson_obj_get(root, "nodes")};
     struct tt_str metric_texts[3] = {{0}};
     yyjson_val *metrics;
     size_t i, n;
@@ -27,7 +28,11 @@ static void assert_findings(const char *name, uint32_t expected)
     }
     facts.metrics = metric_texts;
     tt_buf_init(&text, GOLDEN_SIZE_MAX);
-    assert_int_equal(ctl_doctor_write(&facts, &text), expected);
+    tt_doctor_write(&facts, &text);
+    yyjson_doc *diagnosis = yyjson_read(text.ptr, text.len, 0);
+    tt_buf_reset(&text);
+    assert_int_equal(ctl_diagnosis_format(yyjson_doc_get_root(diagnosis), &text), expected);
+    yyjson_doc_free(diagnosis);
     golden_assert("ctl", name, &text);
     tt_buf_fini(&text);
     yyjson_doc_free(doc);
@@ -71,9 +76,16 @@ static void metrics_above_their_thresholds_are_findings(void **state)
                "tutti_effect_slow_calls{class=\"dns\"\n"
                "tutti_wal_fsync_duration_seconds_bucket{le=\"0.25\"} 150\n"
                "tutti_wal_fsync_duration_seconds_bucket{le=\"+Inf\"} 200\n");
-    assert_int_equal(doctor_check_metrics(TT_STR("s1"), metrics, &text), 3);
+    struct tt_json_writer w;
+    tt_json_begin(&w, &text);
+    tt_json_array(&w, NULL);
+    doctor_check_metrics(TT_STR("s1"), metrics, &w);
+    tt_json_array_end(&w);
+    yyjson_doc *findings = yyjson_read(text.ptr, text.len, 0);
+    assert_int_equal(yyjson_arr_size(yyjson_doc_get_root(findings)), 3);
+    yyjson_doc_free(findings);
     const char *expected[] = {
-        "s1 is slow: 50 of 200", "heartbeats: 2\n",
+        "s1 is slow: 50 of 200", "heartbeats: 2\"",
         "the stack controller is behind: an object has waited for 31 seconds"};
     for (size_t i = 0; i < 3; i++) {
         assert_true(tt_str_find_str(tt_buf_view(&text), tt_str_c(expected[i])) >= 0);

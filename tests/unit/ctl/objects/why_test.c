@@ -45,8 +45,8 @@ static int explain(const char *name, struct tt_buf *text)
     TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
     struct tt_view_reader reader = {.get = get, .list = list, .ctx = root, .kinds = kinds};
     const struct tt_object_id id = {TT_STR(""), tt_json_get_str(root, "ask.kind"),
-                                     tt_json_get_str(root, "ask.ns"),
-                                     tt_json_get_str(root, "ask.name")};
+                                    tt_json_get_str(root, "ask.ns"),
+                                    tt_json_get_str(root, "ask.name")};
     assert_true(tt_time_parse(TT_STR("2026-12-23T12:00:00Z"), &reader.now_ms));
     tt_err_init(&err);
     tt_buf_init(text, GOLDEN_SIZE_MAX);

@@ -3,14 +3,14 @@
  * The cluster as a whole is checked first, then each server, then the nodes. A failed check writes
  * the problem and the next command. A server that does not respond gets no further findings,
  * because they would all have the same cause. */
-#include "ctl/cluster/doctor.h"
+#include "model/view/doctor/doctor.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "ctl/cluster/doctor_metrics.h"
 #include "lib/json/json.h"
+#include "model/view/doctor/doctor_metrics.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
@@ -19,37 +19,50 @@ enum {
     BACKUP_OVERDUE_S = 1800, /* same as the TuttiBackupFailing alert */
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
+    TEXT_SIZE_MAX = 64 << 10,
     CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
 
 struct findings {
-    const struct ctl_doctor_input *input; /* borrowed */
-    struct tt_buf *text;                  /* borrowed */
-    uint32_t count;
+    const struct tt_doctor_input *input; /* borrowed */
+    struct tt_json_writer *w;            /* borrowed */
+    yyjson_arr_iter leases;
+    yyjson_val *lease; /* the first that is not before the current node; NULL at the end */
+    bool is_outage;    /* the next finding is a failure instead of a warning */
     bool is_store_checked;
 };
 
+static void TT_PRINTF(3, 0)
+write_formatted(struct findings *findings, const char *key, const char *fmt, va_list args)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_vprintf(&text, fmt, args);
+    tt_json_str(findings->w, key, tt_buf_view(&text));
+}
+
+/* Begins a finding, which add_hint must complete. */
 static void TT_PRINTF(2, 3)
 add_finding(struct findings *findings, const char *fmt, ...)
 {
     va_list args;
+    tt_json_object(findings->w, NULL);
+    tt_json_c(findings->w, "state", findings->is_outage ? "failed" : "warning");
+    findings->is_outage = false;
     va_start(args, fmt);
-    tt_buf_vprintf(findings->text, fmt, args);
+    write_formatted(findings, "message", fmt, args);
     va_end(args);
-    tt_buf_c(findings->text, "\n");
-    findings->count++;
 }
 
 static void TT_PRINTF(2, 3)
 add_hint(struct findings *findings, const char *fmt, ...)
 {
     va_list args;
-    tt_buf_c(findings->text, "  next: ");
     va_start(args, fmt);
-    tt_buf_vprintf(findings->text, fmt, args);
+    write_formatted(findings, "next", fmt, args);
     va_end(args);
-    tt_buf_c(findings->text, "\n");
+    tt_json_object_end(findings->w);
 }
 
 /* Returns the value of the unlabelled sample `name`, or 0 if it is absent. */
@@ -238,16 +251,18 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     struct tt_str name = tt_json_get_str(member, "name");
     bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
     if (metrics.len == 0) {
+        findings->is_outage = true;
         add_finding(findings,
                     is_reachable
                         ? "the API of %.*s does not respond, although its peers can reach it"
                         : "%.*s does not respond, and its peers cannot reach it",
                     TT_STR_ARG(name));
-        add_hint(findings,
-                 is_reachable
-                     ? "check that %.*s is reachable from this host, then read the server's log"
-                     : "on the host of %.*s: journalctl -u tuttid-server -n 50",
-                 TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
+        add_hint(
+            findings,
+            is_reachable
+                ? "check that %.*s is reachable from the other hosts, then read the server's log"
+                : "on the host of %.*s: journalctl -u tuttid-server -n 50",
+            TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
         return;
     }
     uint64_t commit = (uint64_t)tt_json_get_i64(findings->input->status, "commitIndex", 0);
@@ -280,7 +295,7 @@ struct summary {
     bool has_version_skew;    /* the members run different versions */
 };
 
-static void summarize(const struct ctl_doctor_input *input, struct summary *summary)
+static void summarize(const struct tt_doctor_input *input, struct summary *summary)
 {
     yyjson_val *member;
     size_t i, n;
@@ -306,6 +321,7 @@ static void check_quorum(struct findings *findings, const struct summary *summar
     yyjson_val *status = findings->input->status;
     uint32_t needed = summary->voters / 2 + 1;
     if (tt_json_get_str(status, "leader").len == 0) {
+        findings->is_outage = true;
         add_finding(findings, "the cluster has no leader and cannot accept writes");
         add_hint(findings,
                  "start servers until %" PRIu32 " of %" PRIu32
@@ -340,25 +356,24 @@ static void check_versions(struct findings *findings, const struct summary *summ
  * time. */
 static void check_node_clock(struct findings *findings, struct tt_str name)
 {
-    const struct ctl_doctor_input *input = findings->input;
+    const struct tt_doctor_input *input = findings->input;
     uint64_t server_ms, node_ms;
-    yyjson_val *lease;
-    size_t i, n;
-    yyjson_arr_foreach(input->leases, i, n, lease)
-    {
-        if (!tt_str_eq(tt_json_get_str(lease, "metadata.name"), name) ||
-            !tt_time_parse(tt_json_get_str(lease, "spec.renewTime"), &node_ms) ||
-            !tt_time_parse(tt_json_get_str(input->status, "time"), &server_ms)) {
-            continue;
-        }
-        int64_t skew_s = ((int64_t)node_ms - (int64_t)server_ms) / 1000;
-        if (skew_s < -NODE_SKEW_MAX_S || skew_s > NODE_SKEW_MAX_S + (int64_t)input->leases_age_s) {
-            add_finding(findings,
-                        "clock skew: the last heartbeat of node %.*s is dated %jd seconds %s the "
-                        "leader's time",
-                        TT_STR_ARG(name), imaxabs(skew_s), skew_s < 0 ? "before" : "after");
-            add_hint(findings, "on the node: timedatectl status");
-        }
+    while (findings->lease != NULL &&
+           tt_str_cmp(tt_json_get_str(findings->lease, "metadata.name"), name) < 0) {
+        findings->lease = yyjson_arr_iter_next(&findings->leases);
+    }
+    if (!tt_str_eq(tt_json_get_str(findings->lease, "metadata.name"), name) ||
+        !tt_time_parse(tt_json_get_str(findings->lease, "spec.renewTime"), &node_ms) ||
+        !tt_time_parse(tt_json_get_str(input->status, "time"), &server_ms)) {
+        return;
+    }
+    int64_t skew_s = ((int64_t)node_ms - (int64_t)server_ms) / 1000;
+    if (skew_s < -NODE_SKEW_MAX_S || skew_s > NODE_SKEW_MAX_S + (int64_t)input->leases_age_s) {
+        add_finding(findings,
+                    "clock skew: the last heartbeat of node %.*s is dated %jd seconds %s the "
+                    "leader's time",
+                    TT_STR_ARG(name), imaxabs(skew_s), skew_s < 0 ? "before" : "after");
+        add_hint(findings, "on the node: timedatectl status");
     }
 }
 
@@ -413,12 +428,14 @@ static void check_quarantine(struct findings *findings, yyjson_val *quarantine)
              TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
 }
 
-uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text)
+static void write_findings(const struct tt_doctor_input *input, struct tt_json_writer *w)
 {
-    struct findings findings = {.input = input, .text = text};
+    struct findings findings = {
+        .input = input, .w = w, .leases = yyjson_arr_iter_with(input->leases)};
     struct summary summary = {0};
     yyjson_val *value;
     size_t i, n;
+    findings.lease = yyjson_arr_iter_next(&findings.leases);
     summarize(input, &summary);
     check_quorum(&findings, &summary);
     if (yyjson_is_true(yyjson_obj_get(input->status, "paused"))) {
@@ -430,8 +447,7 @@ uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *t
     {
         check_server(&findings, value, input->metrics[i]);
         check_controllers(&findings, value, input->metrics[i]);
-        findings.count +=
-            doctor_check_metrics(tt_json_get_str(value, "name"), input->metrics[i], text);
+        doctor_check_metrics(tt_json_get_str(value, "name"), input->metrics[i], w);
     }
     check_versions(&findings, &summary);
     yyjson_arr_foreach(input->quarantines, i, n, value)
@@ -442,5 +458,39 @@ uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *t
     {
         check_node(&findings, value);
     }
-    return findings.count;
+}
+
+static void write_server(struct tt_json_writer *w, yyjson_val *member, struct tt_str metrics)
+{
+    bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
+    tt_json_object(w, NULL);
+    tt_json_str(w, "name", tt_json_get_str(member, "name"));
+    tt_json_c(w, "state", metrics.len == 0 ? "failed" : is_reachable ? "ready" : "warning");
+    tt_json_str(w, "role", tt_json_get_str(member, "role"));
+    tt_json_str(w, "version", version_of(metrics));
+    tt_json_object_end(w);
+}
+
+void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out)
+{
+    struct tt_json_writer w;
+    yyjson_val *member;
+    size_t i, n;
+    tt_json_begin(&w, out);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "kind", "Diagnosis");
+    tt_json_str(&w, "leader", tt_json_get_str(input->status, "leader"));
+    tt_json_array(&w, "servers");
+    yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, member)
+    {
+        write_server(&w, member, input->metrics[i]);
+    }
+    tt_json_array_end(&w);
+    tt_json_array(&w, "findings");
+    write_findings(input, &w);
+    tt_json_array_end(&w);
+    if (input->incomplete != NULL) {
+        tt_json_c(&w, "incomplete", input->incomplete);
+    }
+    tt_json_object_end(&w);
 }

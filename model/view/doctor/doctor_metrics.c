@@ -1,10 +1,12 @@
 /* Each check is a threshold on the series of one family. The thresholds are those of the alerts or
  * lower, because a user who runs doctor already suspects a problem. */
-#include "ctl/cluster/doctor_metrics.h"
+#include "model/view/doctor/doctor_metrics.h"
 
 #include <inttypes.h>
 
-enum { FSYNC_COUNT_MIN = 100 };
+#include "base/mem.h"
+
+enum { FSYNC_COUNT_MIN = 100, TEXT_SIZE_MAX = 4096 };
 
 struct check {
     const char *metric; /* has one label */
@@ -75,54 +77,61 @@ static bool applies_to(const struct check *check, struct tt_str label)
     return check->only == NULL || tt_str_eq_c(label, check->only);
 }
 
-static void write_line(struct tt_buf *text, const char *pattern, struct tt_str server,
-                       const struct series *series)
+static void write_pattern(struct tt_json_writer *w, const char *key, const char *pattern,
+                          struct tt_str server, const struct series *series)
 {
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
     for (const char *at = pattern; *at != '\0'; at++) {
         if (*at != '$') {
-            tt_buf_char(text, *at);
+            tt_buf_char(&text, *at);
         } else if (*++at == 'v') {
-            tt_buf_printf(text, "%" PRIu64, series->value);
+            tt_buf_printf(&text, "%" PRIu64, series->value);
         } else {
-            tt_buf_str(text, *at == 'l' ? series->label : server);
+            tt_buf_str(&text, *at == 'l' ? series->label : server);
         }
     }
-    tt_buf_char(text, '\n');
+    tt_json_str(w, key, tt_buf_view(&text));
 }
 
-/* Reports a disk on which over a tenth of the syncs were slow. Returns the number of findings. */
-static uint32_t check_fsync(struct tt_str server, struct tt_str metrics, struct tt_buf *text)
+static void write_finding(struct tt_json_writer *w, const struct check *check, struct tt_str server,
+                          const struct series *series)
 {
+    tt_json_object(w, NULL);
+    tt_json_c(w, "state", "warning");
+    write_pattern(w, "message", check->finding, server, series);
+    write_pattern(w, "next", check->hint, server, series);
+    tt_json_object_end(w);
+}
+
+/* Reports a disk on which over a tenth of the syncs were slow. */
+static void check_fsync(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w)
+{
+    static const struct check slow = {
+        .finding = "the disk of $s is slow: $l of $v log syncs took more than 250 ms",
+        .hint = "on its host: iostat -x 1"};
     struct series bucket;
     uint64_t fast = 0, all = 0;
     while (next_series(&metrics, "tutti_wal_fsync_duration_seconds_bucket", &bucket)) {
         fast = tt_str_eq_c(bucket.label, "0.25") ? bucket.value : fast;
         all = bucket.value; /* the last bucket is +Inf */
     }
-    if (all < FSYNC_COUNT_MIN || fast >= all - all / 10) {
-        return 0;
+    if (all >= FSYNC_COUNT_MIN && fast < all - all / 10) {
+        TT_AUTO_FREE char *count = tt_xasprintf("%" PRIu64, all - fast);
+        write_finding(w, &slow, server, &(struct series){tt_str_c(count), all});
     }
-    tt_buf_printf(text,
-                  "the disk of %.*s is slow: %" PRIu64 " of %" PRIu64
-                  " log syncs took more than 250 ms\n  next: on its host: iostat -x 1\n",
-                  TT_STR_ARG(server), all - fast, all);
-    return 1;
 }
 
-uint32_t doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_buf *text)
+void doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w)
 {
-    uint32_t count = check_fsync(server, metrics, text);
+    check_fsync(server, metrics, w);
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         struct tt_str lines = metrics;
         struct series series;
         while (next_series(&lines, checks[i].metric, &series)) {
             if (series.value >= checks[i].min && applies_to(&checks[i], series.label)) {
-                write_line(text, checks[i].finding, server, &series);
-                tt_buf_c(text, "  next: ");
-                write_line(text, checks[i].hint, server, &series);
-                count++;
+                write_finding(w, &checks[i], server, &series);
             }
         }
     }
-    return count;
 }

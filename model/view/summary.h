@@ -1,0 +1,25 @@
+/* Summarises what the caller may read: the number of objects by kind and state, the objects that
+ * need attention, and a few indicators. The document is described in docs/reference/views.md.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: one at a time.
+ * Errors: none. Forbidden kinds are omitted, and a kind that could not be read completely is marked
+ * as partial. */
+#ifndef MODEL_VIEW_SUMMARY_H
+#define MODEL_VIEW_SUMMARY_H
+
+#include "model/view/reader.h"
+
+struct tt_summary_query {
+    struct tt_str ns;                /* "": all of `namespaces`, and cluster-scoped objects */
+    const struct tt_str *namespaces; /* those that the caller may use */
+    size_t namespace_count;
+    struct tt_str user; /* the caller, for the assignees of Approvals */
+    const struct tt_str *groups;
+    size_t group_count;
+};
+/* Appends the document. */
+void tt_summary_write(const struct tt_view_reader *reader, const struct tt_summary_query *query,
+                      struct tt_buf *out);
+
+#endif
