@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the views why, summary, drift and doctor: permissions, watches, and agreement with tuttictl.
+"""Tests the views why, summary, drift and doctor: their permissions, watches and commands.
 
 Usage: views_test.py [unittest arguments]
 """
@@ -26,9 +26,10 @@ class Views(unittest.TestCase):
             cls.create(f"/apis/infra.tutti.dev/v1/namespaces/{name}/stacks", name,
                        spec={"resources": [{"name": "web", "object": WEB}]})  # fmt: skip
         wait_for("both causes", lambda: [
-            (one["kind"], one["name"]) for one in cluster.call("GET", "/tutti/v1/summary")["attention"]
+            (one["kind"], one["name"])
+            for one in cluster.call("GET", "/tutti/v1/summary")["attention"]
         ] == [("Stack", "private"), ("Stack", "shop")], HANG_S)  # fmt: skip
-        wait_for("three pods", lambda: cluster.call("GET", f"{STACK}/why")["chain"][-1]["more"] == 2)
+        wait_for("3 pods", lambda: cluster.call("GET", f"{STACK}/why")["chain"][-1]["more"] == 2)
 
     @classmethod
     def create(cls, path, name, **fields):
@@ -63,7 +64,8 @@ class Views(unittest.TestCase):
         self.assertEqual([link["resource"] for link in chain],
                          ["stacks", "deployments", "replicasets", "pods"])  # fmt: skip
         printed = json.loads(self.cluster.ctl("doctor", "-o", "json", code=None))
-        self.assertEqual(printed["servers"], self.cluster.call("GET", "/tutti/v1/doctor")["servers"])
+        served = self.cluster.call("GET", "/tutti/v1/doctor")
+        self.assertEqual(printed["servers"], served["servers"])
         self.assertNotIn("incomplete", printed)
         self.assertEqual(self.cluster.call("GET", "/tutti/v1/drift?namespace=shop")["stacks"],
                          [{"namespace": "shop", "name": "shop"}])  # fmt: skip
@@ -98,14 +100,15 @@ class Views(unittest.TestCase):
         definition = json.dumps({"StartAt": "A", "States": {"A": {"Type": "Succeed"}}})
         self.create(accounts, "robot")
         self.create(machines, "m", spec={"definition": definition, "serviceAccountName": "robot"})
-        documents = self.watch(self.user("watcher"), f"{machines}/m/why")
+        client = self.user("watcher")
+        documents = self.watch(client, f"{machines}/m/why")
         self.assertFalse(next(documents)["blocked"])
         self.cluster.call("DELETE", f"{accounts}/robot")
         self.assertTrue(any(why["chain"][-1]["name"] == "robot" for why in documents))
         self.cluster.call("DELETE", f"{machines}/m")
         list(documents)  # ends
 
-        documents = self.watch(self.enterContext(self.cluster.client(user="watcher")), f"{STACK}/why")
+        documents = self.watch(client, f"{STACK}/why")
         self.assertTrue(next(documents)["blocked"])
         self.cluster.call("DELETE", f"/apis/{RBAC}/v1/namespaces/shop/rolebindings/watcher")
         list(documents)  # ends
@@ -135,10 +138,12 @@ class Doctor(unittest.TestCase):
 
             wait_for("health", lambda: states()[1] == ["ready"] * 3, HANG_S, 0.2)
             stopped.kill()
-            wait_for("one failure", lambda: states()[1] == ["failed", "ready", "ready"], HANG_S, 0.2)
+            wait_for("one failure", lambda: states()[1] == ["failed", "ready", "ready"],
+                     step_s=0.2)
             self.assertIn(f"{stopped.name} does not respond", cluster.ctl("doctor", code=2))
             leader.kill()
-            wait_for("no leader", lambda: states() == ("", ["failed", "failed", "ready"]), HANG_S, 0.2)
+            wait_for("no leader", lambda: states() == ("", ["failed", "failed", "ready"]),
+                     step_s=0.2)
             self.assertIn("the cluster has no leader", cluster.ctl("doctor", code=2))
             follower.kill()
             with self.assertRaisesRegex(RuntimeError, "no server in the kubeconfig responds"):
