@@ -238,8 +238,9 @@ static void write_stacks(const struct search *search, struct tt_json_writer *w)
     }
 }
 
-int tt_view_drift_write(const struct tt_view_reader *reader, struct tt_arena *arena, struct tt_str ns,
-                   struct tt_str stack, struct tt_buf *out, struct tt_err *err)
+int tt_view_drift_write(const struct tt_view_reader *reader, struct tt_arena *arena,
+                        struct tt_str ns, struct tt_str stack, struct tt_buf *out,
+                        struct tt_err *err)
 {
     struct search search = {
         reader, arena, ns, stack, .known = tt_map_new(OBJECTS_MAX, NULL), .last = &search.nodes};

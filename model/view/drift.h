@@ -16,7 +16,8 @@ bool tt_kind_may_drift(const struct tt_kind *kind);
 /* Appends the drift in the namespace `ns` ("": all) and among cluster-scoped objects. If `stack` is
  * not "", appends only what belongs to that Stack of `ns`, including indirectly and in other
  * namespaces. Allocates from `arena`. */
-int tt_view_drift_write(const struct tt_view_reader *reader, struct tt_arena *arena, struct tt_str ns,
-                   struct tt_str stack, struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
+int tt_view_drift_write(const struct tt_view_reader *reader, struct tt_arena *arena,
+                        struct tt_str ns, struct tt_str stack, struct tt_buf *out,
+                        struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -3,6 +3,7 @@ import {ApiObject} from '../../api';
 import type {ObjectProps} from '../../app/area';
 import {isMap, LAST_APPLIED, omit} from '../../edit/merge';
 import {Ago, Card, Facts, formatTime, Table, Tag} from '../../ui';
+import {Why} from '../../why/Why';
 import {ConfigData, SecretData} from './Data';
 import {isSecret} from './names';
 import {Related} from './Related';
@@ -71,6 +72,7 @@ export default function Overview(props: ObjectProps) {
   return (
     <div className="object-overview">
       <div className="stack">
+        <Why objectRef={props.objectRef} />
         {isSecret(object) && <SecretData {...props} />}
         {object.apiVersion === 'v1' && object.kind === 'ConfigMap' && <ConfigData {...props} />}
         <Conditions object={object} />

@@ -10,7 +10,8 @@
  * Thread: one at a time.
  * Errors: the reader's error for the first object; TT_ENOTFOUND if it is missing and no Stack
  * explains why. An error for a later object of the chain ends it and becomes its message. For
- * other objects, a missing permission is listed in `unreadable`, and another error in `incomplete`. */
+ * other objects, a missing permission is listed in `unreadable`, and another error is reported in
+ * `incomplete`. */
 #ifndef MODEL_VIEW_WHY_WHY_H
 #define MODEL_VIEW_WHY_WHY_H
 
