@@ -15,7 +15,7 @@ tt_modules(tests/lint/layers.txt)
 
 tt_third_party(base                 PkgConfig::uv Threads::Threads)
 tt_third_party(lib/tls              OpenSSL::SSL OpenSSL::Crypto)
-tt_third_party(lib/http             PkgConfig::nghttp2 PkgConfig::protobufc llhttp)
+tt_third_party(lib/http             PkgConfig::nghttp2 PkgConfig::protobufc llhttp PkgConfig::zlib)
 tt_third_party(lib/json             PkgConfig::yyjson)
 tt_third_party(lib/yaml             PkgConfig::fyaml)
 tt_third_party(lib/xml              PkgConfig::expat)

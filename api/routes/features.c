@@ -11,6 +11,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_get_feature,
     &api_list_feature,
     &api_watch_feature,
+    &api_stream_feature,
     &api_create_feature,
     &api_update_feature,
     &api_delete_feature,

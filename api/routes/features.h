@@ -27,7 +27,7 @@ extern const struct api_feature api_cluster_feature, api_upgrade_feature, api_cr
     api_review_feature, api_revoke_feature, api_scale_feature, api_session_feature,
     api_site_link_feature, api_terraform_feature, api_token_keys_feature, api_encryption_feature,
     api_token_request_feature, api_update_feature, api_watch_feature;
-extern const struct api_feature api_compliance_feature;
+extern const struct api_feature api_compliance_feature, api_stream_feature;
 extern const struct api_feature api_audit_feature, api_audit_segments_feature;
 extern const struct api_feature api_cost_feature;
 

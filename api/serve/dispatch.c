@@ -14,14 +14,13 @@
 #include "api/serve/worker.h"
 #include "store/pause.h"
 
-/* Parses one alternative of an Accept header. Returns false if it is not supported. */
+/* Parses the parameters of one alternative of an Accept header. Returns false if they are not
+ * supported. */
 static bool accept_format(struct tt_str alternative, enum api_format *ret_format)
 {
-    struct tt_str type;
     struct tt_str as = TT_STR("");
     bool meta_group = false;
     bool known_version = true;
-    (void)tt_str_cut(&alternative, ';', &type); /* never NULL here */
     struct tt_str param;
     while (alternative.len > 0 && tt_str_cut(&alternative, ';', &param)) {
         struct tt_str value = tt_str_trim(param);
@@ -34,11 +33,6 @@ static bool accept_format(struct tt_str alternative, enum api_format *ret_format
         } else if (tt_str_eq_c(name, "v")) {
             known_version = tt_str_eq_c(value, "v1");
         }
-    }
-    type = tt_str_trim(type);
-    if (!tt_str_eq_c(type, "application/json") && !tt_str_eq_c(type, "*/*") &&
-        !tt_str_eq_c(type, "application/*")) {
-        return false;
     }
     if (as.len == 0) {
         *ret_format = API_FORMAT_JSON;
@@ -55,21 +49,30 @@ static bool accept_format(struct tt_str alternative, enum api_format *ret_format
     return tt_str_eq_c(as, "PartialObjectMetadata") || tt_str_eq_c(as, "PartialObjectMetadataList");
 }
 
-static int negotiate(struct tt_str accept, enum api_format *ret_format, struct tt_err *err)
+static int negotiate(struct api_request *rq, struct tt_err *err)
 {
-    *ret_format = API_FORMAT_JSON;
+    struct tt_str accept = rq->http->accept;
+    rq->format = API_FORMAT_JSON;
     if (accept.len == 0 || tt_str_eq_c(accept, "application/json")) {
         return TT_OK;
     }
     struct tt_str rest = accept;
     struct tt_str alternative;
     while (rest.len > 0 && tt_str_cut(&rest, ',', &alternative)) {
-        if (alternative.len > 0 && accept_format(alternative, ret_format)) {
+        struct tt_str type = TT_STR("");
+        (void)tt_str_cut(&alternative, ';', &type); /* an empty alternative has no type */
+        type = tt_str_trim(type);
+        bool is_yaml = tt_str_eq_c(type, "application/yaml") && !rq->query.watch && !rq->dialect;
+        bool is_json = tt_str_eq_c(type, "application/json") || tt_str_eq_c(type, "*/*") ||
+                       tt_str_eq_c(type, "application/*");
+        if ((is_json || is_yaml) && accept_format(alternative, &rq->format)) {
+            rq->is_yaml = is_yaml;
             return TT_OK;
         }
     }
     return TT_FAIL(err, TT_ENOTACCEPTABLE,
-                   "only the following media types are accepted: application/json");
+                   "only the following media types are accepted: application/json%s",
+                   rq->query.watch ? "" : ", application/yaml");
 }
 
 /* Kinds without the verb get are reviews, which may also be created without a namespace. */
@@ -137,7 +140,7 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
                                            err);
     }
     if (r == TT_OK && !rq->path.is_proxied) {
-        r = negotiate(rq->http->accept, &rq->format, err);
+        r = negotiate(rq, err);
     }
     if (r) {
         return r;

@@ -7,6 +7,7 @@
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/dialect.h"
+#include "api/serve/encoding/encoding.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 #include "model/object/status.h"
@@ -15,7 +16,7 @@
 enum {
     SHARE_SIZE_MIN = 4096, /* bytes; below it, a copy is cheaper than two references */
     WARNINGS_MAX = 16,
-    HEADERS_MAX = 2 + WARNINGS_MAX, /* content-type, retry-after and one per warning */
+    HEADERS_MAX = 4 + WARNINGS_MAX, /* content-type, retry-after, two for gzip, the warnings */
 };
 
 static void release_item(const void *owner)
@@ -95,7 +96,16 @@ static void send_now(struct api_request *rq, int http_status, const char *conten
         return;
     }
     struct tt_http_header headers[HEADERS_MAX];
-    size_t count = build_headers(rq, http_status, content_type, headers);
+    struct api_encoded encoded = {.content_type = content_type};
+    if (api_encode(rq, content_type, parts, part_count, &encoded)) {
+        parts = &encoded.body;
+        part_count = 1;
+    }
+    size_t count = build_headers(rq, http_status, encoded.content_type, headers);
+    if (encoded.is_gzip) {
+        headers[count++] = (struct tt_http_header){TT_STR("content-encoding"), TT_STR("gzip")};
+        headers[count++] = (struct tt_http_header){TT_STR("vary"), TT_STR("Accept-Encoding")};
+    }
     struct tt_http_exchange *ex = rq->ex;
     api_request_end(rq, http_status);
     tt_http_respond(ex, http_status, headers, count, parts, part_count);

@@ -7,6 +7,7 @@
 #include "base/elide.h"
 #include "base/mem.h"
 #include "base/printable.h"
+#include "lib/yaml/write.h"
 
 enum { VALUE_SIZE_MAX = 1 << 30 };
 
@@ -56,7 +57,7 @@ void ctl_print_value(enum ctl_format format, yyjson_val *val)
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, VALUE_SIZE_MAX);
     if (format == CTL_FORMAT_YAML) {
-        ctl_write_yaml(&buf, val);
+        tt_yaml_write(&buf, val);
     } else {
         ctl_write_json(&buf, val);
     }

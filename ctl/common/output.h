@@ -25,9 +25,6 @@ int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
 int ctl_format_parse_data(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
 /* Appends `val` as JSON, indented by two spaces and followed by a newline. */
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val);
-/* Appends `val` as block-style YAML, as kubectl prints it, followed by a newline. The output parses
- * back to the same values. */
-void ctl_write_yaml(struct tt_buf *buf, yyjson_val *val);
 /* Appends `text` with control characters and invalid UTF-8 replaced by '?'. Returns the number of
  * code points written. */
 size_t ctl_write_printable(struct tt_buf *buf, struct tt_str text);

@@ -5,6 +5,7 @@
 #include "ctl/describe/describe_parts.h"
 #include "lib/http/uri.h"
 #include "model/view/selector_text.h"
+#include "lib/yaml/write.h"
 
 enum { TEXT_SIZE_MAX = 64 << 20, SELECTOR_SIZE_MAX = 8192 };
 
@@ -99,7 +100,7 @@ static void describe_member(const struct ctl_description *d, struct tt_str name,
     if (is_secret) {
         describe_secret(d, val);
     } else {
-        ctl_write_yaml(&yaml, val);
+        tt_yaml_write(&yaml, val);
         ctl_page_lines(d->page, tt_str_trim(tt_buf_view(&yaml)));
     }
     ctl_page_close(d->page);

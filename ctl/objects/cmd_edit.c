@@ -17,6 +17,7 @@
 #include "ctl/common/manifest.h"
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
+#include "lib/yaml/write.h"
 
 #ifndef __GLIBC__
 extern char **environ;
@@ -291,7 +292,7 @@ static int edit_object(struct edit *edit, struct tt_err *err)
     }
     yyjson_doc *doc = yyjson_mut_val_imut_copy(object.root, NULL);
     TT_ASSERT(doc != NULL);
-    ctl_write_yaml(&edit->text, yyjson_doc_get_root(doc));
+    tt_yaml_write(&edit->text, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
     edit->original = object.root;
     int fd = mkstemps(edit->file, (int)strlen(".yaml"));

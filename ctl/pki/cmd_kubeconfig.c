@@ -16,6 +16,7 @@
 #include "ctl/pki/kubeconfig_out.h"
 #include "lib/json/json.h"
 #include "lib/tls/pki.h"
+#include "lib/yaml/write.h"
 
 enum { FILE_MODE = 0600, CONFIG_SIZE_MAX = 1 << 20 };
 
@@ -316,7 +317,7 @@ static int write_site_config(struct tt_buf *buf, const struct kubeconfig *config
         return TT_WRAP(err, r, "convert the kubeconfig");
     }
     tt_buf_reset(buf);
-    ctl_write_yaml(buf, yyjson_doc_get_root(doc));
+    tt_yaml_write(buf, yyjson_doc_get_root(doc));
     return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig is too large");
 }
 

@@ -15,6 +15,7 @@
 #include "ctl/stack/import_arguments.h"
 #include "ctl/stack/terraform_state.h"
 #include "lib/json/build.h"
+#include "lib/yaml/write.h"
 #include "model/crd/terraform_kind.h"
 
 enum {
@@ -431,7 +432,7 @@ static int write_stack(struct import *import, struct tt_err *err)
     yyjson_doc *doc = stack ? yyjson_mut_val_imut_copy(stack, NULL) : NULL;
     tt_buf_init(&text, STATE_SIZE_MAX);
     if (doc) {
-        ctl_write_yaml(&text, yyjson_doc_get_root(doc));
+        tt_yaml_write(&text, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     if (!doc || !tt_buf_ok(&text)) {

@@ -38,7 +38,7 @@ struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
     ex->state = HTTP_EX_RECEIVING;
     ex->request = (struct tt_http_request){.method = TT_HTTP_OTHER};
     ex->content_length = UINT64_MAX;
-    ex->is_allowed = false;
+    ex->is_allowed = ex->accepts_gzip = false;
     ex->impersonation = ex->headers = ex->handshake = (struct http_headers){NULL, NULL};
     ex->progress_ms = http_now(server);
     tt_list_push_back(&conn->exchanges, &ex->link);

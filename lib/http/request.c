@@ -7,6 +7,7 @@
 
 #include "base/intmath.h"
 #include "base/share.h"
+#include "lib/http/gzip.h"
 #include "lib/http/retained.h"
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
@@ -151,6 +152,24 @@ static void header_vault(struct tt_http_exchange *ex, struct tt_str name, struct
     }
 }
 
+static bool names_gzip(struct tt_str codings)
+{
+    struct tt_str params, name;
+    while (codings.len > 0 && tt_str_cut(&codings, ',', &params)) {
+        if (tt_str_cut(&params, ';', &name) &&
+            tt_str_eq_nocase(tt_str_trim(name), TT_STR("gzip"))) {
+            params = tt_str_trim(params);
+            return params.len == 0 || !tt_str_starts(TT_STR("q=0.000"), params);
+        }
+    }
+    return false;
+}
+
+bool tt_http_accepts_gzip(const struct tt_http_exchange *ex)
+{
+    return ex->accepts_gzip;
+}
+
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
 {
     if (!count_header(ex, name.len, value.len)) {
@@ -170,6 +189,8 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
         append_header(ex, &ex->handshake, name, value);
     } else if (tt_str_eq(name, TT_STR("content-length"))) {
         header_content_length(ex, value);
+    } else if (tt_str_eq(name, TT_STR("accept-encoding"))) {
+        ex->accepts_gzip = names_gzip(value);
     } else if (tt_str_eq(name, TT_STR("expect"))) {
         ex->expect_continue = tt_str_eq_nocase(value, TT_STR("100-continue"));
     } else if (tt_str_starts(name, TT_STR("x-vault-"))) {

@@ -1,6 +1,7 @@
 /* Internals shared by the files of the HTTP server: the server, connections and exchanges.
  *
- * A connection uses HTTP/1.1 (http1.c) or HTTP/2 (http2.c) through struct http_protocol. Both pass
+ * A connection uses HTTP/1.1 (http1.c) or HTTP/2 (http2.c), or after an upgrade multiplex.c, through
+ * struct http_protocol. All pass
  * requests through request.c and responses through exchange.c. Nothing is written to a socket
  * inside a protocol callback: connections with output are marked dirty and flushed once per loop
  * turn (conn.c).
@@ -65,11 +66,12 @@ struct tt_http_exchange {
     struct tt_http_request request;    /* strings point into arena, the body into body */
     struct tt_arena *arena;            /* owned; reset with each use */
     enum http_exchange_state state;    /* set when taken from the pool */
-    int32_t stream_id;                 /* HTTP/2 */
+    int32_t stream_id;                 /* HTTP/2, or a channel */
     int reject_status;                 /* status of an early rejection; 0: none */
     bool request_complete;             /* the whole request was received */
     bool is_deferred;                  /* HTTP/2: nghttp2 waits for more data */
     bool expect_continue;              /* HTTP/1.1: send 100 before the body */
+    bool accepts_gzip;                 /* see gzip.h */
     bool is_allowed;                   /* set by tt_http_allow */
     uint32_t header_count;             /* so far, including the target */
     size_t header_bytes;               /* so far, plus 32 per header */

@@ -1,5 +1,5 @@
 /* A table consists of a header with the column definitions and one row per object.
- * Each row parses its object once, renders the cells and adds what includeObject requests:
+ * Each row parses its object once, renders the cells, its state and the times behind its ages, and adds what includeObject requests:
  * PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Only a custom
  * resource is copied, because lib/json/path evaluates mutable documents. Failure modes: unparsable
  * stored JSON and a full arena. */
@@ -10,6 +10,7 @@
 #include "lib/json/stored.h"
 #include "model/object/object.h"
 #include "model/render/table_cells.h"
+#include "model/view/state.h"
 
 enum {
     CELL_SIZE_MAX = 64 << 10,
@@ -125,14 +126,25 @@ static void render_field(struct cell *cell, const struct tt_column *column)
     }
 }
 
-int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
-                   uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err)
+/* Returns a copy of the time behind a cell that consists of an age, and otherwise "". */
+static struct tt_str time_of(struct tt_arena *arena, const struct cell *cell)
 {
+    bool is_age = cell->time.len > 0 && cell->age_size == cell->buf->len;
+    const char *copy = is_age ? tt_arena_strndup(arena, cell->time.ptr, cell->time.len) : NULL;
+    return copy != NULL ? tt_str(copy, cell->time.len) : TT_STR("");
+}
+
+/* Implements tt_table_cells, and sets the time_of each cell unless ret_times is NULL. */
+static int render_cells(struct tt_arena *arena, const struct tt_table_style *style,
+                        yyjson_val *root, struct tt_str *ret_cells, struct tt_str *ret_times,
+                        struct tt_err *err)
+{
+    const struct tt_kind *kind = style->kind;
     const struct tt_column *columns;
     size_t count = tt_table_columns(kind, &columns);
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, CELL_SIZE_MAX);
-    struct cell cell = {.buf = &buf, .root = root, .now_ms = now_ms};
+    struct cell cell = {.buf = &buf, .root = root, .now_ms = style->now_ms};
     TT_AUTO(tt_arena) scratch = NULL;
     yyjson_mut_doc *custom = NULL;
     if (kind->schema != NULL) {
@@ -145,6 +157,7 @@ int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_va
     for (size_t i = 0; i < count; i++) {
         bool number = tt_str_eq(columns[i].type, TT_STR("integer"));
         tt_buf_reset(&buf);
+        cell.time = TT_STR("");
         if (tt_str_starts(columns[i].value, TT_STR("#"))) {
             (void)table_cell_render(&cell, columns[i].value); /* unknown name: empty cell */
         } else if (custom != NULL) {
@@ -160,8 +173,45 @@ int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_va
             return TT_FAIL(err, TT_ETOOLARGE, "the table needs more memory than allowed");
         }
         ret_cells[i] = tt_str(copy, buf.len);
+        if (ret_times != NULL) {
+            ret_times[i] = time_of(arena, &cell);
+        }
     }
     return TT_OK;
+}
+
+int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
+                   uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err)
+{
+    const struct tt_table_style style = {.kind = kind, .now_ms = now_ms};
+    return render_cells(arena, &style, root, ret_cells, NULL, err);
+}
+
+static void write_times(struct tt_buf *buf, const struct tt_str *times, size_t count)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < count; i++) {
+        if (times[i].len > 0) {
+            tt_buf_c(buf, has_any ? ",\"" : ",\"timestamps\":{\"");
+            tt_buf_u64(buf, i);
+            tt_buf_c(buf, "\":");
+            tt_json_quote(buf, times[i]);
+            has_any = true;
+        }
+    }
+    tt_buf_c(buf, has_any ? "}" : "");
+}
+
+static void write_state(struct tt_buf *buf, const struct tt_kind *kind, yyjson_val *root)
+{
+    char message[TT_MISSING_SIZE];
+    tt_buf_c(buf, ",\"state\":\"");
+    tt_buf_c(buf, tt_view_state_name(tt_view_state_of(kind->group, kind->kind, root, message)));
+    tt_buf_char(buf, '"');
+    if (message[0] != '\0') {
+        tt_buf_c(buf, ",\"message\":");
+        tt_json_quote(buf, tt_str_c(message));
+    }
 }
 
 static void write_cells(struct tt_buf *buf, const struct tt_kind *kind, const struct tt_str *cells)
@@ -181,18 +231,22 @@ static void write_cells(struct tt_buf *buf, const struct tt_kind *kind, const st
     tt_buf_char(buf, ']');
 }
 
-static void write_partial(struct tt_buf *buf, yyjson_val *root, uint64_t revision)
+/* Writes PartialObjectMetadata, without the member `omitted` unless that is NULL. */
+static void write_partial(struct tt_buf *buf, yyjson_val *root, uint64_t revision,
+                          const char *omitted)
 {
     yyjson_val *metadata = yyjson_obj_get(root, "metadata");
     char splice[TT_SPLICE_SIZE];
     size_t size = tt_object_splice(revision, splice);
     tt_buf_c(buf, "{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\","
                   "\"metadata\":{");
-    tt_buf_append(buf, splice, yyjson_obj_size(metadata) > 0 ? size : size - 1);
+    tt_buf_append(buf, splice, size - 1); /* without its comma */
     yyjson_obj_iter it = yyjson_obj_iter_with(metadata);
-    bool first = true;
-    for (yyjson_val *key; (key = yyjson_obj_iter_next(&it)) != NULL; first = false) {
-        tt_buf_c(buf, first ? "" : ",");
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&it)) != NULL;) {
+        if (omitted != NULL && yyjson_equals_str(key, omitted)) {
+            continue;
+        }
+        tt_buf_char(buf, ',');
         tt_json_write(buf, key);
         tt_buf_char(buf, ':');
         tt_json_write(buf, yyjson_obj_iter_get_val(key));
@@ -213,7 +267,7 @@ int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
     yyjson_doc *doc = NULL;
     int r = read_row(arena, row, &doc, err);
     if (r == TT_OK) {
-        write_partial(buf, yyjson_doc_get_root(doc), row->revision);
+        write_partial(buf, yyjson_doc_get_root(doc), row->revision, NULL);
     }
     return r;
 }
@@ -229,22 +283,27 @@ int tt_table_row(struct tt_buf *buf, struct tt_arena *arena, const struct tt_tab
     if (r < 0) {
         return r;
     }
-    struct tt_str *cells = tt_arena_alloc(arena, count * sizeof *cells);
+    struct tt_str *cells = tt_arena_alloc(arena, 2 * count * sizeof *cells);
     if (cells == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the table needs more memory than allowed");
     }
-    r = tt_table_cells(arena, kind, yyjson_doc_get_root(doc), style->now_ms, cells, err);
+    r = render_cells(arena, style, yyjson_doc_get_root(doc), cells, cells + count, err);
     if (r < 0) {
         return r;
     }
     tt_buf_c(buf, row->first ? "" : ",");
     write_cells(buf, kind, cells);
+    write_state(buf, kind, yyjson_doc_get_root(doc));
+    write_times(buf, cells + count, count);
     if (style->include == TT_INCLUDE_OBJECT) {
         tt_buf_c(buf, ",\"object\":");
         tt_object_write_spliced(buf, row->stored, row->splice, row->revision);
     } else if (style->include == TT_INCLUDE_METADATA) {
         tt_buf_c(buf, ",\"object\":");
-        write_partial(buf, yyjson_doc_get_root(doc), row->revision);
+        /* The annotation of `kubectl apply` repeats a Secret's values. */
+        bool is_secret = kind->group.len == 0 && tt_str_eq_c(kind->kind, "Secret");
+        write_partial(buf, yyjson_doc_get_root(doc), row->revision,
+                      is_secret ? "annotations" : NULL);
     } else {
         tt_buf_c(buf, ",\"object\":null");
     }

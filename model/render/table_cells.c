@@ -24,7 +24,9 @@ void table_cell_age(struct cell *cell, struct tt_str time)
         return;
     }
     int64_t seconds = ((int64_t)cell->now_ms - (int64_t)then_ms) / 1000;
-    tt_buf_append(cell->buf, age, tt_duration_human(seconds, age));
+    cell->time = time;
+    cell->age_size = tt_duration_human(seconds, age);
+    tt_buf_append(cell->buf, age, cell->age_size);
 }
 
 static void age(struct cell *cell)

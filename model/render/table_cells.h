@@ -12,6 +12,8 @@ struct cell {
     struct tt_buf *buf; /* receives the text */
     yyjson_val *root;   /* the object */
     uint64_t now_ms;    /* wall clock, for ages */
+    struct tt_str time; /* set by table_cell_age to the time of the age that it appended */
+    size_t age_size;    /* of that age */
 };
 /* Appends the text of the computed table column `name`, such as "#age", for the object cell->root
  * to cell->buf. Returns false for an unknown name. */

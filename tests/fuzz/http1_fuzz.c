@@ -1,10 +1,12 @@
 /* Fuzzes the HTTP server through a fake TLS stream. The first byte selects HTTP/1.1 or HTTP/2, and
  * the second byte selects the read size for the rest. The first character of the path selects
- * whether the handler responds, streams, holds or aborts the request. Checks that there are no
+ * whether the handler responds, streams, holds or aborts the request, or upgrades the
+ * connection to channels (multiplex.h), whose paths select in the same way. Checks that there are no
  * memory errors or leaks, that every exchange ends, and that the accounting balances, which the
  * server asserts when a connection closes. */
 #include <unistd.h>
 
+#include "lib/http/multiplex.h"
 #include "lib/http/server_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -103,6 +105,11 @@ void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void
     closed(ctx);
 }
 
+static bool is_allowed(struct tt_str path)
+{
+    return !tt_str_starts(path, TT_STR("/f"));
+}
+
 static void on_request(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
@@ -110,7 +117,14 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
     struct tt_http_part part = {request->body, NULL, NULL};
     char choice = request->path.len > 1 ? request->path.ptr[1] : ' ';
     TT_ASSERT(request->body.ptr[request->body.len] == '\0');
-    if (choice == 's') {
+    struct tt_http_upgrade upgrade;
+    if (ex->conn->protocol != &http1_protocol && request->body.len == 0) {
+        part.bytes = request->path; /* gives a channel data to send */
+    }
+    if (choice == 'm' && tt_http_multiplex_accept(ex, &upgrade, NULL) == TT_OK) {
+        tt_http_upgrade(ex, &upgrade);
+        tt_http_multiplex_begin(ex, is_allowed);
+    } else if (choice == 's') {
         tt_http_stream_begin(ex, 200, NULL, 0, NULL);
         TT_IGNORE(tt_http_stream_write(ex, &part, 1)); /* may be rejected */
         tt_http_stream_end(ex);

@@ -17,6 +17,7 @@
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
 #include "api/serve/convert.h"
+#include "api/serve/encoding/encoding.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "api/watch/undecryptable.h"
@@ -257,9 +258,15 @@ static const struct tt_item *next_item(struct list_op *op)
     return op->newest != NULL ? api_newest_next(op->newest) : tt_scan_next(op->scan);
 }
 
+/* Reports whether the response must be complete before any of it is sent. */
+static bool is_buffered(const struct api_request *rq, const struct list_op *op)
+{
+    return (rq->format == API_FORMAT_TABLE && op->limit > 0) || rq->dialect || rq->is_yaml;
+}
+
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
 {
-    bool is_whole = (rq->format == API_FORMAT_TABLE && op->limit > 0) || rq->dialect;
+    bool is_whole = is_buffered(rq, op);
     for (unsigned count = 0; is_whole || (count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE);) {
         const struct tt_item *item = next_item(op);
         if (!item) {
@@ -499,7 +506,7 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
     }
     op->revision = op->at_revision > 0 ? op->at_revision : current;
     op->version = version;
-    tt_buf_init(&op->chunk, PAGE_BYTES_MAX);
+    tt_buf_init(&op->chunk, rq->is_yaml ? API_YAML_SOURCE_SIZE_MAX : PAGE_BYTES_MAX);
     rq->cleanup = list_cleanup;
     int r = tt_scan_new(version, op->from, op->to, op->at_revision, &op->scan, err);
     if (r == TT_EEXPIRED) {

@@ -41,6 +41,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/encryption-keys", TT_HTTP_GET, "A"},
     {"/tutti/v1/encryption-keys", TT_HTTP_POST, "A"},
     {"/tutti/v1/encryption-keys/reencrypt", TT_HTTP_POST, "A"},
+    {"/tutti/v1/stream", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/token-keys", TT_HTTP_GET, "rAs"},
     {"/tutti/v1/token-keys", TT_HTTP_POST, "A"},
     {"/tutti/v1/join", TT_HTTP_POST, "-nrAsa"},

@@ -12,6 +12,7 @@
 #include "ctl/common/jsonpath.h"
 #include "ctl/common/manifest.h"
 #include "ctl/common/table.h"
+#include "lib/yaml/write.h"
 
 static void assert_yaml(const char *json, const char *expected)
 {
@@ -19,7 +20,7 @@ static void assert_yaml(const char *json, const char *expected)
     tt_buf_init(&text, 1 << 20);
     yyjson_doc *doc = yyjson_read(json, strlen(json), YYJSON_READ_NUMBER_AS_RAW);
     assert_non_null(doc);
-    ctl_write_yaml(&text, yyjson_doc_get_root(doc));
+    tt_yaml_write(&text, yyjson_doc_get_root(doc));
     bool same = tt_str_eq_c(tt_buf_view(&text), expected);
     if (!same) {
         print_message("got\n%s", text.ptr);
@@ -80,7 +81,7 @@ static void yaml_round_trips(void **state)
         struct tt_buf yaml;
         struct ctl_manifest manifest;
         tt_buf_init(&yaml, 1 << 16);
-        ctl_write_yaml(&yaml, yyjson_doc_get_root(frozen));
+        tt_yaml_write(&yaml, yyjson_doc_get_root(frozen));
         ctl_manifest_init(&manifest);
         struct tt_err err;
         tt_err_init(&err);

@@ -2,9 +2,10 @@
  * it as another type. Multi-line text becomes a literal block, and any other string is quoted as in
  * JSON, which is also valid YAML. A server stores at most 64 levels of nesting; values deeper than
  * DEPTH_MAX are written as JSON. */
+#include "lib/yaml/write.h"
+
 #include "base/json.h"
 #include "base/mem.h"
-#include "ctl/common/output.h"
 
 enum { DEPTH_MAX = 80, PLAIN_SIZE_MAX = 1024, INDENT_MAX = DEPTH_MAX * 2 };
 
@@ -210,7 +211,7 @@ static void write_value(struct tt_buf *buf, yyjson_val *val, unsigned depth, uns
     }
 }
 
-void ctl_write_yaml(struct tt_buf *buf, yyjson_val *val)
+void tt_yaml_write(struct tt_buf *buf, yyjson_val *val)
 {
     write_value(buf, val, 0, 0);
 }

@@ -1,0 +1,22 @@
+/* Converts a complete JSON response to YAML, and compresses it, if the client asked for that.
+ *
+ * Ownership: the encoded body is in the request's arena.
+ * Thread: the worker's.
+ * Errors: none; a response that cannot be converted or compressed is sent as it is. */
+#ifndef API_SERVE_ENCODING_ENCODING_H
+#define API_SERVE_ENCODING_ENCODING_H
+
+#include "api/serve/request.h"
+
+enum { API_YAML_SOURCE_SIZE_MAX = 8 << 20 }; /* of the JSON that is converted */
+
+struct api_encoded {
+    struct tt_http_part body;
+    const char *content_type;
+    bool is_gzip;
+};
+/* Returns true with the response to send instead of `parts`, which it has then released. */
+bool api_encode(struct api_request *rq, const char *content_type, const struct tt_http_part *parts,
+                size_t part_count, struct api_encoded *ret_encoded);
+
+#endif
