@@ -157,10 +157,10 @@ class StreamTest(unittest.TestCase):
     def test_rows_have_a_state_and_timestamps(self):
         pods = "/api/v1/namespaces/default/pods"
         pod = {"metadata": {"name": "lone"}, "spec": {"containers": [{"name": "a", "image": "a"}]}}
-        created = self.cluster.call("POST", pods, pod, codes=(201,)).json["metadata"]
+        created = self.cluster.call("POST", pods, pod, codes=(201,))["metadata"]
 
         def unschedulable():
-            (row,) = self.cluster.call("GET", pods, headers={"Accept": TABLE}).json["rows"]
+            (row,) = self.cluster.call("GET", pods, headers={"Accept": TABLE})["rows"]
             return row["state"] == "warning" and row
 
         row = wait_for("the pod to be unschedulable", unschedulable)
@@ -172,7 +172,7 @@ class StreamTest(unittest.TestCase):
         applied = {"kubectl.kubernetes.io/last-applied-configuration": '{"data":"hunter2"}'}
         self.cluster.call("POST", path, {"metadata": {"name": "s", "annotations": applied}},
                           codes=(201,))
-        table = self.cluster.call("GET", f"{path}/s", headers={"Accept": TABLE}).json
+        table = self.cluster.call("GET", f"{path}/s", headers={"Accept": TABLE})
         self.assertEqual(table["rows"][0]["object"]["metadata"]["name"], "s")
         self.assertNotIn("hunter2", json.dumps(table))
 
@@ -181,14 +181,15 @@ class StreamTest(unittest.TestCase):
         for number in range(70):  # more than one chunk of a list
             self.create(f"map-{number}", 300, path)
         yaml = {"Accept": "application/yaml"}
-        one = self.cluster.call("GET", f"{path}/map-0", headers=yaml)
+        client = self.enterContext(self.cluster.client())
+        one = client.call("GET", f"{path}/map-0", headers=yaml)
         self.assertEqual(one.headers["content-type"], "application/yaml")
         self.assertIn("\nmetadata:\n  resourceVersion: ", one.text)
-        self.assertEqual(self.cluster.call("GET", path, headers=yaml).text.count(" name: map-"), 70)
+        self.assertEqual(client.call("GET", path, headers=yaml).text.count(" name: map-"), 70)
         self.cluster.call("GET", f"{path}?watch=true", headers=yaml, codes=(406,))
 
         def table(coding):
-            with contextlib.closing(self.cluster.client().open()) as connection:
+            with contextlib.closing(client.open()) as connection:
                 connection.request("GET", f"{path}?limit=500&includeObject=Object",
                                    headers={"Accept": TABLE, "Accept-Encoding": coding})
                 response = connection.getresponse()
