@@ -1,4 +1,5 @@
-// The tab's one WebSocket, which carries GET requests as numbered channels (docs/reference/api.md).
+// The tab's one WebSocket, which carries GET requests as numbered channels (see
+// docs/reference/stream.md).
 //
 // The socket is open while the tab is visible, and reconnects with backoff. A heartbeat detects a
 // connection that has died silently, and a server that has lost contact with its cluster.

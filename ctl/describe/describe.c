@@ -4,8 +4,8 @@
 #include "ctl/common/output.h"
 #include "ctl/describe/describe_parts.h"
 #include "lib/http/uri.h"
-#include "model/view/selector_text.h"
 #include "lib/yaml/write.h"
+#include "model/view/selector_text.h"
 
 enum { TEXT_SIZE_MAX = 64 << 20, SELECTOR_SIZE_MAX = 8192 };
 

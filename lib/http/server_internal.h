@@ -1,7 +1,6 @@
 /* Internals shared by the files of the HTTP server: the server, connections and exchanges.
  *
- * A connection uses HTTP/1.1 (http1.c) or HTTP/2 (http2.c), or after an upgrade multiplex.c, through
- * struct http_protocol. All pass
+ * A connection uses HTTP/1.1 (http1.c) or HTTP/2 (http2.c) through struct http_protocol. Both pass
  * requests through request.c and responses through exchange.c. Nothing is written to a socket
  * inside a protocol callback: connections with output are marked dirty and flushed once per loop
  * turn (conn.c).
@@ -107,7 +106,7 @@ struct tt_http_exchange {
     uint64_t progress_ms; /* last time bytes moved in either direction */
 };
 
-/* The operations that HTTP/1.1 and HTTP/2 each implement. */
+/* The operations that HTTP/1.1, HTTP/2 and multiplex.c each implement. */
 struct http_protocol {
     /* Creates conn->state after the handshake. */
     int (*open)(struct http_conn *conn, struct tt_err *err);

@@ -1,8 +1,8 @@
 /* A table consists of a header with the column definitions and one row per object.
- * Each row parses its object once, renders the cells, its state and the times behind its ages, and adds what includeObject requests:
- * PartialObjectMetadata, the whole object (its stored bytes, spliced) or nothing. Only a custom
- * resource is copied, because lib/json/path evaluates mutable documents. Failure modes: unparsable
- * stored JSON and a full arena. */
+ * Each row parses its object once, renders the cells, its state and the times behind its ages, and
+ * adds what includeObject requests: PartialObjectMetadata, the whole object (its stored bytes,
+ * spliced) or nothing. Only a custom resource is copied, because lib/json/path evaluates mutable
+ * documents. Failure modes: unparsable stored JSON and a full arena. */
 #include "model/render/table.h"
 
 #include "base/json.h"

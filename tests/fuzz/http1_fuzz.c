@@ -1,9 +1,9 @@
 /* Fuzzes the HTTP server through a fake TLS stream. The first byte selects HTTP/1.1 or HTTP/2, and
  * the second byte selects the read size for the rest. The first character of the path selects
- * whether the handler responds, streams, holds or aborts the request, or upgrades the
- * connection to channels (multiplex.h), whose paths select in the same way. Checks that there are no
- * memory errors or leaks, that every exchange ends, and that the accounting balances, which the
- * server asserts when a connection closes. */
+ * whether the handler responds, streams, holds or aborts the request, or upgrades the connection to
+ * channels (multiplex.h), whose paths select in the same way. Checks that there are no memory
+ * errors or leaks, that every exchange ends, and that the accounting balances, which the server
+ * asserts when a connection closes. */
 #include <unistd.h>
 
 #include "lib/http/multiplex.h"

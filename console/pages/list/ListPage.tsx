@@ -91,8 +91,8 @@ function summaryOf(table: Table | undefined, scope: string) {
 }
 
 function CreateButton({resource, namespace}: {resource: Ref; namespace: string}) {
-  const {group, version, plural: name} = resource;
-  const to = withQuery(`/create/${group}/${version}/${name}`, {namespace});
+  const kind = `${resource.group}/${resource.version}/${resource.plural}`;
+  const to = withQuery('/plan', {kind, namespace});
   return (
     <ActionButton variant="primary" icon="plus" needs={['create', qualified(resource), namespace]}
       onClick={() => navigate(to)}>Create</ActionButton>
