@@ -28,7 +28,8 @@ packages_of() {
             slirp4netns
         ;;
     browser)
-        echo chromium chromium-driver fonts-inter npm
+        echo chromium chromium-driver fonts-inter
+        command -v npm >/dev/null || echo npm
         ;;
     example)
         echo redis-tools
