@@ -13,6 +13,7 @@ The example is running at http://$NODE_IP:30080/ ($RUN_EXAMPLE).
 Set up this shell, then try:
   source $RUN_DIR/env
   curl -d 'Ada was here' http://\$NODE_IP:30080/
+  tuttictl console
   tuttictl get pods -o wide
   tuttictl graph guestbook
   tuttictl workflow start erase-guestbook --name erase

@@ -300,10 +300,11 @@ static void print_ready(const struct dev *dev, uint64_t elapsed_ms)
     (void)printf("\nIn another terminal, try:\n\n"
                  "  export KUBECONFIG=%s\n"
                  "  %s get %s   # or kubectl\n"
+                 "  %s console   # opens the web console\n"
                  "  . %s\n"
                  "  aws stepfunctions list-state-machines\n",
                  dev_quote(s, dev_path(s, "admin.kubeconfig")), tuttictl,
-                 dev->node.is_open ? "nodes" : "namespaces", dev_quote(s, dev_path(s, "aws.env")));
+                 dev->node.is_open ? "nodes" : "namespaces", tuttictl, dev_quote(s, dev_path(s, "aws.env")));
     if (dev->node.is_open) {
         print_node_steps(s);
     }

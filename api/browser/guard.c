@@ -33,6 +33,7 @@ void tt_browser_protect(struct tt_http_server *server)
         HEADER("cache-control", "no-store"),
     };
 #undef HEADER
+    tt_http_server_allow_cookies(server);
     tt_http_server_set_default_headers(server, headers, sizeof headers / sizeof headers[0]);
 }
 

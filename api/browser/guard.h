@@ -39,7 +39,8 @@ int tt_browser_guard(const struct tt_browser_origin *origin, struct tt_http_requ
                      struct tt_err *err) TT_MUST_USE;
 /* Responds with `err`: as text if the browser displays the response itself, else as a Status. */
 void tt_browser_respond_error(struct tt_http_exchange *ex, const struct tt_err *err);
-/* Adds the Content Security Policy and the other protective headers to all responses. */
+/* Sets up a server for browsers: adds the Content Security Policy and the other protective headers
+ * to all responses. */
 void tt_browser_protect(struct tt_http_server *server);
 /* Returns the Content Security Policy of the page, or of a document that the page embeds. */
 struct tt_str tt_browser_policy(bool is_frame);

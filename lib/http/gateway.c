@@ -11,6 +11,11 @@ void tt_http_server_set_default_headers(struct tt_http_server *server,
     server->default_header_count = count;
 }
 
+void tt_http_server_allow_cookies(struct tt_http_server *server)
+{
+    server->unauth_share.header_bytes_max = server->auth_share.header_bytes_max;
+}
+
 void http_exchange_send_head(struct tt_http_exchange *ex, int status,
                              const struct tt_http_header *headers, size_t header_count)
 {

@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "lib/json/json.h"
 
-enum { ID_DIGITS = API_CONSOLE_EXPIRY_DIGITS + API_CONSOLE_USER_DIGITS, ROW_SIZE_MAX = 8 << 10 };
+enum { ID_DIGITS = API_CONSOLE_EXPIRY_DIGITS + API_CONSOLE_USER_DIGITS, ROW_SIZE_MAX = 12 << 10 };
 
 bool api_is_console(const struct tt_api_worker *worker, const struct tt_http_exchange *ex)
 {

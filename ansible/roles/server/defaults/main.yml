@@ -5,3 +5,9 @@ tutti_server_options: {}
 tutti_provider_allow: []
 # Where to find them: directories, https URLs of network mirrors, and "direct". Empty means their registries.
 tutti_provider_mirrors: []
+# The address at which browsers open the web console: https://tutti.example.com:8443. Empty disables the console listener.
+tutti_console_url: ""
+tutti_console_port: 8443
+# Its certificate chain and key, on the control machine. The key may be encrypted with Ansible Vault.
+tutti_console_cert_file: ""
+tutti_console_key_file: ""
