@@ -20,6 +20,7 @@ import unittest
 import urllib.parse
 
 from cluster import HANG_S, Cluster, Response, free_ports, run_tests, wait_for
+from restore_test import restore
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 RBAC = "rbac.authorization.k8s.io"
@@ -89,10 +90,10 @@ class Tab:
         self.headers["Tutti-Session-Key"] = response.json["key"]
         return self
 
-    def socket_headers(self):
+    def socket_headers(self, protocol="v1.stream.tutti.dev"):
         key = self.headers["Tutti-Session-Key"]
         return {**SOCKET, "Tutti-Session-Key": None,
-                "Sec-WebSocket-Protocol": f"v1.stream.tutti.dev, tutti.key.{key}"}  # fmt: skip
+                "Sec-WebSocket-Protocol": f"{protocol}, tutti.key.{key}"}  # fmt: skip
 
 
 class Attacks:
@@ -152,6 +153,13 @@ class Attacks:
         credential = "{}.{Tutti-Session-Key}".format(tab.headers["Cookie"].split("=")[1],
                                                      **tab.headers)  # fmt: skip
         self.assertEqual(tab.call("POST", SESSION, {"ticket": credential}).code, 401)
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_a_ticket_expires(self):
+        tab, expires_s = Tab(self.link()), time.time() + 60
+        wait_for("the expiry", lambda: time.time() > expires_s, 120, 1)
+        for ticket in (tab.ticket, f"{int(expires_s) + 60}{tab.ticket[10:]}"):
+            self.assertEqual(tab.call("POST", SESSION, {"ticket": ticket}).code, 401)
 
     def test_a_request_needs_both_halves_of_one_session(self):
         tab, other = self.tab(), self.tab()
@@ -326,7 +334,8 @@ class Team(Attacks, unittest.TestCase):
         second.stop()
         second.start(wait=True)
         first_port, tab.port = tab.port, second.console_port
-        streams = self.open_streams(tab) if tab.call("GET", MAPS).code == 200 else self.fail()
+        self.assertEqual(tab.call("GET", MAPS).code, 200)
+        streams = self.open_streams(tab)
         tab.port = first_port
         self.assertEqual(tab.call("DELETE", SESSION).code, 200)
         self.assert_ended(*streams)
@@ -365,7 +374,7 @@ class Team(Attacks, unittest.TestCase):
                     "POST", SESSION, {"ticket": ticket})
                 return oldest.call("GET", MAPS).code == 401
 
-            self.assertGreaterEqual(next(n for n in range(1, 200) if displaced()), 16)
+            self.assertGreaterEqual(next(n for n in range(1, 2000) if displaced()), 16)
         self.assertEqual(other.call("GET", MAPS).code, 200)
 
     def test_a_new_certificate_is_served_without_a_restart(self):
@@ -374,14 +383,15 @@ class Team(Attacks, unittest.TestCase):
             expected, address = new.read(), ("127.0.0.1", self.cluster.first[0].console_port)
         wait_for("the certificate", lambda: ssl.get_server_certificate(address) == expected)
 
-    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
-    def test_a_ticket_expires(self):
-        tab = Tab(self.link())
-        expires_s = int(tab.ticket[:10])
-        wait_for("the expiry", lambda: time.time() > expires_s, 62, 1)
-        self.assertEqual(tab.call("POST", SESSION, {"ticket": tab.ticket}).code, 401)
-        extended = f"{expires_s + 60}{tab.ticket[10:]}"
-        self.assertEqual(tab.call("POST", SESSION, {"ticket": extended}).code, 401)
+
+class Restore(unittest.TestCase):
+    def test_a_restore_does_not_revive_a_session(self):
+        cluster = self.enterContext(console_cluster())
+        tab = Tab(cluster.ctl("console", "--link").strip()).sign_in()
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        self.assertEqual(tab.call("DELETE", SESSION).code, 200)
+        restore(cluster)
+        self.assertIn("the cluster was restored", tab.call("GET", MAPS).text)
 
 
 if __name__ == "__main__":

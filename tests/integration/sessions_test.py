@@ -2,6 +2,7 @@
 
 All tests share one server, one node and one pod.
 """
+import contextlib
 import fcntl
 import http.client
 import json
@@ -22,6 +23,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import (  # noqa: E402
     HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, run_tests, wait_for,
 )  # fmt: skip
+from console_session_test import Tab, console_cluster  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 from sites_test import SITES, Link  # noqa: E402
@@ -73,7 +75,7 @@ class SessionsTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.cluster = cls.enterClassContext(console_cluster())
         cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 1))
         cls.ctl = Ctl(cls.cluster, list(cls.cluster.servers.values()))
         cls.cluster.issue("user", "eve")
@@ -111,6 +113,26 @@ class SessionsTest(unittest.TestCase):
         token = "--token=" + self.kubectl("create", "token", "robot").stdout.decode().strip()
         self.assertEqual(self.eve.ok(token, "exec", "shell", "--", "echo", "hi"), "hi\n")
         self.assertIn("ready", self.eve.ok(token, "logs", "shell"))
+
+    def test_console_terminals_end_with_their_session(self):
+        command = [f"{self.cluster.build}/tuttictl", "console", "--kubeconfig", self.ctl.kubeconfig]
+        for option in ("--link", "--no-browser"):
+            console = self.enterContext(subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *command, option], text=True,
+                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+            self.addCleanup(console.kill)
+            tab = Tab(console.stdout.readline().strip()).sign_in()
+            connection = tab.connect()
+            self.addCleanup(connection.close)
+            path = f"{PODS}/shell/exec?container=main&command=cat&stdin=true&stdout=true"
+            terminal = tab.send(connection, "GET", path, None,
+                                tab.socket_headers("v4.channel.k8s.io"))
+            self.assertEqual(terminal.headers["Sec-WebSocket-Protocol"], "v4.channel.k8s.io")
+            connection.sock.sendall(b"\x82\x84\0\0\0\0" + b"\0hi\n")
+            self.assertTrue(terminal.fp.readline().endswith(b"\1hi\n"))
+            self.assertEqual(tab.call("DELETE", "/auth/session").code, 200)
+            with contextlib.suppress(ConnectionError, ssl.SSLError):
+                terminal.fp.read()  # raises TimeoutError if the terminal stays open
 
     def fetch(self, port):
         with socket.create_connection(("127.0.0.1", port), 10) as connection:

@@ -1,5 +1,14 @@
 ---
 # Finds the servers that have data or are unreachable, and selects one for requests. Makes no changes.
+- name: Check the console's certificate files
+  ansible.builtin.assert:
+    that:
+      - ([tutti_started_in, tutti_console_cert_file] | path_join) is file
+      - ([tutti_started_in, tutti_console_key_file] | path_join) is file
+    fail_msg: tutti_console_url requires tutti_console_cert_file and tutti_console_key_file, on this machine. Nothing was changed.
+    quiet: true
+  when: tutti_console_url | length > 0
+
 - name: Inspect all servers
   ansible.builtin.include_tasks: inspect.yml
 
