@@ -304,7 +304,8 @@ static void print_ready(const struct dev *dev, uint64_t elapsed_ms)
                  "  . %s\n"
                  "  aws stepfunctions list-state-machines\n",
                  dev_quote(s, dev_path(s, "admin.kubeconfig")), tuttictl,
-                 dev->node.is_open ? "nodes" : "namespaces", tuttictl, dev_quote(s, dev_path(s, "aws.env")));
+                 dev->node.is_open ? "nodes" : "namespaces", tuttictl,
+                 dev_quote(s, dev_path(s, "aws.env")));
     if (dev->node.is_open) {
         print_node_steps(s);
     }

@@ -4,6 +4,8 @@
  *
  * Failure: a request fails with 503 if no server is reachable. It is never repeated once a server
  * may have received it; the page decides that. */
+#include <stdio.h>
+
 #include "api/client/credentials.h"
 #include "ctl/console/listener.h"
 #include "lib/http/splice.h"
@@ -51,7 +53,8 @@ static void fail(struct forward *forward, const struct tt_err *err)
 {
     struct tt_http_exchange *ex = TT_TAKE(forward->ex);
     bool is_rejected = err->code == TT_ETLS || err->code == TT_EUNAUTHORIZED;
-    if (is_rejected && forward->session != NULL) {
+    if (is_rejected && forward->session != NULL && forward->session->digest[0] != '\0') {
+        (void)fprintf(stderr, "The session has ended: %s\n", tt_err_cause(err));
         *forward->session = (struct console_secret){.expires_ms = 0};
     }
     if (forward->has_responded) {
