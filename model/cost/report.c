@@ -40,7 +40,7 @@ struct tt_report {
     struct tt_ledger_amounts total, nodes;
     int64_t rate;
     uint64_t first_hour;                                /* with data */
-    int64_t days[POINTS_MAX], hours[HOURLY_POINTS_MAX]; /* costs, the newest first */
+    int64_t days[POINTS_MAX], hours[HOURLY_POINTS_MAX]; /* the series, the newest first */
 };
 
 uint64_t tt_month_start_ms(uint64_t wall_ms)
@@ -179,14 +179,17 @@ static void add_to_totals(struct tt_report *report, const struct tt_ledger_span 
                           uint64_t hour, uint64_t count)
 {
     uint64_t last = report->to_hour - 1, day = last / 24 - hour / 24;
+    int64_t each = report->query->is_savings
+                       ? tt_money_add(span->each.baseline_cost, -span->each.cost)
+                       : span->each.cost;
     tt_ledger_amounts_add(&report->total, &span->each, count);
     report->first_hour = tt_u64_min(report->first_hour, hour);
     if (day < POINTS_MAX) {
         report->days[day] =
-            tt_money_add(report->days[day], tt_money_scale(span->each.cost, (int64_t)count, 1));
+            tt_money_add(report->days[day], tt_money_scale(each, (int64_t)count, 1));
     }
     for (uint64_t at = hour + count; at-- > hour && last - at < HOURLY_POINTS_MAX;) {
-        report->hours[last - at] = tt_money_add(report->hours[last - at], span->each.cost);
+        report->hours[last - at] = tt_money_add(report->hours[last - at], each);
     }
 }
 
@@ -395,7 +398,7 @@ static void write_series(const struct tt_report *report, struct tt_json_writer *
     tt_json_object(w, "series");
     write_time(w, "start", first * step * TT_HOUR_MS);
     tt_json_u64(w, "stepSeconds", step * 3600);
-    tt_json_array(w, "costs");
+    tt_json_array(w, report->query->is_savings ? "saved" : "costs");
     while (count-- > 0) {
         write_money(w, NULL, is_hourly ? report->hours[count] : report->days[count]);
     }
@@ -456,8 +459,8 @@ void tt_report_write(struct tt_report *report, struct tt_buf *out)
     tt_json_object_end(&w);
     if (!query->is_savings) {
         write_money(&w, "monthlyRate", tt_money_scale(report->rate, TT_HOURS_PER_MONTH, 1));
-        write_series(report, &w);
     }
+    write_series(report, &w);
     tt_json_object_end(&w);
 }
 

@@ -166,6 +166,11 @@ class Schedules(unittest.TestCase):
         saving = r"70.2% of the running time \(118 of 168 hours a week\).* 1025.48 EUR a month"
         self.assertRegex(self.run_ctl("plan", "-f", "-", stdin=text, code=2), saving)
         self.assertRegex(self.run_ctl("apply", "--dry-run=server", "-f", "-", stdin=text), saving)
+        status = json.loads(self.run_ctl("apply", "--dry-run=server", "-o", "json", "-f", "-",
+                                         stdin=text))["status"]["expectedSaving"]  # fmt: skip
+        self.assertEqual((status["monthlyAmount"], status["currency"]), ("1025.48", "EUR"))
+        self.assertEqual(status["objects"],
+                         [{"kind": "Deployment", "name": "web", "monthlyAmount": "1025.48"}])
 
     def test_stack_stops_and_starts_in_order(self):
         claims = [{"metadata": {"name": "data"}, "spec": {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 enum { KEY_SIZE_MAX = 512, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, NESTING_MAX = 32 };
-enum { SUMMARY_SIZE_MAX = 512, INITIAL_CAPACITY = 16 };
+enum { SUMMARY_SIZE_MAX = 512, INITIAL_CAPACITY = 16, LISTED_MAX = 50 };
 
 struct search {
     const struct tt_schedule_query *query;
@@ -181,6 +181,33 @@ int tt_schedule_find_targets(const struct tt_schedule_query *query,
     return r;
 }
 
+/* Formats what stopping `rate` for `closed_s` a week saves in a month. Returns "" for no rate. */
+static const char *format_monthly(int64_t rate, int64_t closed_s, char out[TT_MONEY_TEXT_SIZE])
+{
+    int64_t monthly = tt_money_scale(rate, closed_s * TT_HOURS_PER_MONTH, TT_WEEK_S);
+    return rate > 0 ? tt_money_format(monthly, 2, out) : "";
+}
+
+/* Builds the list of the first targets. Returns NULL if the arena is full. */
+static yyjson_mut_val *list_targets(yyjson_mut_doc *doc, const struct tt_schedule_targets *targets,
+                                    int64_t closed_s)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    for (size_t i = 0; i < targets->count && i < LISTED_MAX; i++) {
+        const struct tt_schedule_target *target = &targets->items[i];
+        char money[TT_MONEY_TEXT_SIZE];
+        bool is_unpriced = target->priced == TT_UNPRICED;
+        yyjson_mut_val *item = TT_JSON_BUILD(
+            doc, "{kind: %, name: %, monthlyAmount: %?, unpriced: %?}", TT_IN(target->kind->kind),
+            TT_IN(target->name), TT_IN(format_monthly(target->rate, closed_s, money)),
+            TT_IN(is_unpriced));
+        if (!yyjson_mut_arr_append(list, item)) {
+            return NULL;
+        }
+    }
+    return list;
+}
+
 yyjson_mut_val *tt_schedule_saving(yyjson_mut_doc *doc, const struct tt_calendar *calendar,
                                    const struct tt_schedule_targets *targets)
 {
@@ -193,20 +220,25 @@ yyjson_mut_val *tt_schedule_saving(yyjson_mut_doc *doc, const struct tt_calendar
         rate = tt_money_add(rate, targets->items[i].rate);
         unpriced += targets->items[i].priced == TT_UNPRICED;
     }
+    const char *monthly = format_monthly(rate, closed_s, money);
     tt_buf_init(&text, SUMMARY_SIZE_MAX);
     tt_buf_printf(&text, "%d.%d%%", (int)(permille / 10), (int)(permille % 10));
     size_t percent_size = text.len;
     tt_buf_printf(&text, " of the running time (%.4g of 168 hours a week) of %zu existing object%s",
                   (double)closed_s / 3600, targets->count, targets->count == 1 ? "" : "s");
     if (rate > 0) {
-        int64_t monthly = tt_money_scale(rate, closed_s * TT_HOURS_PER_MONTH, TT_WEEK_S);
-        tt_buf_printf(&text, ", %s %s a month", tt_money_format(monthly, 2, money),
-                      targets->currency);
+        tt_buf_printf(&text, ", %s %s a month", monthly, targets->currency);
     }
     if (unpriced > 0) {
         tt_buf_printf(&text, " (%zu unpriced)", unpriced);
     }
-    return TT_JSON_BUILD(doc, "{percent: %, summary: %}",
-                         TT_IN(tt_str_head(tt_buf_view(&text), percent_size)),
-                         TT_IN(tt_buf_view(&text)));
+    yyjson_mut_val *saving = TT_JSON_BUILD(
+        doc, "{percent: %, summary: %, monthlyAmount: %?, currency: %?, omittedObjects: %?}",
+        TT_IN(tt_str_head(tt_buf_view(&text), percent_size)), TT_IN(tt_buf_view(&text)),
+        TT_IN(monthly), TT_IN(rate > 0 ? targets->currency : ""),
+        TT_IN((int64_t)(targets->count > LISTED_MAX ? targets->count - LISTED_MAX : 0)));
+    bool ok = saving != NULL &&
+              (targets->count == 0 ||
+               tt_json_put(doc, saving, TT_STR("objects"), list_targets(doc, targets, closed_s)));
+    return ok ? saving : NULL;
 }

@@ -124,6 +124,9 @@ static void office_weeks_are_exact_to_the_second(void **state)
            "\"cost\":541.125000000,\"baselineCost\":1814.400000000,\"saved\":1273.275000000,"
            "\"runningSeconds\":541125,\"baselineSeconds\":1814400,\"unpricedSeconds\":0,"
            "\"savedPercent\":70.18,\"decision\":\"Schedule/office\"");
+    /* A working day has 36,075 running seconds, and a Saturday none. */
+    expect(world, SAVINGS, "\"stepSeconds\":86400,\"saved\":[50.325000000,");
+    expect(world, SAVINGS, ",50.325000000,86.400000000,86.400000000]");
     struct tt_report_query hourly = SAVINGS;
     hourly.by = TT_REPORT_BY_HOUR;
     expect(world, hourly, "\"start\":\"2027-01-22T07:00:00Z\",\"cost\":0.072000000,");
