@@ -6,6 +6,11 @@ import object from '../pages/object';
 import overview from '../pages/overview';
 import plan from '../pages/plan';
 import pods from '../pages/pods';
+import schedules from '../pages/schedules';
+import cost from '../pages/cost';
+import compliance from '../pages/compliance';
+import audit from '../pages/audit';
+import sites from '../pages/sites';
 
 export const areas: Area[] = [
   kinds,
@@ -14,4 +19,9 @@ export const areas: Area[] = [
   overview,
   plan,
   pods,
+  schedules,
+  cost,
+  compliance,
+  audit,
+  sites,
 ];
