@@ -49,14 +49,12 @@ yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admi
                : NULL;
 }
 
-void api_schedule_set_saving(struct api_request *rq, const struct tt_admission *admission,
+bool api_schedule_set_saving(struct api_request *rq, const struct tt_admission *admission,
                              const struct tt_object *object)
 {
     yyjson_mut_val *saving = api_schedule_saving(rq, admission, object);
-    if (saving != NULL &&
-        !tt_json_set(object->doc, object->root, "status.expectedSaving", saving)) {
-        return; /* the controller sets it later */
-    }
+    return saving != NULL &&
+           tt_json_set(object->doc, object->root, "status.expectedSaving", saving);
 }
 
 void api_schedule_warn_stopped(struct api_request *rq, const struct tt_item *item)

@@ -13,8 +13,9 @@
  * for other kinds. */
 yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admission *admission,
                                     const struct tt_object *object);
-/* Sets status.expectedSaving if `object` is an admitted Schedule. */
-void api_schedule_set_saving(struct api_request *rq, const struct tt_admission *admission,
+/* Sets status.expectedSaving if `object` is an admitted Schedule, and reports whether it did.
+ * Otherwise the controller sets it later. */
+bool api_schedule_set_saving(struct api_request *rq, const struct tt_admission *admission,
                              const struct tt_object *object);
 /* Adds a warning if `item` is a workload that runs fewer replicas than its spec.replicas, for which
  * `kubectl rollout status` waits. */

@@ -171,6 +171,9 @@ class Schedules(unittest.TestCase):
         self.assertEqual((status["monthlyAmount"], status["currency"]), ("1025.48", "EUR"))
         self.assertEqual(status["objects"],
                          [{"kind": "Deployment", "name": "web", "monthlyAmount": "1025.48"}])
+        self.run_ctl("apply", "-f", "-", stdin=text)
+        text = text.replace("18:00", "20:00")
+        self.assertIn("64.2%", self.run_ctl("apply", "--dry-run=server", "-f", "-", stdin=text))
 
     def test_stack_stops_and_starts_in_order(self):
         claims = [{"metadata": {"name": "data"}, "spec": {

@@ -83,11 +83,19 @@ static void choose_action(struct api_request *rq, struct api_write *op,
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_placed(rq, object);
-        api_schedule_set_saving(rq, &op->admission, object);
     }
     op->action = tt_object_deletion_complete(object) ? API_WRITE_DELETE
                  : is_same                           ? API_WRITE_NOTHING
                                                      : API_WRITE_PUT;
+}
+
+/* Encodes a changed Schedule again with its new saving, which must not count as a change. */
+static int update_saving(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                         struct tt_err *err)
+{
+    bool is_set = op->action == API_WRITE_PUT && part_of(rq) != TT_PART_STATUS &&
+                  api_schedule_set_saving(rq, &op->admission, object);
+    return is_set ? api_write_encode(rq, op, object, err) : TT_OK;
 }
 
 /* Admits the client's desired `object`. Shared by PUT and PATCH. */
@@ -121,10 +129,11 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
     if (r == TT_OK) {
         r = api_write_encode(rq, op, object, err);
     }
-    if (r == TT_OK) {
-        choose_action(rq, op, object, old);
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    choose_action(rq, op, object, old);
+    return update_saving(rq, op, object, err);
 }
 
 static int admit_update(struct api_request *rq, struct api_write *op, struct tt_err *err)
