@@ -257,7 +257,6 @@ class Pages(ConsoleTest):
         self.assertNotIn("office-hours", browser.text("main"))
         browser.click("Sites")
         link.stop()
-        self.cluster.wait_equal()
         wait_for("the site is named", lambda: "Unreachable: oslo" in browser.text(), 180, 1)
         browser.check_page("sites-unreachable")
 
@@ -334,6 +333,24 @@ class Pages(ConsoleTest):
         browser.go("/cost/budgets")
         browser.wait_text("2,000.00 EUR")
         browser.check_page("budgets")
+
+    @full
+    def test_zz_export_and_new_budget(self):
+        browser, path = self.browser, f"{self.cluster.dir}/costs.csv"
+        browser.cdp("Browser.setDownloadBehavior", behavior="allow", downloadPath=self.cluster.dir)
+        browser.go("/cost?namespace=batch")
+        browser.click("Export CSV")
+        browser.wait("the download", lambda: os.path.exists(path) and os.path.getsize(path))
+        with open(path, encoding="utf-8") as file:
+            self.assertRegex(file.read(), r"(?s)BilledCost.*reports")
+        browser.click("Budgets")
+        browser.click("New budget")
+        browser.fill("Amount for each month", "75.5")
+        browser.press(ENTER)
+        self.apply_plan()
+        browser.wait_text("75.50", "tbody")
+        browser.go("/cost")
+        browser.check_page("cost-all")
 
 
 if __name__ == "__main__":

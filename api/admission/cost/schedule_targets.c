@@ -197,10 +197,10 @@ static yyjson_mut_val *list_targets(yyjson_mut_doc *doc, const struct tt_schedul
         const struct tt_schedule_target *target = &targets->items[i];
         char money[TT_MONEY_TEXT_SIZE];
         bool is_unpriced = target->priced == TT_UNPRICED;
-        yyjson_mut_val *item = TT_JSON_BUILD(
-            doc, "{kind: %, name: %, monthlyAmount: %?, unpriced: %?}", TT_IN(target->kind->kind),
-            TT_IN(target->name), TT_IN(format_monthly(target->rate, closed_s, money)),
-            TT_IN(is_unpriced));
+        yyjson_mut_val *item =
+            TT_JSON_BUILD(doc, "{kind: %, name: %, monthlyAmount: %?, unpriced: %?}",
+                          TT_IN(target->kind->kind), TT_IN(target->name),
+                          TT_IN(format_monthly(target->rate, closed_s, money)), TT_IN(is_unpriced));
         if (!yyjson_mut_arr_append(list, item)) {
             return NULL;
         }

@@ -29,7 +29,7 @@ const worstFirst = <T extends Counts>(rows: T[]) =>
 
 function countColumns(summary: Counts): Column<Counts>[] {
   const bar = (counts: Counts) => (
-    <Meter value={open(counts)} max={open(summary)} colour={counts.fail ? 'failed' : 'warning'} />
+    <Meter value={open(counts)} max={open(summary)} colour={counts.fail ? 'failed' : 'chart-3'} />
   );
   return [
     { header: 'Share', cell: bar, width: '24%' },

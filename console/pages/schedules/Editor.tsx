@@ -97,7 +97,7 @@ export function Editor({ namespace, spec, onChange, preview, actions }: EditorPr
             {error ? <Problems error={error} /> : saving && <Figures saving={saving} />}
             {isPending && !error && !saving && <Loading what="the saving" />}
           </div>
-          <p className="muted small">In an ordinary week, without holidays and start times.</p>
+          <p className="muted small">Without holidays and start times.</p>
           <div className="row wrap">{actions}</div>
         </Section>
         {saving && <Affected saving={saving} namespace={namespace} />}
