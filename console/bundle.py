@@ -4,7 +4,8 @@
 Usage: bundle.py ESBUILD DIRECTORY OUTPUT.c
 
 main.tsx becomes /index.html, and each NAME.frame.ts becomes /assets/NAME.html, a document for an
-iframe. DIRECTORY receives the uncompressed files and sizes.json. The output is reproducible.
+iframe. DIRECTORY receives the uncompressed files, sizes.json and licences.txt. The output is
+reproducible.
 """
 import glob
 import gzip
@@ -44,6 +45,11 @@ def read(path):
         return handle.read()
 
 
+def write(path, text):
+    with open(path, "w", encoding="utf-8") as handle:
+        handle.write(text)
+
+
 def compress(data):
     return gzip.compress(data, 9, mtime=0)
 
@@ -53,8 +59,7 @@ class Bundle:
 
     def __init__(self, esbuild, entry, directory):
         report, config = f"{directory}/meta.json", f"{directory}/tsconfig.json"
-        with open(config, "w", encoding="utf-8") as handle:
-            handle.write("{}")  # the paths of console/tsconfig.json lead to type declarations
+        write(config, "{}")  # the paths of console/tsconfig.json lead to type declarations
         done = subprocess.run(
             [esbuild, entry, "--bundle", "--minify", "--splitting", "--format=esm",
              "--target=es2022", "--jsx=automatic", f"--tsconfig={config}", "--charset=utf8",
@@ -121,9 +126,10 @@ def collect(esbuild, directory):
         frame, name = Bundle(esbuild, entry, directory), os.path.basename(entry).split(".")[0]
         files.update({**frame.files, f"/assets/{name}.html": frame.document(name.capitalize())})
         inputs += frame.inputs
-    head = []
+    head, notices = [], licences(inputs)
+    write(f"{directory}/licences.txt", notices.decode())
     for relation, name, data in (("icon", "icon.svg", read(f"{SOURCE}/icon.svg")),
-                                 ("license", "licences.txt", licences(inputs))):  # fmt: skip
+                                 ("license", "licences.txt", notices)):  # fmt: skip
         files[hashed(name, data)] = data
         head.append(f'<link rel="{relation}" href="{hashed(name, data)}">')
     files["/index.html"] = main.document("tutti", head)
@@ -164,9 +170,8 @@ def main():
     sizes = {"firstLoad": sum(len(stored[path]) for path in first),
              "total": sum(map(len, stored.values()))}  # fmt: skip
     check_budgets(sizes)
-    for path, text in ((f"{directory}/sizes.json", json.dumps(sizes)), (output, c_source(stored))):
-        with open(path, "w", encoding="utf-8") as handle:
-            handle.write(text)
+    write(f"{directory}/sizes.json", json.dumps(sizes))
+    write(output, c_source(stored))
 
 
 if __name__ == "__main__":

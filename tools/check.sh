@@ -34,6 +34,7 @@ check_files() {
         LINT_FILES=$(printf '%s\n' "${sources[@]}")
         checks+=(cppcheck tidy)
     fi
+    [[ " $*" != *" console/"* ]] || checks+=(types)
     [[ " $*" != *" ansible/"* ]] || checks+=(ansible)
     [[ " $*" != *" tests/lint/"* ]] || checks+=(selftest)
     for check in "${checks[@]}"; do

@@ -139,6 +139,8 @@ release_tree() {
     mkdir "$tree"
     release_programs "$1/$(build_dir "$(release_preset "$3")")" "$tree" "$3" || return 1
     release_files "$tree"
+    install -m 0644 "$1/build/console/licences.txt" "$tree/usr/share/doc/tutti/libraries/console" ||
+        return 1
     python3 tools/reference.py "$1/build" "$tree/usr/share" "$(release_version)" \
         "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" || return 1
     gzip -9 -n -r "$tree/usr/share/man"

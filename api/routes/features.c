@@ -10,6 +10,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_doctor_feature,
     &api_get_feature,
     &api_list_feature,
+    &api_search_feature,
     &api_watch_feature,
     &api_stream_feature,
     &api_create_feature,

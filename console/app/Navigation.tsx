@@ -3,6 +3,7 @@ import { Icon, Logo } from '../ui';
 import { Account } from './Account';
 import type { NavEntry } from './area';
 import { areas } from './areas';
+import { Boundary } from './Boundary';
 import { Link, usePath } from './router';
 import type { Overlay } from './Shell';
 
@@ -31,7 +32,7 @@ function Entry({ entry, isCurrent, path }: { entry: NavEntry; isCurrent: boolean
     <>
       <Link className="nav-entry" to={entry.to} aria-current={isCurrent || undefined}>
         <Icon name={entry.icon} /><span className="grow">{entry.label}</span>
-        {entry.badge && <Suspense><entry.badge /></Suspense>}
+        {entry.badge && <Boundary><Suspense><entry.badge /></Suspense></Boundary>}
       </Link>
       {isCurrent && entry.children && (
         <div className="nav-children">

@@ -1,31 +1,31 @@
 // Renders the route that matches the URL, and contains the failures of its page.
-import { Component, ReactNode, Suspense } from 'react';
+import { ReactNode, Suspense, useEffect, useRef } from 'react';
+import { useConnection } from '../api';
 import { Card, Empty, ErrorView, LinkButton, Loading, Page } from '../ui';
 import { areas } from './areas';
+import { Boundary } from './Boundary';
+import { useOutage } from './Connection';
 import { matchPath, usePath, useQuery } from './router';
 
-interface BoundaryProps {
-  path: string;
-  children: ReactNode;
-}
-
-/** Catches an exception of a page, or a chunk that no longer exists after an upgrade. */
-class Boundary extends Component<BoundaryProps, { error?: Error }> {
-  state: { error?: Error } = {};
-
-  static getDerivedStateFromError(error: Error) {
-    return { error };
-  }
-
-  componentDidUpdate(previous: BoundaryProps) {
-    if (this.state.error && previous.path !== this.props.path) this.setState({ error: undefined });
-  }
-
-  render() {
-    const { error } = this.state;
-    if (!error) return this.props.children;
-    return <Page title="Error"><Card><ErrorView error={error} what="this page" /></Card></Page>;
-  }
+/** Explains a page that failed. A browser does not retry a script that it could not load, so the
+ * console reloads itself at the end of an outage. Edits in progress survive that. */
+function Failure({ error }: { error: Error }) {
+  const outage = useOutage();
+  const hadOutage = useRef(false);
+  hadOutage.current ||= !!outage;
+  const isLive = useConnection().data.state === 'live';
+  useEffect(() => {
+    if (isLive && hadOutage.current) location.reload();
+  }, [isLive]);
+  return (
+    <Page title="Page unavailable">
+      <Card>
+        {outage
+          ? <Empty icon="clock" title="This page opens when the connection returns" />
+          : <ErrorView error={error} what="this page" />}
+      </Card>
+    </Page>
+  );
 }
 
 function NotFound() {
@@ -56,7 +56,7 @@ export function Outlet() {
   const path = usePath();
   const [site] = useQuery('site');
   return (
-    <Boundary path={path}>
+    <Boundary resetKey={path} fallback={(error) => <Failure error={error} />}>
       <Suspense fallback={<div className="page"><Loading /></div>}>{pageAt(path, site)}</Suspense>
     </Boundary>
   );

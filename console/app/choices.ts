@@ -1,13 +1,15 @@
 // Finds what the search dialog offers for a text.
-import { useKinds } from '../api';
+import { useEffect, useState } from 'react';
+import { useGet, useKinds, withQuery } from '../api';
 import { IconName, kindIcon } from '../ui';
 import { areas } from './areas';
 import { navEntries } from './Navigation';
-import { listUrl, navigate } from './router';
+import { listUrl, navigate, objectUrl } from './router';
 import type { Overlay } from './Shell';
 import { setTheme } from './theme';
 
-const SHOWN_MAX = 40;
+const SHOWN_MAX = 20;
+const TYPING_PAUSE_MS = 80;
 
 export interface Choice {
   label: string;
@@ -43,10 +45,40 @@ function distance(choice: Choice, text: string): number {
   return text.split(/[\s/]+/).every((word) => names.join(' ').includes(word)) ? 2 : 3;
 }
 
+interface Found {
+  items: { apiVersion: string; kind: string; resource: string; namespace?: string; name: string }[];
+  truncated: boolean;
+}
+
+function objectChoice({ apiVersion, kind, resource, namespace, name }: Found['items'][0]): Choice {
+  const [version, group = ''] = apiVersion.split('/').reverse();
+  return {
+    label: name, detail: namespace ? `${kind} · ${namespace}` : kind, icon: kindIcon(kind),
+    run: () => navigate(objectUrl({ group, version, plural: resource, namespace, name })),
+  };
+}
+
+/** Asks the server for the objects whose names match, once the user pauses. */
+function useObjects(text: string) {
+  const [q, setQ] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setQ(text), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [text]);
+  const { data, error, isLoading } =
+    useGet<Found>(/[^\s/]/.test(q) ? withQuery('/tutti/v1/search', { q }) : null);
+  const isCurrent = q === text && !isLoading;
+  let note = isCurrent ? '' : 'Searching…';
+  if (error) note = `Cannot search for objects: ${error.message}`;
+  if (data?.truncated) note = 'Not all objects were searched. Filter the list of a kind instead.';
+  return { objects: (isCurrent && data?.items.map(objectChoice)) || [], note };
+}
+
 export function useChoices(input: string, open: (overlay: Overlay) => void) {
   const text = input.trim().toLowerCase();
   const kinds = (useKinds().data ?? []).filter((kind) => text && kind.verbs.includes('list'));
-  const choices = [
+  const { objects, note } = useObjects(text);
+  const local = [
     ...fixedChoices(open),
     ...kinds.map((kind): Choice => ({
       label: kind.kind, detail: `Kind · ${kind.group || 'core'}`, icon: kindIcon(kind.kind),
@@ -54,6 +86,8 @@ export function useChoices(input: string, open: (overlay: Overlay) => void) {
     })),
   ].filter((choice) => distance(choice, text) < 3)
     .sort((a, b) => distance(a, text) - distance(b, text)).slice(0, SHOWN_MAX);
-  const note = choices.length ? '↑ ↓ to move, Enter to open, Esc to close' : 'Nothing matches.';
-  return { choices, note };
+  // Objects arrive later, so they come last, where they do not move the highlighted choice.
+  const choices = [...local, ...objects];
+  const hint = choices.length ? '↑ ↓ to move, Enter to open, Esc to close' : 'Nothing matches.';
+  return { choices, note: note || hint };
 }

@@ -25,6 +25,7 @@ struct fixed_row {
 };
 static const struct fixed_row fixed_rows[] = {
     {"/version", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/search", TT_HTTP_GET, "nrAsa"},
     {"/healthz", TT_HTTP_GET, "-nrAsa"},
     {"/livez", TT_HTTP_GET, "-nrAsa"},
     {"/readyz", TT_HTTP_GET, "-nrAsa"},
