@@ -63,29 +63,13 @@ static bool is_kind(const struct tt_kind *kind, const char *group, const char *n
 
 /* ---- visiting ---- */
 
-static bool is_assignee(const struct tt_summary_query *query, yyjson_val *assignees)
-{
-    bool is_found = yyjson_arr_size(assignees) == 0;
-    yyjson_val *assignee;
-    size_t i, n;
-    yyjson_arr_foreach(assignees, i, n, assignee)
-    {
-        is_found = is_found || tt_str_eq(tt_json_str_of(assignee), query->user);
-        for (size_t g = 0; g < query->group_count; g++) {
-            is_found = is_found || tt_str_eq(tt_json_str_of(assignee), query->groups[g]);
-        }
-    }
-    return is_found;
-}
-
 static void add_indicators(struct summary *summary, yyjson_val *object, enum tt_view_state state)
 {
     const struct tt_kind *kind = summary->tally->kind;
     summary->drifted += tt_json_get(object, "status.drift") != NULL;
     if (is_kind(kind, WORKFLOW, "Approval") && state == TT_VIEW_WAITING) {
         summary->approvals++;
-        summary->own_approvals +=
-            is_assignee(summary->query, tt_json_get(object, "spec.assignees"));
+        summary->own_approvals += summary->query->may_decide(summary->query->ctx, object);
     } else if (is_kind(kind, "infra.tutti.dev", "Stack")) {
         summary->failed_changes += tt_json_get_i64(object, "status.failedGeneration", -1) ==
                                    tt_json_get_i64(object, "metadata.generation", 0);

@@ -14,9 +14,9 @@ struct tt_summary_query {
     struct tt_str ns;                /* "": all of `namespaces`, and cluster-scoped objects */
     const struct tt_str *namespaces; /* those that the caller may use */
     size_t namespace_count;
-    struct tt_str user; /* the caller, for the assignees of Approvals */
-    const struct tt_str *groups;
-    size_t group_count;
+    /* Reports whether the caller may decide the Approval. */
+    bool (*may_decide)(void *ctx, yyjson_val *approval);
+    void *ctx;
 };
 /* Appends the document. */
 void tt_summary_write(const struct tt_view_reader *reader, const struct tt_summary_query *query,

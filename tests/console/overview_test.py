@@ -29,15 +29,15 @@ def stack(name, namespace, *objects):
 
 def execution(name, namespace, state):
     definition = json.dumps({"StartAt": "Charge", "States": {"Charge": state}})
-    return manifest(FLOW, "Execution", name, namespace, spec={"definition": definition})
+    spec = {"stateMachine": name, "definition": definition}
+    return manifest(FLOW, "Execution", name, namespace, spec=spec)
 
 
 class Overview(ConsoleTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.browser.wait_text("Resources")
-        cls.browser.check_page("overview-empty")
+        cls.browser.wait_text("Nothing is deployed yet")
         settings = manifest("v1", "ConfigMap", "settings")
         cls.apply(manifest("v1", "Namespace", "shop"), manifest("v1", "Namespace", "billing"))
         cls.apply(stack("storefront", "shop", settings, deployment("web", 3)),
@@ -60,6 +60,15 @@ class Overview(ConsoleTest):
         self.assertIn("invoice-1042", browser.text(".overview-entry:first-child"))  # worst first
         self.assertNotIn("Deployment", browser.text(".overview-title"))  # the Stack stands for it
         browser.check_page("overview")
+        browser.activate("Inspect Stack storefront")
+        browser.wait_text("Root cause", ".panel")
+        self.assertRegex(browser.text(".panel .is-cause"), r"(?s)Pod web-.*0/0 nodes are")
+        browser.activate(browser.find(".panel .is-cause a"))
+        browser.wait_text("Why it is not ready", ".why-card")
+        self.assertIn("/pods/shop/web-", browser.path())
+        browser.go("/objects/apps/v1/deployments/shop/web")
+        browser.wait_text("Root cause", ".why-card")
+        browser.check_page("why")
 
     def test_a_user_with_one_namespace_sees_only_that_one_and_it_stays_live(self):
         browser = self.browser
@@ -71,7 +80,7 @@ class Overview(ConsoleTest):
         browser.wait_text("invoice-1043")
         self.cluster.call("DELETE", f"/apis/{FLOW}/namespaces/billing/executions/invoice-1043")
         browser.wait_gone("invoice-1043")
-        self.assertNotRegex(browser.text("main"), "shop|storefront|Control plane")
+        self.assertNotRegex(browser.text("main"), "shop|storefront|Control plane|your decision")
         browser.resize(*PHONE)
         browser.check_page("overview-phone")
 

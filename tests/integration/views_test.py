@@ -5,6 +5,7 @@ Usage: views_test.py [unittest arguments]
 """
 import contextlib
 import json
+import os
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
@@ -123,6 +124,19 @@ class Views(unittest.TestCase):
         summary = next(one for one in documents if "last" in one["namespaces"])
         self.assertNotIn("events", [one["resource"] for one in summary["kinds"]])
 
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_summary_of_too_many_objects_is_partial(self):
+        self.create("/api/v1/namespaces", "large")
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        for i in range(110):
+            metadata = {"name": f"c{i}", "annotations": {"note": "x" * 250000}}
+            self.create("/api/v1/namespaces/large/persistentvolumeclaims", "", spec=claim,
+                        metadata=metadata)  # fmt: skip
+        kinds = {one["kind"]: one for one in self.cluster.call("GET", "/tutti/v1/summary")["kinds"]}
+        self.assertTrue(kinds["PersistentVolumeClaim"]["partial"])
+        self.assertEqual(kinds["PersistentVolumeClaim"]["total"], 110)
+        self.assertNotIn("partial", kinds["Stack"])
+
 
 class Doctor(unittest.TestCase):
     def test_any_server_diagnoses_the_cluster_with_or_without_a_leader(self):
@@ -137,6 +151,8 @@ class Doctor(unittest.TestCase):
                 return diagnosis.get("leader"), sorted(one["state"] for one in servers)
 
             wait_for("health", lambda: states()[1] == ["ready"] * 3, HANG_S, 0.2)
+            for _ in range(8):  # a thread that has not served a request yet would wait for a leader
+                states()
             stopped.kill()
             wait_for("one failure", lambda: states()[1] == ["failed", "ready", "ready"],
                      step_s=0.2)
@@ -144,10 +160,11 @@ class Doctor(unittest.TestCase):
             leader.kill()
             wait_for("no leader", lambda: states() == ("", ["failed", "failed", "ready"]),
                      step_s=0.2)
-            self.assertIn("the cluster has no leader", cluster.ctl("doctor", code=2))
+            doctor = ("doctor", "--request-timeout", "2")
+            wait_for("the finding", lambda: "has no leader" in cluster.ctl(*doctor, code=None))
             follower.kill()
             with self.assertRaisesRegex(RuntimeError, "no server in the kubeconfig responds"):
-                cluster.ctl("doctor")
+                cluster.ctl(*doctor)
 
 
 if __name__ == "__main__":

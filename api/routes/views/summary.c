@@ -71,11 +71,31 @@ static int find_namespaces(struct api_view_context *view, struct tt_summary_quer
     return r;
 }
 
+static bool may_decide(void *ctx, yyjson_val *approval)
+{
+    struct api_view_context *view = ctx;
+    const struct tt_subject *subject = &view->rq->subject;
+    const struct tt_auth_request request = {.verb = TT_VERB_PATCH,
+                                            .group = TT_STR("workflow.tutti.dev"),
+                                            .resource = TT_STR("approvals"),
+                                            .subresource = TT_STR("status"),
+                                            .ns = tt_json_get_str(approval, "metadata.namespace"),
+                                            .name = tt_json_get_str(approval, "metadata.name")};
+    yyjson_val *assignees = tt_json_get(approval, "spec.assignees"), *assignee;
+    bool is_assignee = yyjson_arr_size(assignees) == 0;
+    size_t i, n;
+    yyjson_arr_foreach(assignees, i, n, assignee)
+    {
+        struct tt_str name = tt_json_str_of(assignee);
+        is_assignee =
+            is_assignee || tt_str_eq(name, subject->user) || tt_subject_in_group(subject, name);
+    }
+    return is_assignee && api_view_authorize(view, &request, NULL) == TT_OK;
+}
+
 static int render_summary(struct api_view_context *view, struct tt_buf *out, struct tt_err *err)
 {
-    const struct tt_subject *subject = &view->rq->subject;
-    struct tt_summary_query query = {
-        .user = subject->user, .groups = subject->groups, .group_count = subject->group_count};
+    struct tt_summary_query query = {.may_decide = may_decide, .ctx = view};
     view->work_max = SUMMARY_WORK_MAX;
     int r = read_name(view, "namespace", &query.ns, err);
     if (r != TT_OK) {

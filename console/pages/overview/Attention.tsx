@@ -32,6 +32,10 @@ function Entry({ state, title, since, action, children }: EntryProps) {
   );
 }
 
+function capitalize(text: string): string {
+  return text.replace(/^(has|is|was) /, (verb) => verb[0].toUpperCase() + verb.slice(1));
+}
+
 function Name({ id }: { id: ViewId }) {
   return <><strong>{id.kind} {id.name}</strong>{id.namespace && <Tag>{id.namespace}</Tag>}</>;
 }
@@ -55,7 +59,7 @@ function ProblemEntry({ problem, isExplained }: { problem: Problem; isExplained:
       {chain.length > 1 && (
         <><ObjectLink id={cause} />{cause.more > 0 && ` and ${cause.more} more`}: </>
       )}
-      {cause?.message ?? problem.message}
+      {chain.length > 1 ? cause.message : capitalize(cause?.message ?? problem.message)}
     </Entry>
   );
 }

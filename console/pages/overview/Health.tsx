@@ -48,7 +48,8 @@ function Row({ tally, namespace }: { tally: Tally; namespace: string }) {
 export function Kinds({ kinds, namespace }: { kinds: Tally[]; namespace: string }) {
   const rank = ({ resource = '' }: Tally) => (MAIN.indexOf(resource) + 1) || MAIN.length + 1;
   const shown = kinds
-    .filter((one) => MAIN.includes(one.resource!) || one.states.failed + one.states.warning > 0)
+    .filter((one) => MAIN.includes(one.resource!) || one.partial ||
+      one.states.failed + one.states.warning > 0)
     .sort((a, b) => rank(a) - rank(b));
   return (
     <Card flush title="Resources" actions={<Link to="/objects">All kinds</Link>}>

@@ -38,11 +38,12 @@ export function Indicators({ summary, namespace }: { summary: Summary; namespace
           state={stacks.states.progressing > 0 ? 'progressing' : 'ready'}
           hint={`${plural(stacks.states.progressing, 'change')} in progress`} />
         <Stat label="Failed changes" value={formatNumber(failedChanges)}
-          state={failedChanges > 0 ? 'failed' : 'ready'} hint="Latest change of each Stack" />
+          state={failedChanges > 0 ? 'failed' : 'ready'}
+          hint={failedChanges > 0 ? 'Fix or roll back the Stack' : 'No change has failed'} />
       </>}
       {(stacks || drifted > 0) && (
         <Stat label="Drift" value={formatNumber(drifted)} state={drifted > 0 ? 'warning' : 'ready'}
-          hint="External resources changed" />
+          hint={drifted > 0 ? 'Changed outside of tutti' : 'No external changes'} />
       )}
       <Saved namespace={namespace} />
     </div>

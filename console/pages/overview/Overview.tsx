@@ -10,7 +10,7 @@ import './overview.css';
 
 const DOCTOR_REFRESH_MS = 10000;
 const STATE_LABELS: Record<string, string> = {
-  ready: 'Healthy', waiting: 'Waiting for you', warning: 'Degraded', failed: 'Failing',
+  ready: 'Healthy', waiting: 'Waiting for you', warning: 'Warnings', failed: 'Failures',
 };
 
 function Namespaces({ all }: { all: string[] }) {
@@ -24,6 +24,10 @@ function Namespaces({ all }: { all: string[] }) {
   );
 }
 
+function isPartial(summary: Summary): boolean {
+  return summary.kinds.some((one) => one.partial);
+}
+
 function sentenceOf(count: number, summary: Summary, namespace: string): string {
   const { namespaces } = summary;
   const only = namespace || (namespaces.length === 1 && namespaces[0]);
@@ -31,8 +35,9 @@ function sentenceOf(count: number, summary: Summary, namespace: string): string 
     return 'You have no access to any namespace. Ask an administrator for a role.';
   }
   const scope = only ? `the namespace ${only}` : plural(namespaces.length, 'namespace');
-  return count === 0 ? `Nothing needs attention in ${scope}.`
-    : `${plural(count, 'item needs', 'items need')} attention in ${scope}.`;
+  const subject = count === 0 ? 'Nothing needs' : plural(count, 'item needs', 'items need');
+  const gap = isPartial(summary) ? ' Some objects were not checked: select a namespace.' : '';
+  return `${subject} attention in ${scope}.${gap}`;
 }
 
 export default function Overview() {
@@ -47,9 +52,11 @@ export default function Overview() {
   const diagnosis = doctor.error ? undefined : doctor.data;
   const hasControlPlane = !!diagnosis || (!!doctor.error && doctor.error.code !== 403);
   const attention = summary && attentionOf({ summary, diagnosis, drift });
+  const isUnknown = summary && (isPartial(summary) || summary.namespaces.length === 0);
+  const state = isUnknown && attention?.state === 'ready' ? undefined : attention?.state;
   const where = scope ? `-n ${shellQuote(scope)}` : '-A';
   return (
-    <Page title="Overview" state={attention?.state} stateLabel={STATE_LABELS[attention?.state ?? '']}
+    <Page title="Overview" state={state} stateLabel={state && STATE_LABELS[state]}
       summary={attention && sentenceOf(attention.count, summary, namespace)}
       actions={summary && <Namespaces all={summary.namespaces} />}
       command={hasControlPlane ? 'tuttictl doctor' : `tuttictl get stacks,deployments ${where}`}>
