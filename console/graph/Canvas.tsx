@@ -72,7 +72,7 @@ export function Canvas(props: CanvasProps) {
   const candidates = [focused, selected, noted[0]?.id, ...layout.boxes.keys()];
   const tabStop = candidates.find((id) => id !== undefined && byId.has(id));
   const isSelectionShown = byId.has(selected ?? '');
-  useEffect(() => reveal(viewport, tabStop), [viewport.isMeasured, layout]);
+  useEffect(() => reveal(viewport, tabStop), [viewport.isMeasured, drawing.collapsed.size]);
   useEffect(() => reveal(viewport, selected), [selected, isSelectionShown]);
   return (
     <div

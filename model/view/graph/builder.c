@@ -8,6 +8,8 @@ enum {
     OWNERS_MAX = 100000,
     STEPS_MAX = 500000,
     KEY_SIZE_MAX = 2048,
+    /* Up to this many nodes, searching a collection for each owner is cheaper than parsing it. */
+    SEARCH_NODES_MAX = 8,
 };
 
 void graph_builder_init(struct graph_builder *builder, const struct tt_view_graph_source *source)
@@ -78,7 +80,7 @@ static void write_list_key(struct tt_buf *key, const struct tt_view_list *list, 
 {
     tt_buf_reset(key);
     tt_buf_printf(key, "%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(list->plural), TT_STR_ARG(list->ns),
-                  TT_STR_ARG(list->fields), TT_STR_ARG(uid));
+                  TT_STR_ARG(list->mentions), TT_STR_ARG(uid));
 }
 
 /* Indexes the objects of a list by their owners. */
@@ -136,10 +138,13 @@ const struct graph_dependent *graph_dependents(struct graph_builder *builder,
                                                const struct tt_view_list *list, struct tt_str uid)
 {
     TT_AUTO_BUF struct tt_buf key;
+    struct tt_view_list narrowed = *list;
+    narrowed.mentions = tt_map_count(builder->nodes) <= SEARCH_NODES_MAX ? uid : TT_STR("");
     tt_buf_init(&key, KEY_SIZE_MAX);
-    write_list_key(&key, list, uid);
-    return graph_list(builder, list) != NULL ? tt_map_get(builder->dependents, tt_buf_view(&key))
-                                             : NULL;
+    write_list_key(&key, &narrowed, uid);
+    return graph_list(builder, &narrowed) != NULL
+               ? tt_map_get(builder->dependents, tt_buf_view(&key))
+               : NULL;
 }
 
 static struct tt_str group_of(struct tt_str api_version)

@@ -3,6 +3,7 @@
 #include "model/kinds/site/placed.h"
 #include "model/object/selector.h"
 #include "model/object/strategy.h"
+#include "model/stack/evaluate.h"
 #include "model/stack/inventory.h"
 #include "model/view/graph/builder.h"
 
@@ -11,7 +12,7 @@
 #define WORKFLOW "workflow.tutti.dev/v1"
 #define COUNT(a) (sizeof(a) / sizeof(a)[0])
 
-enum { OWNER_DEPTH_MAX = 16 };
+enum { OWNER_DEPTH_MAX = 16, SELECTOR_STEP_SIZE = 64 };
 
 /* A kind and a collection that its objects own or select. */
 struct collection {
@@ -131,9 +132,10 @@ static void add_selected(struct graph_builder *builder, struct graph_node *node,
     const struct tt_label_selector *selector = is_map ? NULL : parse_selector(builder, wanted);
     yyjson_val *items = wanted != NULL ? graph_list(builder, &list) : NULL;
     enum graph_role role = node->role == GRAPH_ROOT ? GRAPH_OWNED : GRAPH_RELATED;
-    size_t i, n;
+    size_t i, n, weight = wanted != NULL ? tt_value_size(wanted) / SELECTOR_STEP_SIZE : 0;
     yyjson_arr_foreach(items, i, n, item)
     {
+        builder->steps += weight;
         if (!graph_step(builder)) {
             return;
         }
@@ -183,14 +185,13 @@ static bool is_placed_by(struct graph_builder *builder, yyjson_val *placement, y
     yyjson_val *kinds = tt_json_get(placement, "spec.kinds"), *kind;
     bool is_listed = yyjson_arr_size(kinds) == 0;
     size_t i, n;
+    builder->steps += tt_value_size(yyjson_obj_get(placement, "spec")) / SELECTOR_STEP_SIZE;
     yyjson_arr_foreach(kinds, i, n, kind)
     {
         is_listed = is_listed || yyjson_equals(kind, yyjson_obj_get(object, "kind"));
     }
     const struct tt_label_selector *selector =
-        is_listed && graph_step(builder)
-            ? parse_selector(builder, tt_json_get(placement, "spec.selector"))
-            : NULL;
+        is_listed ? parse_selector(builder, tt_json_get(placement, "spec.selector")) : NULL;
     return selector != NULL &&
            tt_label_selector_imatch(selector, tt_json_get(object, "metadata.labels"));
 }
@@ -232,6 +233,9 @@ static void add_placements(struct graph_builder *builder, struct graph_node *nod
     size_t i, n;
     yyjson_arr_foreach(placements, i, n, placement)
     {
+        if (!graph_step(builder)) {
+            return;
+        }
         if (is_placed_by(builder, placement, node->object)) {
             graph_link(builder, add_object(builder, placement, GRAPH_RELATED), GRAPH_SELECTS, node);
             is_placed = true;
@@ -251,7 +255,7 @@ static void add_workloads(struct graph_builder *builder, struct graph_node *node
         size_t i, n;
         yyjson_arr_foreach(items, i, n, item)
         {
-            if (is_placed_by(builder, node->object, item)) {
+            if (graph_step(builder) && is_placed_by(builder, node->object, item)) {
                 add_object(builder, item, GRAPH_RESOURCE);
             }
         }
