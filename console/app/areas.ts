@@ -1,5 +1,6 @@
 // Registers the areas of the console: one import and one entry for each folder of pages/.
 import type { Area } from './area';
+import graph from '../pages/graph';
 import kinds from '../pages/kinds';
 import list from '../pages/list';
 import object from '../pages/object';
@@ -13,6 +14,7 @@ import audit from '../pages/audit';
 import sites from '../pages/sites';
 
 export const areas: Area[] = [
+  graph,
   kinds,
   list,
   object,
