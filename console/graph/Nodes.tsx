@@ -15,6 +15,12 @@ interface NodeProps extends GraphNode {
 
 const styleOf = ({ x, y, width, height }: Box) => ({ left: x, top: y, width, height });
 
+/** Shortens a long generated name in the middle, because only its end tells it from others. */
+function keepSuffix(label: string) {
+  const [, stem, suffix] = /^(.{12,})(-\w{1,5}|\[\w{1,4}\])$/.exec(label) ?? [];
+  return stem ? <><span className="graph-stem">{stem}</span>{suffix}</> : label;
+}
+
 export const Node = memo(function Node(props: NodeProps) {
   const { id, label, detail, state, shape } = props;
   const isSummary = isCluster(id);
@@ -38,7 +44,7 @@ export const Node = memo(function Node(props: NodeProps) {
       >
         <IconTile name={(props.icon ?? 'box') as IconName} />
         <span className="graph-text">
-          <b>{label}</b> <span>{detail}</span>
+          <b>{isExpanded ? label : keepSuffix(label)}</b> <span>{detail}</span>
         </span>
         {state && <StateIcon state={state} isDecorative />}
         <span className="sr-only">

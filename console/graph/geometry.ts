@@ -47,7 +47,7 @@ export function placeNotes(layout: Layout, ids: string[], margin: number) {
   for (const id of ids) {
     const box = layout.boxes.get(id)!;
     const beside = { y: box.y - 10, width: NOTE_WIDTH, height: NODE_HEIGHT + 20 };
-    const below = { y: box.y + box.height + 6, width: box.width, height: 42 };
+    const below = { y: box.y + box.height + 5, width: box.width, height: 40 };
     const candidates: NotePlace[] = [
       { ...beside, side: 'right', x: box.x + box.width + NOTE_GAP },
       { ...beside, side: 'left', x: box.x - NOTE_WIDTH - NOTE_GAP },

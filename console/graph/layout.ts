@@ -3,7 +3,7 @@
 import { Connection, layOutLevel, Level, Route } from './level';
 import { append, Box, Graph, GraphEdge, Point } from './types';
 
-export const NODE_WIDTH = 180;
+export const NODE_WIDTH = 188;
 export const NODE_HEIGHT = 52;
 export const FRAME_HEADER = 40;
 const FRAME_PADDING = 16;

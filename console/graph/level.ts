@@ -30,7 +30,7 @@ export interface Level {
   routes: Map<string, Route>;
 }
 
-const ROW_GAP = 54;
+const ROW_GAP = 46;
 const GRID_GAP = 16;
 const LABEL_HEIGHT = 22;
 const PORT_GAP = 18;
@@ -110,7 +110,7 @@ function layOutRanks(members: Member[], connections: Connection[]): Level {
     from === to ? [] : addChain(rows, [cells.get(from)!, cells.get(to)!], labelWidth),
   );
   const width = positionRows(orderRows(rows));
-  const bands = stackRows(rows, stride === 2 ? ROW_GAP / 2.5 : ROW_GAP);
+  const bands = stackRows(rows, stride === 2 ? ROW_GAP / 2 : ROW_GAP);
   const last = bands[bands.length - 1] ?? { y: 0, height: 0 };
   const level: Level = { width, height: last.y + last.height, boxes: new Map(), routes: new Map() };
   for (const [id, { x, row, width, height }] of cells) {

@@ -3,7 +3,7 @@ import { PointerEvent, useEffect, useLayoutEffect, useRef, useState } from 'reac
 import { Layout } from './layout';
 import { Point } from './types';
 
-export const PADDING = 28;
+export const PADDING = 24;
 /** The initial zoom is never smaller, so that text stays readable. */
 const READABLE_ZOOM = 0.72;
 const ZOOM_MIN = 0.1;

@@ -28,6 +28,10 @@ class Stack(ConsoleTest):
     def node(self, label):
         return self.browser.wait_js(NODE, label)
 
+    def apply_button(self):
+        return self.browser.wait_js("return [...document.querySelectorAll('main button')]"
+                                    ".find((e) => /^Apply/.test(e.innerText) && !e.ariaDisabled)")
+
     def focused(self):
         return self.browser.js("return document.activeElement.querySelector('b').textContent")
 
@@ -77,6 +81,7 @@ class Stack(ConsoleTest):
         self.assertEqual(browser.js(BOXES), before)
         self.assertEqual(browser.count("[data-injected], img[src=x]"), 0)
 
+    @full
     def test_suspend_resume_and_roll_back(self):
         browser = self.browser
         for value in "12":
@@ -85,12 +90,13 @@ class Stack(ConsoleTest):
         browser.go(f"{PAGE}/steps/resources")
         browser.wait_text("steps-value", "table")
         browser.click("Suspend")
+        browser.wait_text("Resume", ".page-header")
         browser.click("Resume")
-        browser.click("Apply")
+        browser.click(self.apply_button())
         browser.click("Roll back")
         browser.wait_text("--to-revision 1", "dialog")
         browser.click("Review the plan")
-        browser.click("Apply")
+        browser.click(self.apply_button())
         path = "/api/v1/namespaces/default/configmaps/steps-value"
         wait_for("the rollback", lambda: self.cluster.call("GET", path)["data"]["n"] == "1")
 
@@ -98,7 +104,7 @@ class Stack(ConsoleTest):
         browser = self.browser
         create_stuck(self.cluster, large("big", 1000))
         browser.go(f"{PAGE}/big")
-        browser.wait_text("498 × zone", ".graph-node")
+        browser.wait_text("498 × big-z", ".graph-node")
         browser.wait_text("node", ".graph-note")
         self.assertLess(browser.count(".graph-node"), 10)
         self.assertGreater(browser.js(SCALE), 0.7)
@@ -111,13 +117,30 @@ class Stack(ConsoleTest):
                         "return e.contains(document.elementFromPoint(r.x + 20, r.y + 20))")
 
     def test_reader_of_one_namespace_sees_the_graph_but_cannot_act(self):
-        self.add_user("reader", "view", "default")
+        rule = {"apiGroups": ["infra.tutti.dev", "apps", ""], "verbs": ["get", "list", "watch"],
+                "resources": ["stacks", "deployments", "replicasets", "pods"]}  # fmt: skip
+        self.apply({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
+                    "metadata": {"name": "stack-reader"}, "rules": [rule]})  # fmt: skip
+        self.add_user("reader", "stack-reader", "default")
         self.sign_in("reader")
         self.browser.go(f"{PAGE}/shop/graph?layers=all")
         self.browser.wait_text("node", ".graph-note")
-        self.browser.wait_text("permission to read secrets")
+        self.browser.wait_text("secrets", ".stack-graph-hidden")
         self.browser.wait_js("return /permission to patch/.test(arguments[0].dataset.reason)",
                              self.browser.control("Suspend"))  # fmt: skip
+
+    @full
+    def test_drift_is_listed(self):
+        manifest = stack("kept", resource("kept-value", data={"n": "1"}))
+        manifest["spec"]["driftPolicy"] = "Report"
+        self.apply(manifest)
+        self.cluster.ctl("wait", "stack/kept", "--for=condition=Ready")
+        self.browser.go(f"{PAGE}/kept/drift")
+        self.browser.wait_text("No drift is reported")
+        self.cluster.call("PATCH", "/api/v1/namespaces/default/configmaps/kept-value",
+                          {"data": {"n": "2"}}, MERGE)  # fmt: skip
+        self.browser.wait_text("ConfigMap kept-value", "table")
+        self.browser.check_page("stack-drift")
 
     @full
     def test_other_views_are_accessible(self):
@@ -126,7 +149,6 @@ class Stack(ConsoleTest):
             ("stack-layers", f"{PAGE}/shop/graph?layers=all"),
             ("stack-table", f"{PAGE}/shop/graph?form=table"),
             ("stack-resources", f"{PAGE}/shop/resources"),
-            ("stack-drift", f"{PAGE}/shop/drift"),
             ("stack-large", f"{PAGE}/wide/graph?find=app"),
             ("deployment-graph", "/objects/apps/v1/deployments/default/search/graph"),
         ):

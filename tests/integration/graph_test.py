@@ -62,9 +62,9 @@ def large(name, count):
     keys = [f"k{index}" for index in range((count - 4) // 2)]
     return stack(
         name, resource(f"{name}-base"), resource(f"{name}-key", "Secret"),
-        {**resource("zone", needs=[f"{name}-base", f"{name}-key"]), "forEach": keys},
+        {**resource(f"{name}-z", needs=[f"{name}-base", f"{name}-key"]), "forEach": keys},
         *(resource(f"{name}-{key}", "ServiceAccount", [f"{name}-base"]) for key in keys),
-        deployment(f"{name}-app", ["zone"]), resource(f"{name}-last", needs=[f"{name}-app"]),
+        deployment(f"{name}-app", [f"{name}-z"]), resource(f"{name}-last", needs=[f"{name}-app"]),
     )  # fmt: skip
 
 

@@ -3,6 +3,7 @@ import { useMemo } from 'react';
 import type { ObjectProps } from '../../app/area';
 import { useQuery } from '../../app/router';
 import { GraphView } from '../../graph';
+import { VISIBLE_MAX } from '../../graph/collapse';
 import { urgency } from '../../graph/types';
 import { Async, Notice, Segmented } from '../../ui';
 import { draw, GraphDocument, useGraph } from './document';
@@ -26,6 +27,9 @@ function Graph({ graph }: { graph: GraphDocument }) {
   const drawing = useMemo(() => draw(graph, hasAllLayers), [graph, hasAllLayers]);
   const chosen = graph.nodes.find((node) => node.id === id);
   const node = chosen ?? findSubject(graph);
+  // Selecting a node expands its group, which a change of state must not do.
+  const selected = chosen || (node !== root && drawing.nodes.length <= VISIBLE_MAX)
+    ? node.id : undefined;
   const controls = isStack &&
     <Segmented label="Layers" value={layers} options={LAYERS} onChange={setLayers} />;
   return (
@@ -38,7 +42,7 @@ function Graph({ graph }: { graph: GraphDocument }) {
       <div className="split stack-graph">
         <div className="card">
           <GraphView {...drawing} label={`Graph of ${root.name}`} controls={controls}
-            selected={chosen?.id} onSelect={(next) => select(next ?? '')} />
+            selected={selected} onSelect={(next) => select(next ?? '')} />
           {hasAllLayers && graph.forbidden.length > 0 && (
             <p className="stack-graph-hidden muted small">
               You do not have permission to read {graph.forbidden.join(', ')}, so the graph may be

@@ -1,11 +1,12 @@
 // Explains one node: why it is not ready, what it blocks, and what it is related to.
 import { Link, objectUrl } from '../../app/router';
+import { urgency } from '../../graph/types';
 import { Ago, Facts, kindIcon, Notice, Panel, Section, StateLabel } from '../../ui';
 import { useWhy, Why } from '../../why/Why';
 import { addressOf, commandFor, findBlocked, GraphDocument, labelOf } from './document';
 import { ViewEdge, ViewNode } from './document';
 
-const LISTED_MAX = 12;
+const LISTED_MAX = 8;
 
 /** The title of each list, the type of its edges, and the end at which the node itself is. */
 const RELATIONS: [string, ViewEdge['type'], 'from' | 'to'][] = [
@@ -34,7 +35,7 @@ function NodeList(props: { title: string; nodes: ViewNode[]; onSelect: (id: stri
   return (
     <Section title={title}>
       <ul className="stack-nodes">
-        {nodes.slice(0, LISTED_MAX).map((node) => (
+        {[...nodes].sort((a, b) => urgency(a) - urgency(b)).slice(0, LISTED_MAX).map((node) => (
           <li key={node.id}>
             <button type="button" title={node.message} onClick={() => onSelect(node.id)}>
               <span className="grow truncate">{labelOf(node)}</span>

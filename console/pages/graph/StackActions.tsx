@@ -3,12 +3,17 @@ import { useState } from 'react';
 import { ApiObject, objectPath, request, useGet } from '../../api';
 import type { ObjectProps } from '../../app/area';
 import { navigate, objectUrl } from '../../app/router';
-import { isEqual } from '../../edit/merge';
+import { isEqual, omit } from '../../edit/merge';
 import { openEdit } from '../../edit/proposal';
 import { ActionButton, Async, Command, ConfirmDialog, Field, formatTime } from '../../ui';
 import { shellQuote, toast } from '../../ui';
 
 const STACKS = 'stacks.infra.tutti.dev';
+
+/** Ignores the fields that do not describe resources. */
+function isSameSpec(a: ApiObject['spec'], b: ApiObject['spec']): boolean {
+  return isEqual(omit(a, ['suspend', 'attempt']), omit(b, ['suspend', 'attempt']));
+}
 
 function RollbackDialog({ objectRef, object, onClose }: ObjectProps & { onClose: () => void }) {
   const { name, namespace } = object.metadata;
@@ -17,7 +22,7 @@ function RollbackDialog({ objectRef, object, onClose }: ObjectProps & { onClose:
   );
   const [choice, setChoice] = useState('');
   const revisions = (list.data?.items ?? [])
-    .filter((one) => one.stack === name && one.spec && !isEqual(one.spec, object.spec))
+    .filter((one) => one.stack === name && one.spec && !isSameSpec(one.spec, object.spec))
     .sort((a, b) => b.generation - a.generation);
   const revision = revisions.find((one) => String(one.generation) === choice) ?? revisions[0];
   const plan = () => openEdit(object, { ...object, spec: revision.spec }, {
@@ -58,7 +63,7 @@ export default function StackActions({ objectRef, object }: ObjectProps) {
     toast(`Suspended ${name}`);
   };
   // Resuming applies whatever has changed in the meantime, so it has a plan.
-  const resume = () => openEdit(object, { ...object, spec: { ...object.spec, suspend: false } }, {
+  const resume = () => openEdit(object, { ...object, spec: omit(object.spec, ['suspend']) }, {
     title: `Resume ${name}`,
   });
   return (
