@@ -21,6 +21,7 @@ dev_bench() {
     [ $# -eq 0 ] || shift
     [[ $name =~ ^[a-z]+$ ]] && [ -f "tests/bench/bench_$name.py" ] || bench_usage
     need build run test bench
+    [ "$name" != console ] || need browser
     source tools/build.sh
     dev_build
     build_targets release bench_load bench_agents bench_audit_bench
