@@ -144,6 +144,7 @@ class Lists(ListTest):
         browser.wait_text("You do not have permission")
         self.assertEqual(self.names(), [])
 
+    @full
     def test_ten_tabs_stay_live(self):
         browser = self.browser
         self.show("ten")

@@ -7,7 +7,7 @@ import {ActionButton, Async, Button, Card, Empty, formatNumber, kindIcon} from '
 import {Notice, Page, plural, shellQuote} from '../../ui';
 import {DETAILS, fieldsOf, filterRows, sorter} from './fields';
 import './list.css';
-import {Toolbar} from './Toolbar';
+import {StateButtons, Toolbar} from './Toolbar';
 import {VirtualTable} from './VirtualTable';
 
 /** Returns "State machines" for StateMachine, and "DNS record sets" for DNSRecordSet. */
@@ -116,8 +116,7 @@ export default function ListPage({params: {group, version, plural: name}}: Route
     <Page fill title={title} summary={summaryOf(table, scope)} actions={create}
       crumbs={[{label: 'All kinds', to: '/objects'}]}
       command={commandOf(resource, isNamespaced, query)}>
-      <Toolbar rows={table?.rows ?? []} isNamespaced={!!kind?.namespaced}
-        isForbidden={result.error?.code === 403}
+      <Toolbar isNamespaced={!!kind?.namespaced} isForbidden={result.error?.code === 403}
         hasWide={!!table?.columns.some((column) => column.priority > 0)} />
       {table?.isTruncated && (
         <Notice state="warning" title="This list is incomplete and is not updated">
@@ -125,6 +124,7 @@ export default function ListPage({params: {group, version, plural: name}}: Route
         </Notice>
       )}
       <Card flush className="fill">
+        {!!table?.rows.length && <StateButtons rows={table.rows} />}
         <Async of={result} what="these objects">
           {(data) => <Rows table={data} {...{resource, title, hasNamespace, kind}} />}
         </Async>

@@ -40,7 +40,8 @@ function SelectorInput() {
   );
 }
 
-function StateButtons({rows}: {rows: Row[]}) {
+/** Shows how many rows are in each state. Pressing a state hides the rows in the others. */
+export function StateButtons({rows}: {rows: Row[]}) {
   const [chosen, choose] = useQuery('state');
   const counts = useMemo(() => {
     const result: Record<string, number> = {};
@@ -61,13 +62,12 @@ function StateButtons({rows}: {rows: Row[]}) {
 }
 
 interface ToolbarProps {
-  rows: Row[];
   isNamespaced: boolean;
   isForbidden: boolean;
   hasWide: boolean;
 }
 
-export function Toolbar({rows, isNamespaced, isForbidden, hasWide}: ToolbarProps) {
+export function Toolbar({isNamespaced, isForbidden, hasWide}: ToolbarProps) {
   const [filter, setFilter] = useQuery('filter');
   const [wide, setWide] = useQuery('wide');
   return (
@@ -78,7 +78,6 @@ export function Toolbar({rows, isNamespaced, isForbidden, hasWide}: ToolbarProps
       {hasWide && (
         <Checkbox label="All columns" checked={!!wide} onChange={(on) => setWide(on ? '1' : '')} />
       )}
-      <StateButtons rows={rows} />
     </div>
   );
 }
