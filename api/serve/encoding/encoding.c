@@ -14,7 +14,8 @@ static bool write_yaml(struct tt_buf *out, const struct tt_http_part *parts, siz
     for (size_t i = 0; i < part_count; i++) {
         tt_buf_str(&json, parts[i].bytes);
     }
-    yyjson_doc *doc = tt_buf_ok(&json) ? yyjson_read(json.ptr, json.len, 0) : NULL;
+    yyjson_doc *doc =
+        tt_buf_ok(&json) ? yyjson_read(json.ptr, json.len, YYJSON_READ_NUMBER_AS_RAW) : NULL;
     if (doc == NULL) {
         return false;
     }

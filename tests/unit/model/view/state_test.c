@@ -16,7 +16,7 @@ static const char *state_of(const char *group, const char *kind, const char *jso
     for (size_t i = 0; i < size; i++) {
         text[i] = json[i] == '\'' ? '"' : json[i];
     }
-    yyjson_doc *doc = yyjson_read(text, size, 0);
+    yyjson_doc *doc = yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW);
     assert_non_null(doc);
     enum tt_view_state state =
         tt_view_state_of(tt_str_c(group), tt_str_c(kind), yyjson_doc_get_root(doc), message);
