@@ -8,7 +8,8 @@ from cluster import wait_for
 MAPS = "/api/v1/namespaces/default/configmaps"
 WIDGETS = "/objects/example.com/v1/widgets"
 NAMES = "return [...document.querySelectorAll('.list-table td a')].map((e) => e.textContent)"
-SET_HIDDEN = """Object.defineProperty(document, 'hidden', {value: arguments[0], configurable: true});
+SET_HIDDEN = """
+    Object.defineProperty(document, 'hidden', {value: arguments[0], configurable: true});
     document.dispatchEvent(new Event('visibilitychange'))"""
 LISTS = """const entries = performance.getEntriesByType('resource');
     performance.clearResourceTimings();
