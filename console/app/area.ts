@@ -58,6 +58,8 @@ interface KindExtension {
 
 export interface KindTab extends KindExtension {
   label: string;
+  /** The equivalent tuttictl command, if it takes the object's name without its type. */
+  command?: string;
 }
 
 /** A button, with its dialog if it has one, in the header of the object page. */

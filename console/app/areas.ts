@@ -12,6 +12,7 @@ import cost from '../pages/cost';
 import compliance from '../pages/compliance';
 import audit from '../pages/audit';
 import sites from '../pages/sites';
+import workflow from '../pages/workflow';
 
 export const areas: Area[] = [
   graph,
@@ -26,4 +27,5 @@ export const areas: Area[] = [
   compliance,
   audit,
   sites,
+  workflow,
 ];

@@ -92,7 +92,8 @@ static const char *colour_of(const struct node *node)
 {
     static const char *const colours[][2] = {{"ready", "#d9f2dd"},   {"progressing", "#dbe9fc"},
                                              {"warning", "#fff0c2"}, {"done", "#d9f2dd"},
-                                             {"running", "#fff0c2"}, {"failed", "#f9d6d5"}};
+                                             {"running", "#fff0c2"}, {"failed", "#f9d6d5"},
+                                             {"caught", "#fbd9b0"}};
     struct tt_str mark = text_of(node, "mark");
     for (size_t i = 0; i < sizeof colours / sizeof colours[0]; i++) {
         if (tt_str_eq_c(mark, colours[i][0])) {

@@ -2,7 +2,7 @@
  *
  * A node is a JSON object {stack, resource, kind, name, needs, mark}. `resource` is the node's name
  * within its stack, and `needs` lists the names of its dependencies. `name` and `mark` are
- * optional; `mark` is "done", "running" or one of the five states of a view.
+ * optional; `mark` is "done", "running", "caught", "aborted" or one of the five states of a view.
  *
  * Ownership: arguments are borrowed.
  * Thread: one at a time.

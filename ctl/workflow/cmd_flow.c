@@ -1,161 +1,72 @@
 /* tuttictl workflow graph: shows the states of a definition, their transitions, and the progress of
- * an execution.
- *
- * States are listed breadth-first from StartAt. The states inside a Parallel or Map state follow
- * it, as if it had a transition to their first state. */
+ * an execution. For an execution it prints the server's timeline. */
 #include "base/file.h"
 #include "base/json.h"
 #include "ctl/common/graph.h"
+#include "ctl/common/output.h"
 #include "ctl/workflow/workflow.h"
-#include "lib/asl/asl.h"
-#include "lib/json/json.h"
+#include "model/view/workflow/definition.h"
 
-enum { STATES_MAX = 2000, ARENA_SIZE_MAX = 256 << 20, TEXT_SIZE_MAX = 16 << 20 };
-
-struct state {
-    struct tt_str name;   /* unique in the whole definition */
-    yyjson_val *value;    /* the state's definition */
-    yyjson_val *machine;  /* the enclosing {"StartAt", "States"} object */
-    struct tt_str parent; /* enclosing state, for a nested StartAt; else "" */
-    const char *mark;     /* "done", "running", "failed"; "": not entered */
-};
-struct flow {
-    struct state states[STATES_MAX]; /* in discovery order */
-    size_t count;
-    bool has_ended; /* the execution has ended */
-};
-
-/* ---- finding states ---- */
-
-static bool is_next(yyjson_val *value, const char *member, struct tt_str name)
-{
-    return tt_str_eq(tt_json_str_of(yyjson_obj_get(value, member)), name);
-}
-
-static bool has_transition(yyjson_val *state, struct tt_str name)
-{
-    static const char *const lists[] = {"Choices", "Catch"};
-    size_t i, count;
-    yyjson_val *item;
-    bool found = is_next(state, "Next", name) || is_next(state, "Default", name);
-    for (size_t l = 0; l < 2; l++) {
-        yyjson_arr_foreach(yyjson_obj_get(state, lists[l]), i, count, item)
-        {
-            found = found || is_next(item, "Next", name);
-        }
-    }
-    return found;
-}
-
-static struct state *find(struct flow *flow, struct tt_str name)
-{
-    for (size_t i = 0; i < flow->count; i++) {
-        if (tt_str_eq(flow->states[i].name, name)) {
-            return &flow->states[i];
-        }
-    }
-    return NULL;
-}
-
-static void add(struct flow *flow, yyjson_val *machine, struct tt_str name, struct tt_str parent)
-{
-    yyjson_val *states = yyjson_obj_get(machine, "States");
-    if (flow->count < STATES_MAX && find(flow, name) == NULL) {
-        flow->states[flow->count++] =
-            (struct state){.name = name,
-                           .value = yyjson_obj_getn(states, name.ptr, name.len),
-                           .machine = machine,
-                           .parent = parent,
-                           .mark = ""};
-    }
-}
-
-static void add_first(struct flow *flow, yyjson_val *machine, struct tt_str parent)
-{
-    if (machine != NULL) {
-        add(flow, machine, tt_json_get_str(machine, "StartAt"), parent);
-    }
-}
-
-/* Finds all reachable states. The list serves as the queue and grows during the loop. */
-static void find_all(struct flow *flow, yyjson_val *definition)
-{
-    add_first(flow, definition, TT_STR(""));
-    for (size_t at = 0; at < flow->count; at++) {
-        const struct state state = flow->states[at];
-        size_t i, count;
-        yyjson_val *key, *value;
-        yyjson_arr_foreach(yyjson_obj_get(state.value, "Branches"), i, count, value)
-        {
-            add_first(flow, value, state.name);
-        }
-        add_first(flow, yyjson_obj_get(state.value, "ItemProcessor"), state.name);
-        add_first(flow, yyjson_obj_get(state.value, "Iterator"), state.name);
-        yyjson_obj_foreach(yyjson_obj_get(state.machine, "States"), i, count, key, value)
-        {
-            if (has_transition(state.value, tt_json_str_of(key))) {
-                add(flow, state.machine, tt_json_str_of(key), TT_STR(""));
-            }
-        }
-    }
-}
-
-/* ---- execution progress ---- */
-
-static void mark_states(void *ctx, yyjson_val *events)
-{
-    struct flow *flow = ctx;
-    size_t i, count;
-    yyjson_val *event;
-    yyjson_arr_foreach(events, i, count, event)
-    {
-        struct tt_str type = tt_json_get_str(event, "type");
-        struct state *state = find(flow, tt_json_get_str(event, "details.name"));
-        if (state != NULL && tt_str_ends(type, TT_STR("StateEntered"))) {
-            state->mark = flow->has_ended ? "failed" : "running";
-        } else if (state != NULL && tt_str_ends(type, TT_STR("StateExited"))) {
-            state->mark = "done";
-        }
-    }
-}
+enum { ARENA_SIZE_MAX = 256 << 20, TEXT_SIZE_MAX = 64 << 20 };
 
 /* ---- output ---- */
 
-static void write_needs(struct tt_json_writer *w, const struct flow *flow,
-                        const struct state *state)
+static const char *mark_of(yyjson_val *node)
 {
-    tt_json_array(w, "needs");
-    if (state->parent.len > 0) {
-        tt_json_str(w, NULL, state->parent);
+    static const char *const marks[][2] = {{"Succeeded", "done"},  {"Caught", "caught"},
+                                           {"Failed", "failed"},   {"Aborted", "aborted"},
+                                           {"Running", "running"}, {"Waiting", "running"}};
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (tt_str_eq_c(tt_json_get_str(node, "status"), marks[i][0])) {
+            return marks[i][1];
+        }
     }
-    for (size_t i = 0; i < flow->count; i++) {
-        const struct state *before = &flow->states[i];
-        if (before->machine == state->machine && has_transition(before->value, state->name)) {
-            tt_json_str(w, NULL, before->name);
+    return "";
+}
+
+/* Lists the states that lead to `node`. A Parallel or Map state leads to its first states. */
+static void write_needs(struct tt_json_writer *w, yyjson_val *graph, yyjson_val *node)
+{
+    struct tt_str name = tt_json_get_str(node, "name");
+    yyjson_val *edge, *last = NULL;
+    size_t i, count;
+    tt_json_array(w, "needs");
+    if (yyjson_is_true(yyjson_obj_get(node, "start")) && yyjson_obj_get(node, "parent") != NULL) {
+        tt_json_str(w, NULL, tt_json_get_str(node, "parent"));
+    }
+    yyjson_arr_foreach(yyjson_obj_get(graph, "edges"), i, count, edge)
+    {
+        yyjson_val *from = yyjson_obj_get(edge, "from");
+        if (tt_str_eq(tt_json_str_of(yyjson_obj_get(edge, "to")), name) &&
+            !yyjson_equals(from, last)) {
+            tt_json_str(w, NULL, tt_json_str_of(from));
+            last = from;
         }
     }
     tt_json_array_end(w);
 }
 
-static int print(const struct flow *flow, bool has_marks, const char *format, struct tt_err *err)
+static int print_graph(struct tt_arena *arena, yyjson_val *graph, bool has_marks,
+                       const char *format, struct tt_err *err)
 {
     const struct ctl_graph_headers headers = {"STATE", "TYPE", "PREVIOUS",
                                               has_marks ? "STATUS" : NULL};
-    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
     yyjson_doc *doc = NULL;
+    yyjson_val *node;
+    size_t i, count;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_json_begin(&w, &text);
     tt_json_array(&w, NULL);
-    for (size_t i = 0; i < flow->count; i++) {
-        const struct state *state = &flow->states[i];
+    yyjson_arr_foreach(yyjson_obj_get(graph, "nodes"), i, count, node)
+    {
         tt_json_object(&w, NULL);
-        tt_json_str(&w, "resource", state->name);
-        tt_json_str(&w, "kind", tt_json_get_str(state->value, "Type"));
-        tt_json_str(&w, "name", tt_json_get_str(state->value, "Resource"));
-        tt_json_c(&w, "mark", state->mark);
-        write_needs(&w, flow, state);
+        tt_json_str(&w, "resource", tt_json_get_str(node, "name"));
+        tt_json_str(&w, "kind", tt_json_get_str(node, "type"));
+        tt_json_str(&w, "name", tt_json_get_str(node, "resource"));
+        tt_json_c(&w, "mark", mark_of(node));
+        write_needs(&w, graph, node);
         tt_json_object_end(&w);
     }
     tt_json_array_end(&w);
@@ -173,21 +84,6 @@ struct drawing {
     const char *format;     /* -o */
 };
 
-/* Validates and parses a definition; an invalid one is an error. A stored definition was already
- * accepted by the cluster. */
-static int read_definition(struct drawing *drawing, struct tt_str text, yyjson_val **ret,
-                           struct tt_err *err)
-{
-    struct tt_asl_diagnostics diagnostics = {.arena = drawing->arena};
-    TT_AUTO(tt_asl_machine) machine = NULL;
-    yyjson_doc *doc = NULL;
-    int r = drawing->file != NULL ? tt_asl_machine_new(text, &diagnostics, &machine, err)
-                                  : tt_asl_machine_load(text, &diagnostics, &machine, err);
-    r = r == TT_OK ? tt_json_read(drawing->arena, text, &doc, err) : r;
-    *ret = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
-    return r;
-}
-
 static int get(struct drawing *drawing, const char *plural, const char *subresource,
                struct ctl_response *ret, struct tt_err *err)
 {
@@ -197,24 +93,53 @@ static int get(struct drawing *drawing, const char *plural, const char *subresou
     return ctl_get(drawing->call.session, tt_buf_view(&path), ret, err);
 }
 
+/* Prints a WorkflowValidation or an ExecutionTimeline. */
+static int print(const struct drawing *drawing, struct tt_str json, struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read_large(drawing->arena, json, TEXT_SIZE_MAX, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *graph = yyjson_doc_get_root(doc);
+    yyjson_val *problem = yyjson_arr_get_first(yyjson_obj_get(graph, "diagnostics"));
+    if (drawing->file != NULL && problem != NULL) { /* the cluster has accepted a stored one */
+        return TT_FAIL(err, TT_EINVALID, "%s:%lld: %.*s: %.*s", drawing->file,
+                       (long long)tt_json_get_i64(problem, "line", 1),
+                       TT_STR_ARG(tt_json_get_str(problem, "path")),
+                       TT_STR_ARG(tt_json_get_str(problem, "message")));
+    }
+    if (strcmp(drawing->format, "json") == 0) {
+        ctl_print("%.*s\n", TT_STR_ARG(tt_str_trim(json)));
+        return TT_OK;
+    }
+    if (yyjson_arr_size(yyjson_obj_get(graph, "nodes")) == 0) {
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "the definition that %s started with is no longer retained, or reading "
+                       "executions/machine is forbidden; use -o json for the timeline",
+                       drawing->call.name);
+    }
+    return print_graph(drawing->arena, graph, drawing->execution != NULL, drawing->format, err);
+}
+
 static int draw(struct drawing *drawing, struct tt_str definition, struct tt_err *err)
 {
-    CTL_AUTO_RESPONSE struct ctl_response execution = {.status = 0};
-    yyjson_val *root = NULL;
-    struct flow *flow = TT_NEW(struct flow);
-    int r = read_definition(drawing, definition, &root, err);
-    if (r == TT_OK) {
-        find_all(flow, root);
+    TT_AUTO_BUF struct tt_buf request;
+    TT_AUTO_BUF struct tt_buf result;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&request, TEXT_SIZE_MAX);
+    tt_buf_init(&result, TEXT_SIZE_MAX);
+    tt_buf_c(&request, "{\"definition\":");
+    tt_json_quote(&request, definition);
+    tt_buf_char(&request, '}');
+    int r = tt_json_read_large(drawing->arena, tt_buf_view(&request), TEXT_SIZE_MAX, &doc, err);
+    if (r != TT_OK) {
+        return r;
     }
-    if (r == TT_OK && drawing->execution != NULL) {
-        r = get(drawing, "executions", "", &execution, err);
-        yyjson_val *object = yyjson_doc_get_root(execution.doc);
-        flow->has_ended = tt_json_get_str(object, "status.completionTime").len > 0;
-        r = r == TT_OK ? ctl_call_history(&drawing->call, 1, mark_states, flow, err) : r;
-    }
-    r = r == TT_OK ? print(flow, drawing->execution != NULL, drawing->format, err) : r;
-    tt_free(flow);
-    return r;
+    const struct tt_definition_call call = {.arena = drawing->arena,
+                                            .request = yyjson_doc_get_root(doc)};
+    r = tt_definition_validate(&call, &result, err);
+    return r != TT_OK ? r : print(drawing, tt_buf_view(&result), err);
 }
 
 static int draw_file(struct drawing *drawing, struct tt_err *err)
@@ -224,7 +149,7 @@ static int draw_file(struct drawing *drawing, struct tt_err *err)
     return r == TT_OK ? draw(drawing, tt_buf_view(&text), err) : r;
 }
 
-/* Draws a stored state machine, or the definition that an execution started with. */
+/* Draws a stored state machine, or the timeline of an execution. */
 static int draw_stored(struct drawing *drawing, const struct ctl_args *args, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
@@ -236,7 +161,10 @@ static int draw_stored(struct drawing *drawing, const struct ctl_args *args, str
         r = ctl_call_resolve(&drawing->call, plural, err);
     }
     if (r == TT_OK) {
-        r = get(drawing, plural, is_execution ? "/machine" : "", &response, err);
+        r = get(drawing, plural, is_execution ? "/timeline" : "", &response, err);
+    }
+    if (r == TT_OK && is_execution) {
+        return print(drawing, tt_buf_view(&response.body), err);
     }
     return r == TT_OK
                ? draw(drawing,
@@ -263,7 +191,7 @@ static const struct ctl_option graph_options[] = {
     CTL_OPTION(struct drawing, execution, "execution", 'e', "NAME",
                "Show the state machine and the progress of this execution"),
     CTL_OPTION(struct drawing, format, "output", 'o', "FORMAT",
-               "Output format: text, dot or svg (default: text)"),
+               "Output format: text, dot, svg or json (default: text)"),
     {.name = NULL},
 };
 
@@ -272,10 +200,13 @@ const struct ctl_command ctl_flow_commands[] = {
         .name = "workflow graph",
         .usage = "STATE-MACHINE | -e EXECUTION | -f FILE [-o FORMAT]",
         .summary = "Show the state graph of a state machine or an execution.",
-        .help = "Prints a table, Graphviz source (-o dot) or an image (-o svg).\n\n"
-                "Examples:\n"
-                "  tuttictl workflow graph order\n"
-                "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
+        .help =
+            "Prints a table, Graphviz source (-o dot) or an image (-o svg). For an\n"
+            "execution, -o json prints its timeline. The status \"caught\" means that the state\n"
+            "failed and a catcher handled the error.\n\n"
+            "Examples:\n"
+            "  tuttictl workflow graph order\n"
+            "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
         .options = graph_options,
         .state = CTL_STATE(struct drawing, .format = "text"),
         .args_max = 1,

@@ -1,8 +1,8 @@
 /* tuttictl workflow validate, test and create: read Amazon States Language definitions in JSON or
  * YAML. Only `create` needs a cluster.
  *
- * `test` steps through an execution as a server would. Task results are mocked on the command line,
- * and the clock jumps to the next deadline. */
+ * `validate` and `test` print a result that the server computes, because its version decides what a
+ * definition means. Without a result from a server, they compute it with the same function. */
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
@@ -14,8 +14,14 @@
 #include "lib/json/json.h"
 #include "lib/yaml/yaml.h"
 #include "model/kinds/workflow/lookup.h"
+#include "model/view/workflow/definition.h"
 
-enum { ARENA_SIZE_MAX = 256 << 20, STEPS_MAX = 100000 };
+enum {
+    ARENA_SIZE_MAX = 256 << 20,
+    RESULT_SIZE_MAX = 128 << 20,
+    STEPS_MAX = 100000,
+    SERVER_TIMEOUT_MS = 2000
+};
 
 /* Returns the line of the YAML value at `path`, such as "/States/Pay/Next", or of its nearest
  * ancestor. */
@@ -63,50 +69,187 @@ static int convert_yaml(struct tt_arena *arena, struct tt_buf *text, struct tt_y
     return tt_buf_ok(text) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "1: the definition is too large");
 }
 
-/* Reads a definition in JSON or YAML, and prints its errors. Initializes `text` with the JSON; the
- * caller releases it even on failure. */
-static int read_definition(const char *path, struct tt_arena *arena, struct tt_buf *text,
-                           struct tt_asl_machine **ret, struct tt_err *err)
+/* ---- computing a result ---- */
+
+/* One definition file and the request about it. */
+struct job {
+    const char *path;
+    struct tt_arena *arena;
+    struct ctl_session *session;  /* borrowed; NULL: compute the result locally */
+    struct tt_buf text;           /* the definition as JSON */
+    struct tt_yaml_document yaml; /* root is NULL for a JSON file */
+    struct tt_buf request;
+    struct tt_json_writer w; /* the open object of `request` */
+    yyjson_val *result;
+};
+
+static void job_fini(struct job *job)
 {
-    struct tt_asl_diagnostics diagnostics = {.arena = arena};
-    struct tt_yaml_document yaml = {.root = NULL};
+    tt_buf_fini(&job->text);
+    tt_buf_fini(&job->request);
+    tt_arena_free(job->arena);
+}
+#define AUTO_JOB __attribute__((cleanup(job_fini)))
+
+/* Reads the definition at job->path, in JSON or YAML, and begins the request. */
+static int job_begin(struct job *job, struct tt_err *err)
+{
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = tt_file_read(strcmp(path, "-") == 0 ? "/dev/stdin" : path, TT_ASL_DEFINITION_SIZE_MAX,
-                         text, err);
+    job->arena = tt_arena_new(64 << 10, 4 * (size_t)ARENA_SIZE_MAX);
+    int r = tt_file_read(strcmp(job->path, "-") == 0 ? "/dev/stdin" : job->path,
+                         TT_ASL_DEFINITION_SIZE_MAX, &job->text, err);
     if (r != TT_OK) {
         return r;
     }
-    if (!tt_str_starts(tt_str_trim(tt_buf_view(text)), TT_STR("{")) &&
-        convert_yaml(arena, text, &yaml, &cause) != TT_OK) {
-        return TT_FAIL(err, TT_EINVALID, "%s:%s", path, tt_err_cause(&cause));
+    if (!tt_str_starts(tt_str_trim(tt_buf_view(&job->text)), TT_STR("{")) &&
+        convert_yaml(job->arena, &job->text, &job->yaml, &cause) != TT_OK) {
+        return TT_FAIL(err, TT_EINVALID, "%s:%s", job->path, tt_err_cause(&cause));
     }
-    r = tt_asl_machine_new(tt_buf_view(text), &diagnostics, ret, err);
-    for (size_t i = 0; i < diagnostics.count; i++) {
-        const struct tt_asl_diagnostic *diagnostic = &diagnostics.items[i];
-        size_t line = yaml.root != NULL ? yaml_line(&yaml, diagnostic->path) : diagnostic->line;
-        ctl_print("%s:%zu: %.*s: %.*s\n", path, line, TT_STR_ARG(diagnostic->path),
-                  TT_STR_ARG(diagnostic->message));
+    tt_buf_init(&job->request, 16 * (size_t)TT_ASL_DEFINITION_SIZE_MAX);
+    tt_json_begin(&job->w, &job->request);
+    tt_json_object(&job->w, NULL);
+    tt_json_str(&job->w, "definition", tt_buf_view(&job->text));
+    return TT_OK;
+}
+
+static int compute_locally(struct job *job, bool is_test, struct tt_buf *out, struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read_large(job->arena, tt_buf_view(&job->request), RESULT_SIZE_MAX, &doc, err);
+    if (r != TT_OK) {
+        return r;
     }
-    size_t count = diagnostics.count + diagnostics.dropped;
-    return r == TT_OK
-               ? TT_OK
-               : TT_FAIL(err, TT_EINVALID, "%s: %zu error%s", path, count, count == 1 ? "" : "s");
+    struct tt_definition_call call = {
+        .arena = job->arena,
+        .request = yyjson_doc_get_root(doc),
+        .env = {.now_ms = tt_clock_wall_ms(tt_clock_real()), .seed = tt_random_u64()},
+        .steps_max = STEPS_MAX,
+        .budget = SIZE_MAX,
+        .events_size_max = RESULT_SIZE_MAX / 2};
+    tt_random_bytes(call.env.secret, sizeof call.env.secret);
+    return is_test ? tt_definition_test(&call, out, err) : tt_definition_validate(&call, out, err);
+}
+
+/* Sets job->result from the server's response. Computes it locally if the server is unreachable,
+ * predates the route or refuses, as it does for a long test. */
+static int job_compute(struct job *job, bool is_test, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_BUF struct tt_buf local;
+    struct tt_err ignored;
+    yyjson_doc *doc = NULL;
+    tt_err_init(&ignored);
+    tt_buf_init(&local, RESULT_SIZE_MAX);
+    tt_json_object_end(&job->w);
+    const struct ctl_request request = {
+        .method = "POST",
+        .path = tt_str_c(is_test ? TT_DEFINITION_TEST_PATH : TT_DEFINITION_VALIDATE_PATH),
+        .body = tt_buf_view(&job->request),
+        .timeout_ms = SERVER_TIMEOUT_MS};
+    bool is_served =
+        job->session != NULL && ctl_send(job->session, &request, &response, &ignored) == TT_OK;
+    if (response.status == 0) {
+        job->session = NULL;
+    }
+    int r = is_served ? TT_OK : compute_locally(job, is_test, &local, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_json_read_large(job->arena, tt_buf_view(is_served ? &response.body : &local),
+                           RESULT_SIZE_MAX, &doc, err);
+    job->result = yyjson_doc_get_root(doc);
+    return r;
+}
+
+static void print_json(yyjson_val *value)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, RESULT_SIZE_MAX);
+    tt_json_write(&text, value);
+    ctl_print_buf(&text);
+    ctl_print("\n");
+}
+
+/* Completes the request and prints the result as JSON, or else its diagnostics. Returns TT_EINVALID
+ * if there are any. */
+static int job_run(struct job *job, bool is_test, bool is_json, struct tt_err *err)
+{
+    size_t i, count;
+    yyjson_val *item;
+    int r = job_compute(job, is_test, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(job->result, "diagnostics"), i, count, item)
+    {
+        struct tt_str where = tt_json_get_str(item, "path");
+        if (job->yaml.root != NULL) {
+            (void)yyjson_set_uint(yyjson_obj_get(item, "line"), yaml_line(&job->yaml, where));
+        }
+        if (!is_json) {
+            ctl_print("%s:%lld: %.*s: %.*s\n", job->path,
+                      (long long)tt_json_get_i64(item, "line", 1), TT_STR_ARG(where),
+                      TT_STR_ARG(tt_json_get_str(item, "message")));
+        }
+    }
+    if (is_json) {
+        print_json(job->result);
+    }
+    long long errors = tt_json_get_i64(job->result, "errorCount", 0);
+    return errors == 0 ? TT_OK
+                       : TT_FAIL(err, TT_EINVALID, "%s: %lld error%s", job->path, errors,
+                                 errors == 1 ? "" : "s");
+}
+
+static int validate_file(struct job *job, bool is_json, struct tt_err *err)
+{
+    int r = job_begin(job, err);
+    return r != TT_OK ? r : job_run(job, false, is_json, err);
+}
+
+struct check_options {
+    const char *format;
+    bool is_local;
+    const char *input;
+    struct tt_option_values mocks;
+};
+
+/* Checks the options, and sets *ret_session if a cluster is configured and may be used. */
+static int prepare(const struct ctl_args *args, struct ctl_session **ret_session,
+                   struct tt_err *err)
+{
+    const struct check_options *options = args->state;
+    struct tt_err ignored;
+    tt_err_init(&ignored);
+    if (strcmp(options->format, "text") != 0 && strcmp(options->format, "json") != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--output must be text or json");
+    }
+    if (!options->is_local && ctl_session_open(&args->common, ret_session, &ignored) != TT_OK) {
+        *ret_session = NULL;
+    }
+    return TT_OK;
 }
 
 static int run_validate(const struct ctl_args *args, struct tt_err *err)
 {
-    int r = TT_OK;
+    const struct check_options *options = args->state;
+    TT_AUTO(ctl_session) session = NULL;
+    bool is_json = strcmp(options->format, "json") == 0;
+    int r = prepare(args, &session, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct ctl_session *reachable = session;
     for (size_t i = 0; i < args->word_count; i++) {
-        TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
-        TT_AUTO(tt_asl_machine) machine = NULL;
-        TT_AUTO_BUF struct tt_buf text = {0};
+        AUTO_JOB struct job job = {.path = args->words[i], .session = reachable};
         struct tt_err cause;
         tt_err_init(&cause);
-        int one = read_definition(args->words[i], arena, &text, &machine, &cause);
-        if (one == TT_OK) {
+        int one = validate_file(&job, is_json, &cause);
+        reachable = job.session;
+        if (one == TT_OK && !is_json) {
             ctl_print("%s: valid\n", args->words[i]);
-        } else if (r == TT_OK) {
+        } else if (one != TT_OK && r == TT_OK) {
             *err = cause;
             r = one;
         }
@@ -176,8 +319,7 @@ static int run_create(const struct ctl_args *args, struct tt_err *err)
 {
     const struct create_options *options = args->state;
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
-    TT_AUTO(tt_asl_machine) machine = NULL;
-    TT_AUTO_BUF struct tt_buf text = {0};
+    AUTO_JOB struct job job = {.path = args->words[0]};
     TT_AUTO_FREE char *name = name_of_file(args->words[0]);
     const char *title = options->name != NULL ? options->name : name;
     struct tt_str stored = tt_workflow_object_name(arena, tt_str_c(title), TT_STR(""));
@@ -191,8 +333,8 @@ static int run_create(const struct ctl_args *args, struct tt_err *err)
     if (strcmp(title, "-") == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--name is required with standard input");
     }
-    int r = read_definition(args->words[0], arena, &text, &machine, err);
-    return r != TT_OK ? r : store_machine(&call, title, options, tt_buf_view(&text), err);
+    int r = validate_file(&job, false, err);
+    return r != TT_OK ? r : store_machine(&call, title, options, tt_buf_view(&job.text), err);
 }
 
 static const struct ctl_option create_options[] = {
@@ -225,193 +367,98 @@ const struct ctl_command ctl_workflow_create_commands[] = {
 
 /* ---- workflow test ---- */
 
-struct test_run {
-    struct tt_arena *arena;               /* owned; lasts for the whole run */
-    struct tt_asl_run run;                /* context of every step */
-    struct tt_asl_outcome outcome;        /* outcome of the last step */
-    const struct tt_option_values *mocks; /* borrowed; the --mock values */
-    bool is_used[TT_OPTION_VALUES_MAX];   /* indexed like `mocks` */
-    struct tt_asl_task *pending;          /* pending tasks, in the arena */
-    size_t pending_count;
-    uint64_t begin_ms; /* start time of the timeline */
-};
-
-static void show_events(const struct test_run *test_run)
+/* Writes the mocks "STATE=JSON" and "STATE!ERROR". A state's name may contain either separator, so
+ * each prefix that the definition mentions is a candidate; the others match no task. */
+static void write_mocks(struct job *job, const struct tt_option_values *mocks)
 {
-    double seconds = (double)(test_run->run.env.now_ms - test_run->begin_ms) / 1000;
-    for (size_t i = 0; i < test_run->outcome.event_count; i++) {
-        const struct tt_asl_event *event = &test_run->outcome.events[i];
-        TT_AUTO_BUF struct tt_buf text;
-        tt_buf_init(&text, 8 << 20);
-        if (event->details != NULL) {
-            tt_json_mut_write(&text, event->details);
-        }
-        ctl_print_history_event(seconds, event->id, event->type, tt_buf_view(&text));
-    }
-}
-
-/* Finds the mock for a state, "STATE=JSON" or "STATE!ERROR". A state's mocks are used in order, and
- * the last one repeats. Returns false if there is none. */
-static bool find_mock(struct test_run *test_run, struct tt_str state, struct tt_asl_signal *ret)
-{
-    size_t found = TT_OPTION_VALUES_MAX;
-    for (size_t i = 0; i < test_run->mocks->count; i++) {
-        struct tt_str mock_text = tt_str_c(test_run->mocks->items[i]);
-        bool matches = tt_str_starts(mock_text, state) && mock_text.len > state.len &&
-                       strchr("=!", mock_text.ptr[state.len]) != NULL;
-        if (matches) {
-            found = i;
-            if (!test_run->is_used[i]) {
-                break;
+    tt_json_array(&job->w, "mocks");
+    for (size_t i = 0; i < mocks->count; i++) {
+        const char *text = mocks->items[i], *first = strpbrk(text, "=!");
+        for (const char *at = first; at != NULL; at = strpbrk(at + 1, "=!")) {
+            struct tt_str state = tt_str(text, (size_t)(at - text));
+            if (at == first || tt_str_find_str(tt_buf_view(&job->text), state) >= 0) {
+                tt_json_object(&job->w, NULL);
+                tt_json_str(&job->w, "state", state);
+                tt_json_c(&job->w, *at == '=' ? "output" : "error", at + 1);
+                tt_json_object_end(&job->w);
             }
         }
     }
-    if (found == TT_OPTION_VALUES_MAX) {
-        return false;
-    }
-    struct tt_str mock_text = tt_str_skip(tt_str_c(test_run->mocks->items[found]), state.len);
-    bool is_success = mock_text.ptr[0] == '=';
-    test_run->is_used[found] = true;
-    ret->kind = is_success ? TT_ASL_TASK_SUCCEEDED : TT_ASL_TASK_FAILED;
-    ret->output = is_success ? tt_str_skip(mock_text, 1) : TT_STR_NONE;
-    ret->error = is_success ? TT_STR_NONE : tt_str_skip(mock_text, 1);
-    return true;
+    tt_json_array_end(&job->w);
 }
 
-static int queue_tasks(struct test_run *test_run, struct tt_err *err)
+static void print_test(yyjson_val *result)
 {
-    size_t count = test_run->pending_count + test_run->outcome.task_count;
-    struct tt_asl_task *pending = tt_arena_alloc(test_run->arena, (count + 1) * sizeof *pending);
-    if (pending == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
-    }
-    if (test_run->pending_count > 0) {
-        memcpy(pending, test_run->pending, test_run->pending_count * sizeof *pending);
-    }
-    if (test_run->outcome.task_count > 0) {
-        memcpy(pending + test_run->pending_count, test_run->outcome.tasks,
-               test_run->outcome.task_count * sizeof *pending);
-    }
-    test_run->pending = pending;
-    test_run->pending_count = count;
-    return TT_OK;
-}
-
-/* Chooses the next signal: a mocked task result, or else the next deadline. Returns false if there
- * is neither. */
-static bool next_signal(struct test_run *test_run, struct tt_asl_signal *ret)
-{
-    *ret = (struct tt_asl_signal){.kind = TT_ASL_TIME};
-    for (size_t i = 0; i < test_run->pending_count; i++) {
-        ret->task = test_run->pending[i].number;
-        if (find_mock(test_run, test_run->pending[i].state, ret)) {
-            test_run->pending[i] = test_run->pending[--test_run->pending_count];
-            return true;
+    size_t i, count;
+    yyjson_val *event;
+    int64_t start_ms = tt_json_get_i64(result, "startTimeMs", 0);
+    yyjson_arr_foreach(yyjson_obj_get(result, "events"), i, count, event)
+    {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 8 << 20);
+        if (yyjson_obj_get(event, "details") != NULL) {
+            tt_json_write(&text, yyjson_obj_get(event, "details"));
         }
+        ctl_print_history_event((double)(tt_json_get_i64(event, "timeMs", 0) - start_ms) / 1000,
+                                (uint64_t)tt_json_get_i64(event, "id", 0),
+                                tt_json_get_str(event, "type").ptr, tt_buf_view(&text));
     }
-    if (test_run->outcome.wake_ms > test_run->run.env.now_ms) {
-        test_run->run.env.now_ms = test_run->outcome.wake_ms;
+    if (yyjson_obj_get(result, "missingMock") != NULL) {
+        return;
     }
-    return test_run->outcome.wake_ms > 0;
-}
-
-static int run_step(struct test_run *test_run, struct tt_err *err)
-{
-    struct tt_asl_signal signal;
-    if (!next_signal(test_run, &signal)) {
-        struct tt_str state =
-            test_run->pending_count > 0 ? test_run->pending[0].state : TT_STR("?");
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "the task \"%.*s\" has no mocked result: use --mock '%.*s=JSON'",
-                       TT_STR_ARG(state), TT_STR_ARG(state));
-    }
-    test_run->run.env.seed++;
-    int r = tt_asl_step(&test_run->run, test_run->outcome.state, &signal, &test_run->outcome, err);
-    if (r == TT_ENOTFOUND) { /* the task was aborted; the others continue */
-        test_run->outcome.event_count = 0;
-        test_run->outcome.task_count = 0;
-        return TT_OK;
-    }
-    if (r == TT_OK) {
-        show_events(test_run);
-        r = queue_tasks(test_run, err);
-    }
-    return r;
-}
-
-static void show_end(const struct test_run *test_run)
-{
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, 8 << 20);
-    if (test_run->outcome.output != NULL) {
-        tt_json_mut_write(&text, test_run->outcome.output);
+    ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(result, "status")));
+    if (yyjson_obj_get(result, "output") != NULL) {
+        print_json(yyjson_obj_get(result, "output"));
     } else {
-        tt_buf_printf(&text, "%.*s: %.*s", TT_STR_ARG(test_run->outcome.error),
-                      TT_STR_ARG(test_run->outcome.cause));
+        ctl_print("%.*s: %.*s\n", TT_STR_ARG(tt_json_get_str(result, "error")),
+                  TT_STR_ARG(tt_json_get_str(result, "cause")));
     }
-    ctl_print("%s\n", tt_asl_status_name(test_run->outcome.status));
-    ctl_print_buf(&text);
-    ctl_print("\n");
 }
-
-static int test_definition(const char *path, const char *input,
-                           const struct tt_option_values *mocks, struct tt_err *err)
-{
-    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
-    TT_AUTO(tt_asl_machine) machine = NULL;
-    TT_AUTO_BUF struct tt_buf text = {0};
-    int r = read_definition(path, arena, &text, &machine, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    uint64_t now_ms = tt_clock_wall_ms(tt_clock_real());
-    struct test_run test_run = {
-        .arena = arena,
-        .mocks = mocks,
-        .begin_ms = now_ms,
-        .run = {.machine = machine,
-                .info = {.id = TT_STR("test"),
-                         .name = TT_STR("test"),
-                         .role = TT_STR(""),
-                         .machine_id = tt_str_c(path),
-                         .machine_name = tt_str_c(path),
-                         .input = tt_str_c(input)},
-                .limits = &tt_asl_limits_default,
-                .arena = arena,
-                .env = {.now_ms = now_ms, .seed = tt_random_u64()}},
-    };
-    tt_random_bytes(test_run.run.env.secret, sizeof test_run.run.env.secret);
-    r = tt_asl_start(&test_run.run, &test_run.outcome, err);
-    if (r == TT_OK) {
-        show_events(&test_run);
-        r = queue_tasks(&test_run, err);
-    }
-    for (int i = 0; i < STEPS_MAX && r == TT_OK && test_run.outcome.status == TT_ASL_RUNNING; i++) {
-        r = run_step(&test_run, err);
-    }
-    if (r == TT_OK) {
-        show_end(&test_run);
-    }
-    return r;
-}
-
-struct test_options {
-    const char *input;
-    struct tt_option_values mocks;
-};
 
 static int run_test(const struct ctl_args *args, struct tt_err *err)
 {
-    const struct test_options *options = args->state;
-    return test_definition(args->words[0], options->input, &options->mocks, err);
+    const struct check_options *options = args->state;
+    TT_AUTO(ctl_session) session = NULL;
+    bool is_json = strcmp(options->format, "json") == 0;
+    int r = prepare(args, &session, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    AUTO_JOB struct job job = {.path = args->words[0], .session = session};
+    r = job_begin(&job, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_json_c(&job.w, "name", job.path);
+    tt_json_c(&job.w, "input", options->input);
+    write_mocks(&job, &options->mocks);
+    r = job_run(&job, true, is_json, err);
+    if (r == TT_OK && !is_json) {
+        print_test(job.result);
+    }
+    struct tt_str state = tt_json_get_str(job.result, "missingMock");
+    return r != TT_OK || yyjson_obj_get(job.result, "missingMock") == NULL
+               ? r
+               : TT_FAIL(err, TT_EBADREQUEST,
+                         "the task \"%.*s\" has no mocked result: use --mock '%.*s=JSON'",
+                         TT_STR_ARG(state), TT_STR_ARG(state));
 }
 
+#define CHECK_OPTIONS                                                                              \
+    CTL_OPTION(struct check_options, format, "output", 'o', "FORMAT",                              \
+               "Output format: text or json (default: text)"),                                     \
+        CTL_OPTION(struct check_options, is_local, "local", 0, NULL,                               \
+                   "Do not send the definition to the cluster")
+
+static const struct ctl_option validate_options[] = {CHECK_OPTIONS, {.name = NULL}};
+
 static const struct ctl_option test_options[] = {
-    CTL_OPTION(struct test_options, input, "input", 'i', "JSON",
+    CTL_OPTION(struct check_options, input, "input", 'i', "JSON",
                "Input of the execution (default: {})"),
-    CTL_OPTION(struct test_options, mocks, "mock", 0, "STATE=JSON",
+    CTL_OPTION(struct check_options, mocks, "mock", 0, "STATE=JSON",
                "Result of a task state, or STATE!ERROR for a failure; repeat for later attempts"),
     CTL_OPTION_ALIAS("answer", 'a', "mock"),
+    CHECK_OPTIONS,
     {.name = NULL},
 };
 
@@ -421,25 +468,29 @@ const struct ctl_command ctl_workflow_commands[] = {
         .alias = "workflow check",
         .usage = "FILE…",
         .summary = "Validate Amazon States Language definitions.",
-        .help = "A definition is JSON or YAML. Each error is reported with its line number. No "
-                "cluster\n"
-                "is required.\n\n"
+        .help = "A definition is JSON or YAML. Each error is reported with its line number.\n"
+                "The cluster validates the definition if it is reachable, but none is required.\n\n"
                 "Examples:\n"
                 "  tuttictl workflow validate order.json",
+        .options = validate_options,
+        .state = CTL_STATE(struct check_options, .format = "text"),
         .args_min = 1,
         .args_max = CTL_WORDS_MAX,
+        .has_connection_options = true,
         .run = run_validate,
     },
     {
         .name = "workflow test",
         .usage = "FILE [OPTIONS]",
-        .summary = "Run a definition locally with mocked task results.",
-        .help = "Waits complete immediately, and no external service is called.\n\n"
+        .summary = "Run a definition with mocked task results.",
+        .help = "Waits complete immediately, and no external service is called. The cluster\n"
+                "runs the test if it is reachable, but none is required.\n\n"
                 "Examples:\n"
                 "  tuttictl workflow test order.json --input '{\"total\": 40}' \\\n"
                 "    --mock 'Reserve={\"hold\": \"h1\"}' --mock 'Charge!Declined'",
         .options = test_options,
-        .state = CTL_STATE(struct test_options, .input = "{}"),
+        .state = CTL_STATE(struct check_options, .format = "text", .input = "{}"),
+        .has_connection_options = true,
         .args_min = 1,
         .args_max = 1,
         .run = run_test,

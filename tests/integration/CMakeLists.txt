@@ -143,6 +143,7 @@ tt_integration_test(states 40)
 tt_integration_test(states_cases 30)
 tt_integration_test(states_tasks 30)
 tt_integration_test(stream 3)
+tt_integration_test(workflow_views 5)
 tt_integration_test(versions 10)
 
 # Sites

@@ -4,7 +4,7 @@ import {findKind, useKinds, useObject} from '../../api';
 import type {RouteProps} from '../../app/area';
 import {actionsFor, tabsFor} from '../../app/extensions';
 import {listUrl, objectUrl} from '../../app/router';
-import {Ago, Async, Page} from '../../ui';
+import {Ago, Async, Page, shellQuote} from '../../ui';
 import {commandFor} from './names';
 import './object.css';
 
@@ -34,10 +34,13 @@ export default function ObjectPage({params}: RouteProps) {
     {object.kind} ·{' '}
     {result.message || <>created <Ago time={object.metadata.creationTimestamp} /></>}
   </>;
-  const command = commandFor(VERBS[tab.id] ?? 'describe', ref);
+  const command = tab.command
+    ? `tuttictl ${tab.command} ${shellQuote(name)} -n ${shellQuote(namespace)}`
+    : commandFor(VERBS[tab.id] ?? 'describe', ref);
   return (
     <Page fill title={name} crumbs={crumbs} state={result.state} summary={summary} tab={tab.id}
-      stateLabel={object?.metadata.deletionTimestamp && 'Deleting'}
+      stateLabel={object?.metadata.deletionTimestamp ? 'Deleting'
+        : plural === 'executions' ? object?.status?.phase : undefined}
       command={tab.id === 'terminal' ? `${command} -- sh` : command}
       tabs={object && tabs.map(({id, label}) => ({id, label, to: objectUrl(ref, id)}))}
       actions={object && actionsFor(ref).map((action) => (
