@@ -28,6 +28,8 @@ SESSION = "/auth/session"
 SOCKET = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
           "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}  # fmt: skip
 
+full = unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+
 
 def write_certificate(directory):
     """Writes a self-signed certificate that belongs to no cluster."""
@@ -154,7 +156,7 @@ class Attacks:
                                                      **tab.headers)  # fmt: skip
         self.assertEqual(tab.call("POST", SESSION, {"ticket": credential}).code, 401)
 
-    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    @full
     def test_a_ticket_expires(self):
         tab, expires_s = Tab(self.link()), time.time() + 60
         wait_for("the expiry", lambda: time.time() > expires_s, 120, 1)
@@ -364,6 +366,7 @@ class Team(Attacks, unittest.TestCase):
         self.assertIn("CertificateVerify", handshake)
         self.assertNotIn("CertificateRequest", handshake)
 
+    @full
     def test_a_user_displaces_only_their_own_sessions(self):
         self.add_reader("many")
         other, oldest = self.tab(), self.tab("many")
