@@ -20,7 +20,7 @@ enum {
     ARENA_SIZE_MAX = 256 << 20,
     RESULT_SIZE_MAX = 128 << 20,
     STEPS_MAX = 100000,
-    SERVER_TIMEOUT_MS = 2000
+    SERVER_TIMEOUT_MS = 1000
 };
 
 /* Returns the line of the YAML value at `path`, such as "/States/Pay/Next", or of its nearest
@@ -184,12 +184,11 @@ static int job_run(struct job *job, bool is_test, bool is_json, struct tt_err *e
     yyjson_arr_foreach(yyjson_obj_get(job->result, "diagnostics"), i, count, item)
     {
         struct tt_str where = tt_json_get_str(item, "path");
-        if (job->yaml.root != NULL) {
-            (void)yyjson_set_uint(yyjson_obj_get(item, "line"), yaml_line(&job->yaml, where));
-        }
+        size_t line = job->yaml.root != NULL ? yaml_line(&job->yaml, where)
+                                             : (size_t)tt_json_get_i64(item, "line", 1);
+        (void)yyjson_set_uint(yyjson_obj_get(item, "line"), line);
         if (!is_json) {
-            ctl_print("%s:%lld: %.*s: %.*s\n", job->path,
-                      (long long)tt_json_get_i64(item, "line", 1), TT_STR_ARG(where),
+            ctl_print("%s:%zu: %.*s: %.*s\n", job->path, line, TT_STR_ARG(where),
                       TT_STR_ARG(tt_json_get_str(item, "message")));
         }
     }
