@@ -12,7 +12,8 @@ const idOf = (kind: Kind) => `${kind.group || 'core'}/${kind.version}/${kind.plu
 
 function Editor({template, id}: {template: string; id: string}) {
   const [namespace] = useQuery('namespace');
-  const kinds = (useKinds().data ?? []).filter((kind) => kind.verbs.includes('create'));
+  const kinds = (useKinds().data ?? [])
+    .filter(({verbs}) => verbs.includes('create') && verbs.includes('get'));
   const [, setKind] = useQuery('kind');
   const draftKey = `manifest/${id}`;
   const [draft, setDraft] = useEditDraft<string>(draftKey);
