@@ -6,16 +6,18 @@ import 'codemirror/mode/yaml/yaml';
 import {useEffect, useRef} from 'react';
 import type {CodeEditorProps} from './CodeEditor';
 
-/** Tab indents. After Escape, it moves the focus, so that the editor is no keyboard trap. */
+/** Tab indents. On arrival by keyboard and after Escape, it moves the focus instead. */
 function bindKeys(editor: CodeMirror.Editor, submit: () => void) {
-  let isLeaving = false;
+  let isLeaving = true;
+  editor.getInputField().addEventListener('blur', () => (isLeaving = true));
+  editor.on('mousedown', () => (isLeaving = false));
   editor.on('keydown', (_, event) => {
     if (event.key === 'Tab' && !isLeaving && !editor.getOption('readOnly')) {
       event.preventDefault();
       const indent = editor.somethingSelected() ? 'indentMore' : 'insertSoftTab';
       editor.execCommand(event.shiftKey ? 'indentLess' : indent);
     }
-    if (event.key !== 'Shift') isLeaving = event.key === 'Escape';
+    if (event.key !== 'Shift' && event.key !== 'Tab') isLeaving = event.key === 'Escape';
   });
   editor.setOption('extraKeys', {
     'Tab': false, 'Shift-Tab': false, 'Ctrl-Enter': submit, 'Cmd-Enter': submit,

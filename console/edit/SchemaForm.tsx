@@ -120,14 +120,14 @@ function Fields(props: Props) {
   const other = isMap(schema.additionalProperties) ? schema.additionalProperties : {};
   const schemaOf = (key: string) => schema.properties?.[key] ?? other;
   const keys = Object.keys(value).filter((key) => depth > 0 || !/^(apiVersion|kind)$/.test(key));
+  const required = [...schema.required ?? [], depth === 0 && 'metadata'];
   const set = (key: string, next: unknown) => onChange({...value, [key]: next});
   return (
     <div className="edit-fields">
       {keys.map((key) => (
         <Entry key={key} {...props} schema={schemaOf(key)} name={key} value={value[key]}
           onChange={(next) => set(key, next)}
-          onRemove={schema.required?.includes(key) ? undefined
-            : () => onChange(omit(value, [key]))} />
+          onRemove={required.includes(key) ? undefined : () => onChange(omit(value, [key]))} />
       ))}
       <AddField {...props} onAdd={(key) => set(key, initialValue(schemas, schemaOf(key)))} />
     </div>

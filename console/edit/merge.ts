@@ -3,7 +3,7 @@ import type {ApiObject} from '../api';
 
 export const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 const SYSTEM_METADATA = ['uid', 'resourceVersion', 'generation', 'creationTimestamp',
-  'deletionTimestamp', 'deletionGracePeriodSeconds', 'managedFields', 'selfLink'];
+  'deletionTimestamp', 'deletionGracePeriodSeconds', 'managedFields', 'selfLink', 'finalizers'];
 const LAST_APPLIED_SIZE_MAX = 128 << 10;
 
 export const isMap = (value: unknown): value is Record<string, any> =>
@@ -76,9 +76,12 @@ export function desired(base: ApiObject | undefined, next: ApiObject, live?: Api
     !(live && isEqual(merged, editable(live)));
   const applied = isRecorded ? text : kept;
   const metadata = {
-    ...omit(live?.metadata, ['labels', 'annotations', 'finalizers', 'ownerReferences']),
+    ...omit(live?.metadata, ['labels', 'annotations', 'ownerReferences']),
     ...merged.metadata,
   };
+  // A plan does not list finalizers, so an edit never removes one.
+  const added = [next.metadata.finalizers ?? []].flat();
+  if (added.length) metadata.finalizers = [...new Set([...metadata.finalizers ?? [], ...added])];
   if (applied) metadata.annotations = {...metadata.annotations, [LAST_APPLIED]: applied};
   return {...merged, metadata, status: live?.status};
 }

@@ -2,7 +2,8 @@
 import base64
 import json
 
-from browser import CTRL, END, ENTER, ESCAPE, MARKUP, TAB, ConsoleTest, full, main, wait_for
+from browser import BACKSPACE, CTRL, END, ENTER, ESCAPE, MARKUP, TAB
+from browser import ConsoleTest, full, main, wait_for
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
@@ -49,10 +50,9 @@ spec:
               size: {type: integer, description: Number of parts.}
               colour: {type: string, enum: [Red, Blue]}
 ---
-apiVersion: example.com/v1
-kind: Widget
+apiVersion: v1
+kind: ConfigMap
 metadata: {name: first}
-spec: {size: 1}
 """
 
 
@@ -116,7 +116,7 @@ class ObjectTest(ConsoleTest):
                                config_map("schema", {"v": "1"}, immutable=True)))  # fmt: skip
         b.go(f"{STACK_PAGE}/shop/yaml")
         b.tab_to("Manifest")
-        b.press(CTRL + "a")
+        b.press(CTRL + "a", BACKSPACE)
         b.type(json.dumps(stack(
             "shop", config_map("settings", {"greeting": MARKUP}), deployment("web", "web:2", 3),
             config_map("schema", {"v": "2"}, immutable=True), config_map("flags", {"a": "on"}))))
@@ -144,7 +144,8 @@ class ObjectTest(ConsoleTest):
         b.wait_text("forces replacement")
         self.apply_plan()
         wait_for("the change", lambda: self.get(f"{MAPS}/settings")["data"]["greeting"] == MARKUP)
-        self.assertNotIn("tutti.draft", b.js(STORAGE))
+        self.assertNotIn("stacks/shop", b.js(STORAGE))
+        self.assertTrue(self.get(f"{STACKS}/shop")["metadata"]["finalizers"])
 
     def test_an_edit_survives_updates_and_keeps_the_changes_of_others(self):
         b = self.browser
@@ -198,6 +199,7 @@ class ObjectTest(ConsoleTest):
         b.click("Back")
         self.assertIn(new, self.editor_text())
 
+    @full
     def test_rollback_is_a_plan_and_deletion_names_what_goes(self):
         b = self.browser
         for colour in ("red", "blue"):
@@ -218,6 +220,7 @@ class ObjectTest(ConsoleTest):
         b.press(ENTER)
         wait_for("the deletion", lambda: "can" not in self.cluster.ctl("get", "configmaps"))
 
+    @full
     def test_a_manifest_and_the_form_create_custom_objects(self):
         b = self.browser
         b.go("/plan")

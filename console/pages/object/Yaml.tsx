@@ -14,8 +14,8 @@ interface Draft {
   text: string;
 }
 
-const identity = ({apiVersion, kind, metadata}: ApiObject) =>
-  [apiVersion, kind, metadata.namespace, metadata.name].join('/');
+const identity = ({apiVersion, kind, metadata}: ApiObject, namespace?: string) =>
+  [apiVersion, kind, metadata.namespace ?? namespace, metadata.name].join('/');
 
 function Editor({objectRef, object}: ObjectProps) {
   const draftKey = objectPath(objectRef);
@@ -27,11 +27,11 @@ function Editor({objectRef, object}: ObjectProps) {
   const base: ApiObject = draft?.base ?? object;
   const original = useMemo(() => toYaml(editable(base)), [base]);
   const review = (objects: ApiObject[]) => {
-    if (objects.length > 1 || identity(objects[0]) !== identity(base)) {
+    if (objects.length > 1 || identity(objects[0], objectRef.namespace) !== identity(base)) {
       throw new Error('An edit must remain one object with the same apiVersion, kind, namespace ' +
         'and name. To create objects, use "Apply a manifest".');
     }
-    openEdit(base, objects[0], {draftKey});
+    openEdit(base, objects[0], {draftKey, namespace: objectRef.namespace});
   };
   const manager = object.metadata.annotations?.['infra.tutti.dev/stack'];
   return <>

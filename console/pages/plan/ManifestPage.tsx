@@ -44,7 +44,7 @@ function useTemplate(kind: Kind | undefined, namespace: string) {
 }
 
 export default function ManifestPage() {
-  const [id] = useQuery('kind');
+  const id = useQuery('kind')[0].replace(/^\//, 'core/');
   const [namespace] = useQuery('namespace', 'default');
   const kinds = useKinds();
   const kind = kinds.data?.find((one) => idOf(one) === id);

@@ -38,9 +38,9 @@ export interface Plan {
   };
 }
 
-/** The request that applies an edit. `ref` is missing until the kind has been defined. */
+/** The request that applies an edit. */
 export interface Write {
-  ref?: Ref;
+  ref: Ref;
   live?: ApiObject;
   body: ApiObject;
 }
@@ -57,19 +57,23 @@ const TRIES_MAX = 20;
 
 const orMissing = (error: ApiError) => (error.code === 404 ? undefined : Promise.reject(error));
 
-async function findRef(object: ApiObject, proposal: Proposal): Promise<Ref | undefined> {
+async function findRef(object: ApiObject, proposal: Proposal): Promise<Ref> {
   const [version, group = ''] = object.apiVersion.split('/').map(encodeURIComponent).reverse();
   const path = group ? `/apis/${group}/${version}` : `/api/${version}`;
   const list = await request<any>('GET', path, {site: proposal.site}).catch(orMissing);
   const found = list?.resources.find((r: any) => r.kind === object.kind && !r.name.includes('/'));
-  const namespace = found?.namespaced ? object.metadata.namespace || proposal.namespace : undefined;
-  return found && {group, version, plural: found.name, namespace, name: object.metadata.name};
+  if (!found) {
+    throw new Error(`The server has no kind ${object.kind} in ${object.apiVersion}. Check the ` +
+      'spelling, or first apply the CustomResourceDefinition or Provider that defines it.');
+  }
+  const namespace = found.namespaced ? object.metadata.namespace || proposal.namespace : undefined;
+  return {group, version, plural: found.name, namespace, name: object.metadata.name};
 }
 
 async function prepare({base, next}: Edit, proposal: Proposal): Promise<Write> {
   const ref = await findRef(next, proposal);
-  const live = ref &&
-    (await request<ApiObject>('GET', objectPath(ref), {site: proposal.site}).catch(orMissing));
+  const live =
+    await request<ApiObject>('GET', objectPath(ref), {site: proposal.site}).catch(orMissing);
   const title = `${next.kind} ${next.metadata.name}`;
   if (base && live?.metadata.uid !== base.metadata.uid) {
     throw new Error(`${title} has been deleted since this edit began. Copy the edit, discard it, ` +
@@ -102,7 +106,6 @@ function verify(reviewed: Plan, current: Plan, isRelevant: (change: Change) => b
 }
 
 function send({ref, live, body}: Write, revision: number, site: string) {
-  if (!ref) throw new Error(`The kind ${body.kind} is not served yet. Apply the plan again.`);
   const path = objectPath(live ? ref : {...ref, name: undefined});
   const query = `?fieldManager=tutti-console&fieldValidation=Strict&plannedAt=${revision}`;
   return request(live ? 'PUT' : 'POST', path + query, {body, site});
@@ -114,7 +117,7 @@ async function applyOne(proposal: Proposal, reviewed: Plan, index: number): Prom
     verify(reviewed, plan, (change) => change.object === index);
     try {
       await send(writes[index], plan.revision, proposal.site);
-      return writes[index].ref!;
+      return writes[index].ref;
     } catch (error) {
       if ((error as ApiError).code !== 409 || tries === TRIES_MAX) throw error;
     }
