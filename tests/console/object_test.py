@@ -10,6 +10,7 @@ STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 MAP_PAGE = "/objects/core/v1/configmaps/default"
 STACK_PAGE = "/objects/infra.tutti.dev/v1/stacks/default"
 EDITOR = "document.querySelector('.CodeMirror').CodeMirror"
+APPLY = ".page-header button"
 STORAGE = "return JSON.stringify([{...localStorage}, {...sessionStorage}])"
 POLICIES = """
 apiVersion: cost.tutti.dev/v1
@@ -105,7 +106,7 @@ class ObjectTest(ConsoleTest):
         self.browser.wait_loaded()
 
     def apply_plan(self):
-        self.browser.activate("Apply")
+        self.browser.activate(self.browser.find(APPLY))
         self.browser.wait_gone("Review plan", "h1")
 
     def test_review_and_apply_a_plan_by_keyboard(self):
@@ -133,7 +134,7 @@ class ObjectTest(ConsoleTest):
 
         self.patch(f"{MAPS}/settings", {"metadata": {"labels": {"unrelated": "yes"}}})
         self.cluster.call("POST", MAPS, config_map("flags", {}), codes=(201,))
-        b.activate("Apply")
+        b.activate(b.find(APPLY))
         b.wait_text("The plan has changed since you reviewed it")
         b.wait_text("already exists and belongs to no stack")
         self.assertEqual(self.get(f"{STACKS}/shop")["metadata"]["generation"], 1)
