@@ -173,7 +173,8 @@ class ObjectTest(ConsoleTest):
         texts = ["", " a", "a ", "yes", "No", "~", "null", "1e3", "0644", "1_000", "12:30", "a: b",
                  "a #b", "- a", "a:", "*a", "&a", "!a", "|", "a\n", "a\nb", "a\n\n", " a\nb",
                  "a \nb", "a\r\nb", "a\n\n  b\n", "a\n---\nb", "\u2028", "\x85", "\x7f", "é😀",
-                 "a\n\tb", "2027-01-01", "<<", "=", ".inf", "${a.b}", "a\\b\"'", MARKUP]  # fmt: skip
+                 "a\n\tb", "2027-01-01", "<<", "=", ".inf", "${a.b}", "a\\b\"'",
+                 MARKUP]  # fmt: skip
         data = {f"k{i}": text for i, text in enumerate(texts)} | {"y": "1", "010": "2", "1": "3"}
         self.cluster.call("POST", MAPS, config_map("strings", data), codes=(201,))
         self.browser.go(f"{MAP_PAGE}/strings/yaml")
