@@ -18,9 +18,10 @@ from cluster import HANG_S, ROOT, programs, wait_for, write_profile
 EXAMPLES = f"{ROOT}/docs/examples"
 STACK = "/objects/infra.tutti.dev/v1/stacks/default/shop"
 EXECUTION = "/objects/workflow.tutti.dev/v1/executions/default/order-1042"
+SCHEDULE = "/objects/cost.tutti.dev/v1/schedules/staging/office-hours"
 # The name of the image, the theme and the path.
-README = [("stack", "light", STACK), ("execution", "dark", EXECUTION),
-          ("overview", "dark", "/"), ("schedule", "light", "/schedules")]  # fmt: skip
+README = [("stack", "light", STACK), ("execution", "dark", f"{EXECUTION}?state=Charge"),
+          ("overview", "dark", "/"), ("schedule", "light", SCHEDULE)]  # fmt: skip
 OBJECTS = [STACK, EXECUTION, "/objects/apps/v1/deployments/default/api"]
 ORDERS = [(1040, "Ada", 40), (1041, "Bob", 75), (1042, "Eve", 1200), (1043, "Dan", 5400)]
 

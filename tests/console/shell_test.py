@@ -108,7 +108,7 @@ class Shell(ConsoleTest):
 
     def test_links_stay_on_the_site(self):
         self.browser.go("/nothing?site=shop-7")
-        self.assertEqual(self.browser.count(".nav a:not([href$='site=shop-7'])"), 0)
+        self.assertEqual(self.browser.text(".nav a:not([href$='site=shop-7'])"), "Sites")
         self.assertEqual(self.browser.count(".site-chip[href='/sites']"), 1)
 
     def test_an_outage_is_announced_until_it_ends(self):

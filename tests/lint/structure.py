@@ -11,7 +11,7 @@ import sys
 
 import c_source
 
-LINE_MAX = {".c": 800, ".h": 250, ".py": 800, ".sh": 800}
+LINE_MAX = {".c": 800, ".h": 250, ".py": 800, ".sh": 800, ".ts": 800, ".tsx": 800, ".css": 800}
 COLUMN_MAX = 100
 FUNCTION_LINE_MAX = 70
 PARAMETER_MAX = 6
@@ -36,6 +36,9 @@ LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)[^)]*\)")
 CODE_BLOCK = re.compile(r"^```.*?^```", re.M | re.S)
 DOCUMENT_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")
 RETIRED = re.compile(r"\b(wish|mend|heed|doer|headcount|forecast)(s|es|ed|ing)?\b", re.I)
+MARKUP_SINK = re.compile(r"dangerouslySetInnerHTML|\b(inner|outer)HTML|insertAdjacentHTML|\beval\(")
+COLOUR = re.compile(r"#[0-9a-fA-F]{3,8}\b(?![^;}]*\{)|\b(rgb|hsl)a?\(")
+THEME = "console/ui/theme.css"  # frames are separate documents, which do not load it
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 
 
@@ -229,6 +232,16 @@ def check_c(tree, path, text):
     check_vocabulary(tree, path, c_source.code_of(text))
 
 
+def check_console(tree, path, text):
+    """Checks that the console creates no markup from text, and takes its colours from the theme."""
+    for number, line in enumerate(text.split("\n"), 1):
+        if match := MARKUP_SINK.search(line):
+            tree.report(path, number, "banned-call", f"{match.group()}: stored text is not markup")
+        is_themed = path.endswith(".css") and not path.endswith((THEME, "/frame.css"))
+        if is_themed and COLOUR.search(line):
+            tree.report(path, number, "colour", f"use a variable of {THEME}")
+
+
 def check_layer_order(tree):
     """Checks that each library uses only those listed before it, which rules out cycles."""
     order = list(tree.layers)
@@ -303,6 +316,8 @@ def check_tree(root):
             check_lines(tree, path, text)
         if extension in (".c", ".h"):
             check_c(tree, path, text)
+        if extension in (".ts", ".tsx", ".css"):
+            check_console(tree, path, text)
         if not path.startswith("tests/lint/"):
             check_document_paths(tree, path, text)
     check_cycles(tree)

@@ -56,6 +56,12 @@ class StructureTest(unittest.TestCase):
         self.expect("raft/x.c", "\n" * 800)
         self.expect("raft/x.c", "\n" * 801, "file-size")
 
+    def test_the_console_has_no_markup_sinks_or_colours_of_its_own(self):
+        self.expect("console/ui/theme.css", ":root { --card: #fff; }\n")
+        self.expect("console/x.css", "#add { color: var(--text); }\n")
+        self.expect("console/x.css", "a { color: #add; }\n", "colour")
+        self.expect("console/x.tsx", "node.innerHTML = name;\n", "colour", "banned-call")
+
     def test_a_header_of_251_lines(self):
         self.expect("raft/x.h", HEADER + "\n" * 246)
         self.expect("raft/x.h", HEADER + "\n" * 247, "file-size")

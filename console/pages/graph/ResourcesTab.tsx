@@ -15,7 +15,7 @@ function objectCell(node: ViewNode) {
 }
 
 const COLUMNS: Column<ViewNode>[] = [
-  { header: 'Resource', cell: (node) => <b>{labelOf(node)}</b> },
+  { header: 'Resource', width: 160, cell: (node) => <b>{labelOf(node)}</b> },
   { header: 'Kind', cell: (node) => node.kind },
   { header: 'Object', cell: objectCell },
   {

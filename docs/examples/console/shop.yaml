@@ -85,7 +85,7 @@ spec:
               command: [sh, -c, 'echo "search listens on port 8080"; exec httpd -f -v -p 8080']
               resources: {requests: {cpu: 256, memory: 64Mi}}
   - name: web
-    dependsOn: [api, search]
+    dependsOn: [api-service, search]
     object:
       apiVersion: apps/v1
       kind: Deployment
