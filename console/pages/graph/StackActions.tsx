@@ -44,7 +44,7 @@ function RollbackDialog({ objectRef, object, onClose }: ObjectProps & { onClose:
               </select>
             </Field>
             <Command>
-              {`tuttictl rollback ${shellQuote(name)} -n ${shellQuote(namespace)} ` +
+              {`tuttictl rollback ${shellQuote(name)} -n ${shellQuote(namespace ?? '')} ` +
                 `--to-revision ${revision.generation}`}
             </Command>
           </>
