@@ -57,9 +57,14 @@ static int start_attach(struct cri_op *op, struct tt_err *err)
 
 static int start_ports(struct cri_op *op, struct tt_err *err)
 {
-    Tutti__Cri__PortForwardRequest request; /* the client specifies a port per stream */
+    Tutti__Cri__PortForwardRequest request;
+    int32_t ports[RT_SESSION_PORTS_MAX]; /* an SPDY client specifies a port per stream instead */
     tutti__cri__port_forward_request__init(&request);
     request.pod_sandbox_id = op->id;
+    request.port = ports;
+    for (; request.n_port < op->call->session.port_count; request.n_port++) {
+        ports[request.n_port] = op->call->session.ports[request.n_port];
+    }
     return request_url(op, CRI_RUNTIME "PortForward", &request.base, err);
 }
 

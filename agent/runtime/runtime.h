@@ -81,10 +81,13 @@ enum rt_session_kind {
     RT_SESSION_ATTACH, /* attach to a container's main process */
     RT_SESSION_PORTS,  /* forward ports of a sandbox */
 };
+enum { RT_SESSION_PORTS_MAX = 32 };
 struct rt_session {
     enum rt_session_kind kind;
-    bool has_stdin, has_stdout, has_tty; /* EXEC, ATTACH */
-    bool has_stderr;                     /* EXEC, ATTACH; never with a TTY */
+    bool has_stdin, has_stdout, has_tty;  /* EXEC, ATTACH */
+    bool has_stderr;                      /* EXEC, ATTACH; never with a TTY */
+    uint16_t ports[RT_SESSION_PORTS_MAX]; /* PORTS; for WebSocket channels */
+    size_t port_count;
 };
 enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS };
 

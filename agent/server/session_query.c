@@ -33,6 +33,23 @@ static bool is_true(struct tt_str value)
     return tt_str_eq_c(value, "true") || tt_str_eq_c(value, "1");
 }
 
+/* Adds a comma-separated list of ports to the session. */
+static int add_ports(struct rt_session *session, struct tt_str list, struct tt_err *err)
+{
+    struct tt_str text;
+    while (list.len > 0 && tt_str_cut(&list, ',', &text)) {
+        uint64_t port = 0;
+        if (!tt_str_to_u64(text, &port) || port == 0 || port > UINT16_MAX ||
+            session->port_count == RT_SESSION_PORTS_MAX) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "ports must list at most %d numbers from 1 to 65535",
+                           RT_SESSION_PORTS_MAX);
+        }
+        session->ports[session->port_count++] = (uint16_t)port;
+    }
+    return TT_OK;
+}
+
 /* Applies one parameter. Unknown ones are ignored, including `container`, which is in the path. */
 static int apply_parameter(struct session_query *query, const char **words, struct tt_str name,
                            struct tt_str value, struct tt_arena *arena, struct tt_err *err)
@@ -59,6 +76,8 @@ static int apply_parameter(struct session_query *query, const char **words, stru
         session->has_tty = is_true(value);
     } else if (tt_str_eq_c(name, "command") && session->kind == RT_SESSION_EXEC) {
         words[query->command_count++] = word;
+    } else if (tt_str_eq_c(name, "ports") && session->kind == RT_SESSION_PORTS) {
+        return add_ports(session, value, err);
     }
     return TT_OK;
 }

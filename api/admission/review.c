@@ -14,9 +14,10 @@
 #include "api/admission/review_text.h"
 #include "api/admission/seal.h"
 #include "lib/json/patch.h"
+#include "model/object/secret.h"
 
 enum {
-    BODY_MAX = 3 * TT_OBJECT_GROWN_MAX,
+    BODY_MAX = 3 * TT_SECRET_JSON_MAX,
     TIMEOUT_S_DEFAULT = 10,
     PORT_DEFAULT = 443,
     ROUNDS = 2, /* of mutating webhooks: all, then reinvocations */

@@ -11,6 +11,8 @@
 #include "lib/tls/seal.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/keys.h"
+#include "model/object/object.h"
+#include "model/object/pack.h"
 #include "model/object/strategy.h"
 
 enum { SEALED_SIZE_MAX = 2 << 20 };
@@ -136,12 +138,29 @@ int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct
 
 /* ---- key ring implementation ---- */
 
+/* Reports whether the key is an object's. Other rows may hold any bytes and are not packed. */
+static bool is_object_key(struct tt_str key)
+{
+    return tt_str_starts(key, TT_STR("o/"));
+}
+
 static int ring_seal(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain,
                      struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE],
                      struct tt_err *err)
 {
     struct tt_buf out;
+    TT_AUTO_BUF struct tt_buf packed;
+    tt_buf_init(&packed, 2 * SEALED_SIZE_MAX);
+    /* Reserving first prevents a reallocation, which would leave plaintext behind. */
+    if (is_object_key(aad) && plain.len > TT_OBJECT_GROWN_MAX &&
+        tt_buf_reserve(&packed, tt_pack_size(plain) + 1)) {
+        tt_pack(plain, &packed);
+        plain = tt_buf_view(&packed);
+    }
     int r = tt_seal(sealer->ctx, aad, plain, &out, err);
+    if (packed.ptr) {
+        OPENSSL_cleanse(packed.ptr, packed.len);
+    }
     if (r) {
         return r;
     }
@@ -163,9 +182,15 @@ static int ring_unseal(const struct tt_sealer *sealer, struct tt_str aad,
     if (r) {
         return r;
     }
-    tt_buf_str(plain, tt_secret_reveal(secret));
+    struct tt_str bytes = tt_secret_reveal(secret);
+    if (!is_object_key(aad) || !tt_is_packed(bytes)) {
+        tt_buf_str(plain, bytes);
+    } else if (!tt_buf_reserve(plain, tt_base64_encoded_size(bytes.len) + 1) ||
+               !tt_unpack(bytes, plain)) {
+        r = TT_FAIL(err, TT_ECORRUPT, "cannot unpack an encrypted value");
+    }
     tt_secret_free(secret);
-    return TT_OK;
+    return r;
 }
 
 void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring)

@@ -4,6 +4,7 @@
 
 #include "api/admission/context.h"
 #include "base/hash.h"
+#include "model/object/secret.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -187,7 +188,7 @@ static int try_load(struct loader *loader, struct tt_version *version,
     TT_AUTO_BUF struct tt_buf key;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    tt_buf_init(&text, TT_SECRET_JSON_MAX);
     int r = tt_key_object(&key, &ref, err);
     tt_json_mut_write(&text, object->root);
     if (r || !tt_buf_ok(&text)) {

@@ -40,8 +40,12 @@ struct tt_default_role tt_default_role_get(size_t index)
     const char *json = (const char *)auth_role_files[index].bytes;
     struct tt_str text = tt_str(json, auth_role_files[index].size);
     bool is_binding = tt_str_starts(text, TT_STR("{\"kind\":\"ClusterRoleBinding\""));
-    TT_ASSERT(is_binding || tt_str_starts(text, TT_STR("{\"kind\":\"ClusterRole\"")));
-    struct tt_default_role role = {.resource = is_binding ? "clusterrolebindings" : "clusterroles",
+    bool is_namespaced = tt_str_starts(text, TT_STR("{\"kind\":\"Role\""));
+    TT_ASSERT(is_binding || is_namespaced ||
+              tt_str_starts(text, TT_STR("{\"kind\":\"ClusterRole\"")));
+    struct tt_default_role role = {.resource = is_binding      ? "clusterrolebindings"
+                                               : is_namespaced ? "roles"
+                                                               : "clusterroles",
                                    .json = json};
     const char *name = strstr(json, name_prefix);
     TT_ASSERT(name != NULL);

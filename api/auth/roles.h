@@ -1,6 +1,6 @@
 /* The default ClusterRoles and ClusterRoleBindings: Kubernetes' cluster-admin, admin, edit and
- * view, and tutti's own. Each is a file in api/auth/roles/. Bootstrap (api/routes/bootstrap.c)
- * creates the missing ones in file-name order.
+ * view, the system roles that charts bind, and tutti's own. Each is a file in api/auth/roles/.
+ * Bootstrap (api/routes/bootstrap.c) creates the missing ones in file-name order.
  *
  * Ownership: the strings that a role points to are static.
  * Thread: any.
@@ -13,7 +13,7 @@
 enum { TT_DEFAULT_ROLE_NAME_SIZE = 64 };
 
 struct tt_default_role {
-    const char *resource; /* "clusterroles" or "clusterrolebindings" */
+    const char *resource; /* "clusterroles", "clusterrolebindings", or "roles" of kube-system */
     char name[TT_DEFAULT_ROLE_NAME_SIZE];
     const char *json; /* the compact manifest, without the fields that the server sets */
     /* Rules of earlier releases that an upgrade removes, as a JSON array; NULL if none. */

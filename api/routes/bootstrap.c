@@ -26,7 +26,7 @@ static const char *const namespaces[] = {"default", "kube-system", "kube-public"
                                          "kube-node-lease"};
 /* Setting this annotation to "false" stops updates of a default role. */
 #define AUTOUPDATE_ANNOTATION "rbac.authorization.kubernetes.io/autoupdate"
-enum { NAMESPACE_COUNT = sizeof namespaces / sizeof namespaces[0], ROWS_MAX = 64 };
+enum { NAMESPACE_COUNT = sizeof namespaces / sizeof namespaces[0], ROWS_MAX = 96 };
 
 struct bootstrap {
     const struct tt_api *api;             /* borrowed */
@@ -49,8 +49,12 @@ static int build_object(struct bootstrap *b, const struct tt_kind *kind, const c
     }
     char uid[TT_UUID_TEXT_SIZE];
     tt_uuid_v4(uid);
-    const struct tt_object_create params = {
+    struct tt_object_create params = {
         .now_ms = tt_clock_wall_ms(b->api->config.clock), .uid = uid, .name_suffix = ""};
+    if (kind->namespaced) { /* admission would reject it, because its namespace may be new too */
+        params.ns = TT_STR(TT_SYSTEM_NAMESPACE);
+        return tt_object_prepare_create(ret_object, &params, err);
+    }
     struct tt_admission admission = {
         .version = b->version, .arena = b->arena, .causes = &issues, .now_ms = params.now_ms};
     return tt_admit_create(&admission, ret_object, &params, err);
@@ -86,7 +90,8 @@ static int put(struct bootstrap *b, struct tt_str row, uint64_t mod_revision,
 static int find(const struct bootstrap *b, const struct tt_kind *kind, const char *name,
                 struct tt_buf *key, const struct tt_item **ret_item, struct tt_err *err)
 {
-    struct tt_object_ref ref = {kind->group, kind->plural, TT_STR(""), tt_str_c(name)};
+    struct tt_str ns = kind->namespaced ? TT_STR(TT_SYSTEM_NAMESPACE) : TT_STR("");
+    struct tt_object_ref ref = {kind->group, kind->plural, ns, tt_str_c(name)};
     int r = tt_key_object(key, &ref, err);
     *ret_item = r == TT_OK ? tt_version_get(b->version, tt_buf_view(key)) : NULL;
     return r;

@@ -92,7 +92,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     } else if (tt_str_eq(n, TT_STR(":method"))) {
         ex->request.method = http_request_method(v);
     } else {
-        http_request_header(ex, n, v);
+        http_request_header(ex, n, tt_str_trim(v));
     }
     if (ex->header_bytes > 4u * HTTP_HEADER_BYTES_MAX) {
         terminate_session(conn);
@@ -361,6 +361,8 @@ static void create_callbacks(struct tt_http_server *server)
     TT_ASSERT(r == 0);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_max_send_header_block_length(option, (size_t)2 * HTTP_HEADER_BYTES_MAX);
+    /* Go clients send values that end in a space, and retry a stream that is reset for it. */
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
     server->h2_options = option;
 }
 

@@ -5,6 +5,7 @@
 #include "model/crd/conversion.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
+#include "model/object/secret.h"
 #include "model/object/storable.h"
 #include "model/object/storage_alias.h"
 
@@ -67,9 +68,10 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
         tt_json_mut_write(buf, object->versions);
     }
     tt_buf_char(buf, '}');
-    if (!tt_buf_ok(buf) || buf->len - start > TT_OBJECT_GROWN_MAX) {
+    if (!tt_buf_ok(buf) || (buf->len - start > TT_OBJECT_GROWN_MAX &&
+                            buf->len - start > tt_object_json_max(object->kind))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is larger than %d bytes",
-                       (int)TT_OBJECT_GROWN_MAX);
+                       (int)tt_object_json_max(object->kind));
     }
     *ret_splice = (uint32_t)splice;
     return TT_OK;

@@ -473,7 +473,7 @@ static const struct tt_type *find_type(const struct tt_kinds *kinds, struct tt_s
 {
     static const char *const packages[] = {
         "io.k8s.apimachinery.pkg.apis.meta.v1.", "io.k8s.api.autoscaling.v1.",
-        "io.k8s.api.authentication.v1.", "io.k8s.api.policy.v1."};
+        "io.k8s.api.authentication.v1.", "io.k8s.api.policy.v1.", "io.k8s.api.core.v1."};
     const struct tt_kind *found = tt_kinds_kind(kinds, api_version, kind);
     const struct tt_type *type = found != NULL ? found->type : NULL;
     for (size_t i = 0; type == NULL && i < sizeof packages / sizeof packages[0]; i++) {

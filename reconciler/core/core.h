@@ -29,6 +29,8 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
 /* Creates the controller that computes the usage of each ResourceQuota. */
 struct tt_controller *tt_quota_controller_new(void);
+/* Creates the controller that fills the Secrets of the type kubernetes.io/service-account-token. */
+struct tt_controller *tt_token_controller_new(void);
 /* Creates the controller that rewrites stored objects which clients cannot decode. */
 struct tt_controller *tt_repair_controller_new(void);
 /* Creates the controller that stores and expires the hourly usage summaries. Borrows `metrics`,

@@ -24,6 +24,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_event_controller_new},
     {TT_ENGINE_MAIN, .create = tt_quota_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_account},
+    {TT_ENGINE_MAIN, .create = tt_token_controller_new},
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_usage},
     {TT_ENGINE_MAIN, .create = tt_repair_controller_new},

@@ -9,6 +9,7 @@
 #include "api/admission/review.h"
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
+#include "model/object/secret.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/cost/resize.h"
@@ -345,7 +346,7 @@ static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisio
 {
     struct tt_object whole = *object;
     TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, TT_OBJECT_GROWN_MAX);
+    tt_buf_init(&buf, TT_SECRET_JSON_MAX);
     struct tt_pass_write write = {.kind = TT_OP_PUT, .key = key, .mod_revision = mod_revision};
     bool has_versions = whole.kind->conversion != NULL || whole.versions != NULL;
     const struct tt_item *stored =

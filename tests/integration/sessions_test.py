@@ -235,6 +235,22 @@ class SessionsTest(unittest.TestCase):
         process.kill()
         process.communicate()
 
+    def test_ports_are_forwarded_over_websocket_channels(self):
+        connection = self.cluster.client().open()
+        self.addCleanup(connection.close)
+        connection.connect()
+        connection.sock.sendall(
+            f"GET {PODS}/shell/portforward?ports=1,{self.port} HTTP/1.1\r\nHost: localhost\r\n"
+            "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+            "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+            "Sec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n".encode())
+        received = connection.sock.recv(4096)
+        message = b"\2GET / HTTP/1.0\r\n\r\n"  # each port has a data and an error channel
+        connection.sock.sendall(bytes([0x82, 0x80 | len(message)]) + bytes(4) + message)
+        while b"hello" not in received and (more := connection.sock.recv(4096)):
+            received += more
+        self.assertIn(b"hello", received)
+
     def test_tuttictl_exec(self):
         done = self.ctl.run("exec", "-i", "shell", "-c", "main", "--", "sh", "-c",
                             "cat; echo err >&2; exit 9", stdin="word\n")  # fmt: skip

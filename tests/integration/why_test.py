@@ -186,7 +186,7 @@ CASES = [
     Case("ClusterRoleBinding", "a", "ClusterRole absent: not found",
          role_binding("ClusterRole", "absent", ANN)),
     Case("Secret", "token", "contains no token", {
-        "metadata": {"annotations": {"kubernetes.io/service-account.name": "default"}},
+        "metadata": {"annotations": {"kubernetes.io/service-account.name": "absent"}},
         "type": "kubernetes.io/service-account-token"}),
     Case("CertificateSigningRequest", "till", "waiting for approval.*example.com/a",
          signing_request()),

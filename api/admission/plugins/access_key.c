@@ -1,9 +1,11 @@
 /* The creator of a key can act as its ServiceAccount, so they need the same permission as for
  * creating a token. The Secret is immutable from creation, so later writers cannot invalidate that
- * check. */
+ * check. A token Secret needs that permission as well, and again if it names another account. */
 #include "api/admission/plugins/access_key.h"
 
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/object/secret.h"
 
 enum { TEXT_SIZE_MAX = 512 };
 
@@ -42,6 +44,41 @@ static bool put_uid(struct tt_object *secret, struct tt_str uid)
            tt_json_set(secret->doc, secret->root, "immutable", yyjson_mut_true(secret->doc));
 }
 
+static struct tt_str token_account(const struct tt_object *secret)
+{
+    if (secret == NULL ||
+        !tt_str_eq_c(tt_json_mut_get_str(secret->root, "type"), TT_TOKEN_SECRET_TYPE)) {
+        return TT_STR("");
+    }
+    return tt_json_mut_str_of(yyjson_mut_obj_get(
+        tt_json_mut_get(secret->root, "metadata.annotations"), TT_TOKEN_SECRET_NAME_ANNOTATION));
+}
+
+static int check_token_secret(struct tt_admission *admission, struct tt_object *secret,
+                              const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_str account = token_account(secret);
+    if (account.len == 0 || tt_str_eq(account, token_account(old))) {
+        return TT_OK;
+    }
+    const struct tt_subject *subject = admission->subject;
+    const struct tt_rbac *rbac = admission->rbac;
+    if (subject == NULL && admission->deputy != NULL) {
+        admission->subject = &admission->deputy->subject;
+        admission->rbac = admission->deputy->rbac;
+    }
+    bool is_allowed = may_act_as(admission, tt_object_namespace(secret), account);
+    admission->subject = subject;
+    admission->rbac = rbac;
+    return is_allowed
+               ? TT_OK
+               : TT_FAIL(
+                     err, TT_EFORBIDDEN,
+                     "secrets \"%.*s\" is forbidden: a token Secret requires permission to create "
+                     "serviceaccounts/token for its ServiceAccount",
+                     TT_STR_ARG(tt_object_name(secret)));
+}
+
 static int secret_create(struct tt_admission *admission, struct tt_object *secret,
                          struct tt_err *err)
 {
@@ -49,7 +86,7 @@ static int secret_create(struct tt_admission *admission, struct tt_object *secre
                                            admission->now_ms};
     yyjson_val *object = NULL;
     if (!tt_str_eq_c(tt_json_mut_get_str(secret->root, "type"), TT_ACCESS_KEY_TYPE)) {
-        return TT_OK;
+        return check_token_secret(admission, secret, NULL, err);
     }
     struct tt_str ns = tt_object_namespace(secret);
     struct tt_str account =
@@ -104,4 +141,5 @@ const struct tt_admission_plugin admission_access_key_plugin = {
     .name = "AccessKey",
     .resources = {ADMISSION_RESOURCE("", "secrets")},
     .on_create = secret_create,
+    .on_update = check_token_secret,
 };

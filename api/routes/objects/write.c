@@ -17,6 +17,7 @@
 #include "base/egress.h"
 #include "model/audit/changes.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/pack.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
@@ -507,7 +508,10 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
         return TT_OK;
     }
     const struct tt_item *old = tt_version_get(version, op->key);
-    if ((old && old->value.bytes.len >= op->text.len) ||
+    bool is_secret = !is_agent && tt_str_starts(op->key, TT_STR("o/core/secrets/"));
+    size_t size = is_secret ? tt_pack_size(op->text) : op->text.len;
+    size_max = is_secret ? TT_OBJECT_GROWN_MAX : size_max; /* 1 MiB of data and its metadata */
+    if (size <= size_max || (old && old->value.bytes.len >= size) ||
         (is_agent && written_size(rq, op->text) <= size_max)) {
         return TT_OK;
     }

@@ -21,10 +21,21 @@ static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *options, str
     return list;
 }
 
+static bool add_numbers(yyjson_mut_doc *doc, yyjson_mut_val *list, struct tt_str rest)
+{
+    struct tt_str text;
+    int64_t number = 0;
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &text)) {
+        if (tt_str_to_i64(text, &number) && !yyjson_mut_arr_add_sint(doc, list, number)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool put(yyjson_mut_doc *doc, yyjson_mut_val *options, const struct tt_query_param *param,
                 enum member_type type)
 {
-    int64_t number = 0;
     yyjson_mut_val *list;
     switch (type) {
     case TEXT:
@@ -40,8 +51,7 @@ static bool put(yyjson_mut_doc *doc, yyjson_mut_val *options, const struct tt_qu
     case NUMBERS:
     default:
         list = list_of(doc, options, param->name);
-        return list != NULL && (!tt_str_to_i64(param->value, &number) ||
-                                yyjson_mut_arr_add_sint(doc, list, number));
+        return list != NULL && add_numbers(doc, list, param->value);
     }
 }
 

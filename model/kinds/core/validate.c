@@ -6,6 +6,7 @@
 #include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
+#include "model/object/secret.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
@@ -100,6 +101,20 @@ static const struct {
     {"tutti.dev/access-key", "secretAccessKey"},
 };
 
+/* Returns the total size of a map's base64 values after decoding. */
+static size_t decoded_size(yyjson_mut_val *map)
+{
+    size_t i, n, total = 0;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(map, i, n, key, item)
+    {
+        struct tt_str text = tt_json_mut_str_of(item);
+        size_t padding = tt_str_ends(text, TT_STR("==")) ? 2 : tt_str_ends(text, TT_STR("="));
+        total += (text.len - padding) * 3 / 4;
+    }
+    return total;
+}
+
 static void validate_secret(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
@@ -113,7 +128,13 @@ static void validate_secret(struct rule_check *ctx, yyjson_mut_val *val,
             rule_cause(ctx, TT_ISSUE_REQUIRED, &key, "", "Required value");
         }
     }
-    if (data_size(data) / 4 * 3 > CONFIG_SIZE_MAX) {
+    yyjson_mut_val *annotations = tt_json_mut_get(val, "metadata.annotations");
+    if (is_str(val, "type", TT_TOKEN_SECRET_TYPE) &&
+        yyjson_mut_get_len(yyjson_mut_obj_get(annotations, TT_TOKEN_SECRET_NAME_ANNOTATION)) == 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path,
+                   "metadata.annotations[" TT_TOKEN_SECRET_NAME_ANNOTATION "]", "Required value");
+    }
+    if (decoded_size(data) > CONFIG_SIZE_MAX) {
         rule_cause(ctx, TT_ISSUE_TOO_LONG, path, "data", "Too long: may not be more than %d bytes",
                    (int)CONFIG_SIZE_MAX);
     }

@@ -340,7 +340,7 @@ static void find_in_secret(yyjson_val *secret, const struct cause_lookup *lookup
     (void)lookup;
     if (tt_str_eq_c(tt_json_get_str(secret, "type"), "kubernetes.io/service-account-token") &&
         tt_json_get(secret, "data.token") == NULL) {
-        tt_buf_c(&cause->text, "contains no token; request one with \"kubectl create token\"");
+        tt_buf_c(&cause->text, "contains no token yet; create the ServiceAccount that it names");
     }
 }
 
