@@ -2,8 +2,12 @@ import { useQuery } from '../app/router';
 import { Button } from './Button';
 import { toast } from './Toast';
 
-/** Quotes a word for a POSIX shell. Use it for every stored name or text in a command. */
-export function shellQuote(word: string): string {
+/**
+ * Quotes a word for a POSIX shell. Use it for every stored name or text in a command. Replaces
+ * control characters, because a terminal acts on pasted ones even between quotes.
+ */
+export function shellQuote(text: string): string {
+  const word = text.replace(/[\x00-\x1f\x7f-\x9f]/g, '\ufffd');
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replace(/'/g, `'\\''`)}'`;
 }
 

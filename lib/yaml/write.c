@@ -18,8 +18,9 @@ static struct tt_str text_of(yyjson_val *val)
 
 static void write_indent(struct tt_buf *buf, unsigned indent)
 {
-    for (unsigned i = 0; i < indent; i++) {
-        tt_buf_char(buf, ' ');
+    const struct tt_str spaces = TT_STR("                                ");
+    for (size_t i = 0; i < indent && tt_buf_ok(buf); i += spaces.len) {
+        tt_buf_str(buf, tt_str_head(spaces, indent - i));
     }
 }
 

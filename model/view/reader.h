@@ -6,7 +6,8 @@
  * kind, but no resourceVersion. The values of Secrets are empty.
  * Thread: one at a time.
  * Errors: TT_EFORBIDDEN without permission, TT_ENOTFOUND for a kind that is not served, and
- * TT_ETOOLARGE once the view has read too much. `err` may be NULL. */
+ * TT_ETOOLARGE once the view has read too much or run too long.
+ * `err` may be NULL. */
 #ifndef MODEL_VIEW_READER_H
 #define MODEL_VIEW_READER_H
 
@@ -44,6 +45,8 @@ struct tt_view_reader {
     /* Counts the objects of a list without reading them. Ignores the selectors. */
     int (*count)(void *ctx, const struct tt_view_list *list, uint64_t *ret_count,
                  struct tt_err *err);
+    /* Reports whether the view has used its CPU time. Work between reads must check it. */
+    bool (*is_exhausted)(void *ctx);
     void *ctx;
     const struct tt_kinds *kinds;
     uint64_t now_ms; /* wall clock */

@@ -133,6 +133,10 @@ class Workflows(ConsoleTest):
         browser.click("Delete state")
         self.assertEqual(browser.js(DRAFT, uid), renamed)
 
+    def test_a_link_cannot_add_to_the_copied_command(self):
+        self.browser.go(f"{OBJECTS}/statemachines?namespace=a%03id%0A")
+        self.browser.wait_text("-n 'a\ufffdid\ufffd'", ".command")
+
     def test_inbox_of_an_approver_in_one_namespace(self):
         browser = self.browser
         self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},

@@ -47,6 +47,7 @@ tt_integration_test(webhooks 30)
 tt_integration_test(why 10)
 tt_integration_test(graph 5)
 tt_integration_test(views 10)
+tt_integration_test(view_limits 25 FULL)
 tt_integration_test(schedule 40)
 tt_integration_test(cost 10)
 

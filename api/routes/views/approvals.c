@@ -7,6 +7,13 @@
 
 #define GROUP "workflow.tutti.dev"
 
+enum { NAMESPACE_WORK_MAX = 8 << 20, NAMESPACE_TIME_MAX_MS = 250 };
+
+struct listing {
+    struct api_view_context *view;
+    struct tt_inbox inbox;
+};
+
 /* Reports whether the caller is an assignee and has the permission to decide. */
 static bool may_decide(struct api_view_context *view, yyjson_val *approval)
 {
@@ -29,21 +36,31 @@ static bool may_decide(struct api_view_context *view, yyjson_val *approval)
     return is_assignee && api_view_authorize(view, &request, NULL) == TT_OK;
 }
 
-static int add_namespace(struct api_view_context *view, struct tt_str ns, struct tt_inbox *inbox,
-                         struct tt_err *err)
+static int add_approval(void *ctx, yyjson_val *approval, struct tt_err *err)
 {
+    struct listing *listing = ctx;
+    return tt_inbox_add(&listing->inbox, approval, may_decide(listing->view, approval), err);
+}
+
+/* Adds the Approvals of `ns` within a limit of its own, so that a tenant cannot hide the others. */
+static int add_namespace(struct listing *listing, struct tt_str ns, struct tt_err *err)
+{
+    const struct tt_view_reader *reader = &listing->view->reader;
     const struct tt_view_list list = {
         .api_version = TT_STR(GROUP "/v1"), .plural = TT_STR("approvals"), .ns = ns};
-    yyjson_val *items = NULL, *approval;
-    size_t i, count;
-    int r = view->reader.list(view->reader.ctx, &list, &items, err);
-    if (r == TT_EFORBIDDEN) {
+    uint64_t count = 0;
+    /* Counting is authorized even beyond the limits, so `incomplete` names no foreign namespace. */
+    int r = reader->count(reader->ctx, &list, &count, err);
+    if (r == TT_OK) {
+        api_view_limit(listing->view, NAMESPACE_WORK_MAX, NAMESPACE_TIME_MAX_MS);
+        r = reader->each(reader->ctx, &list, add_approval, listing, err);
+    }
+    if (r == TT_ETOOLARGE && listing->inbox.partial_ns.len == 0) {
+        listing->inbox.partial_ns = ns;
+    }
+    if (r == TT_EFORBIDDEN || r == TT_ETOOLARGE) {
         tt_err_init(err);
         return TT_OK;
-    }
-    yyjson_arr_foreach(items, i, count, approval)
-    {
-        tt_inbox_add(inbox, approval, may_decide(view, approval));
     }
     return r;
 }
@@ -51,13 +68,19 @@ static int add_namespace(struct api_view_context *view, struct tt_str ns, struct
 static int render_inbox(struct api_view_context *view, struct tt_buf *out, struct tt_err *err)
 {
     const struct tt_object_ref all = {TT_STR(GROUP), TT_STR("approvals"), TT_STR(""), TT_STR("")};
-    struct tt_inbox inbox = {.count = 0};
+    struct listing *listing = tt_arena_alloc(view->arena, sizeof *listing);
     struct tt_str ns = TT_STR("");
     TT_AUTO(tt_scan) scan = NULL;
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    if (listing == NULL) {
+        return api_no_memory(err);
+    }
+    memset(listing, 0, sizeof *listing);
+    listing->view = view;
+    listing->inbox.arena = view->arena;
     int r = tt_key_list_prefix(&from, &all, err);
     if (r != TT_OK) {
         return r;
@@ -69,10 +92,10 @@ static int render_inbox(struct api_view_context *view, struct tt_buf *out, struc
         struct tt_object_ref ref;
         if (tt_key_parse(item->key, &ref) && !tt_str_eq(ref.ns, ns)) {
             ns = ref.ns;
-            r = add_namespace(view, ns, &inbox, err);
+            r = add_namespace(listing, ns, err);
         }
     }
-    tt_inbox_write(&inbox, out);
+    tt_inbox_write(&listing->inbox, out);
     return r;
 }
 

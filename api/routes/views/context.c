@@ -1,15 +1,19 @@
 /* Implements the reader of views on one version of the store. Each get and list is authorized as
  * the same request of the caller would be, before the store is consulted. The work of one rendering
- * is limited, because the thread also serves other tenants. */
+ * is limited, because the thread also serves other tenants. Bytes alone are no limit: a tenant
+ * controls the cost of authorizing a read, and that of evaluating an object. */
 #include "api/routes/views/view.h"
 
 #include "api/admission/seal.h"
 #include "api/serve/worker.h"
+#include "base/intmath.h"
 #include "lib/http/uri.h"
 #include "model/patch/three_way.h"
 
 enum {
     WORK_MAX = 64 << 20,
+    TIME_MAX_MS = 1000,
+    NS_PER_MS = 1000000,
     ITEM_WORK = 64,       /* for each visit to the store, in addition to its bytes */
     SEARCH_DISCOUNT = 16, /* searching text is this much cheaper than parsing it */
     CHUNK_SIZE = 64 << 10,
@@ -51,11 +55,37 @@ int api_view_authorize(struct api_view_context *view, const struct tt_auth_reque
     return tt_authorize(&view->rq->subject, request, &basis, NULL, err);
 }
 
+void api_view_limit(struct api_view_context *view, size_t work, uint64_t time_ms)
+{
+    view->work_max = tt_size_min(view->work + work, WORK_MAX);
+    view->deadline_ns = tt_u64_min(tt_clock_thread_ns() + time_ms * NS_PER_MS,
+                                   view->began_ns + (uint64_t)TIME_MAX_MS * NS_PER_MS);
+    view->check_ns = 0;
+}
+
+/* Reads the thread's clock, which takes a system call, only if the deadline may have passed. */
+static bool is_exhausted(void *ctx)
+{
+    struct api_view_context *view = ctx;
+    uint64_t now_ns = uv_hrtime();
+    if (now_ns >= view->check_ns) {
+        uint64_t used_ns = tt_u64_min(tt_clock_thread_ns(), view->deadline_ns);
+        view->check_ns = now_ns + (view->deadline_ns - used_ns);
+    }
+    return now_ns >= view->check_ns;
+}
+
+int api_view_check_time(struct api_view_context *view, struct tt_err *err)
+{
+    return is_exhausted(view) ? TT_FAIL(err, TT_ETOOLARGE, "the view needs too much CPU time")
+                              : TT_OK;
+}
+
 static int charge(struct api_view_context *view, size_t size, struct tt_err *err)
 {
     view->work += ITEM_WORK + size;
     return view->work <= view->work_max
-               ? TT_OK
+               ? api_view_check_time(view, err)
                : TT_FAIL(err, TT_ETOOLARGE, "the view needs more than %zu MiB of objects",
                          view->work_max >> 20);
 }
@@ -139,7 +169,11 @@ static int read_object(void *ctx, const struct tt_object_id *id, yyjson_val **re
     if (id->name.len == 0 || tt_str_find(id->name, '/') >= 0) {
         return TT_OK; /* no object has such a name */
     }
-    int r = locate(view, kind, id->ns, &id->name, &key, err);
+    int r = api_view_check_time(view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = locate(view, kind, id->ns, &id->name, &key, err);
     if (r != TT_OK) {
         return r;
     }
@@ -193,7 +227,11 @@ static int visit_objects(void *ctx, const struct tt_view_list *list, tt_view_vis
     struct api_view_context *view = ctx;
     TT_AUTO(tt_scan) scan = NULL;
     struct range range;
-    int r = find_range(view, list, &range, err);
+    int r = api_view_check_time(view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = find_range(view, list, &range, err);
     if (r != TT_OK) {
         return r;
     }
@@ -266,12 +304,13 @@ void api_view_context_init(struct api_view_context *view, struct api_request *rq
                            struct tt_version *version, const struct tt_kinds *kinds)
 {
     *view = (struct api_view_context){.reader = {read_object, read_list, visit_objects,
-                                                 count_objects, view, kinds,
+                                                 count_objects, is_exhausted, view, kinds,
                                                  tt_clock_wall_ms(rq->worker->api->config.clock)},
                                       .rq = rq,
                                       .version = version,
-                                      .work_max = WORK_MAX,
+                                      .began_ns = tt_clock_thread_ns(),
                                       .arena = tt_arena_new(CHUNK_SIZE, ARENA_SIZE_MAX)};
+    api_view_limit(view, WORK_MAX, TIME_MAX_MS);
     if (rq->kind != NULL) {
         view->id = (struct tt_object_id){rq->kind->api_version, rq->kind->kind, rq->path.ns,
                                          rq->path.name};

@@ -33,6 +33,8 @@ struct api_view_context {
     struct api_view_sources sources; /* what was read so far */
     size_t work;                     /* bytes parsed so far, or their equivalent */
     size_t work_max;                 /* a view may lower it */
+    uint64_t began_ns, deadline_ns;  /* CPU time of the thread */
+    uint64_t check_ns;               /* monotonic; the deadline cannot have passed before this */
 };
 /* Appends the document, without any newline, to `out`. Must not respond or suspend the request. */
 typedef int (*api_view_render)(struct api_view_context *view, struct tt_buf *out,
@@ -52,6 +54,13 @@ struct tt_str api_view_parameter(struct api_view_context *view, const char *name
 /* Checks a permission of the caller. Returns TT_EFORBIDDEN, with the usual message, without it. */
 int api_view_authorize(struct api_view_context *view, const struct tt_auth_request *request,
                        struct tt_err *err) TT_MUST_USE;
+
+/* Returns TT_ETOOLARGE once the view has used its CPU time. The reader calls it; a view must call
+ * it while it reads from view->version itself. */
+int api_view_check_time(struct api_view_context *view, struct tt_err *err) TT_MUST_USE;
+/* Limits the bytes and the CPU time that the view may use from now on, within those of the whole
+ * rendering. Keeps one namespace from using what the others need. */
+void api_view_limit(struct api_view_context *view, size_t work, uint64_t time_ms);
 
 /* ---- for view.c ---- */
 /* Adds the resource or table of the store key `key`. */

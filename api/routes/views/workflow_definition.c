@@ -12,6 +12,7 @@ enum {
     EVENTS_SIZE_MAX = 1 << 20,
     STEPS_MAX = 2000,
     BUDGET = 2000000,
+    TIME_MAX_MS = 1000, /* the budget covers expressions, but not all the work of a step */
 };
 
 static int serve(struct api_request *rq,
@@ -38,7 +39,8 @@ static int serve(struct api_request *rq,
         .env = {.now_ms = tt_clock_wall_ms(rq->worker->api->config.clock), .seed = tt_random_u64()},
         .steps_max = STEPS_MAX,
         .budget = BUDGET,
-        .events_size_max = EVENTS_SIZE_MAX};
+        .events_size_max = EVENTS_SIZE_MAX,
+        .time_max_ms = TIME_MAX_MS};
     tt_random_bytes(call.env.secret, sizeof call.env.secret);
     r = compute(&call, &out, err);
     if (r == TT_OK) {

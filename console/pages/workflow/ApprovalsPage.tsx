@@ -1,7 +1,7 @@
 // The inbox of an approver. A narrow screen shows either the list or one request.
 import { useLive } from '../../api';
 import { Link, navigate, useQuery } from '../../app/router';
-import { Ago, Async, Card, Empty, IconTile, LinkButton, Page, plural } from '../../ui';
+import { Ago, Async, Card, Empty, IconTile, LinkButton, Notice, Page, plural } from '../../ui';
 import { ApprovalRequest } from './ApprovalRequest';
 import './workflow.css';
 
@@ -19,6 +19,7 @@ interface Inbox {
   pending: number;
   mine: number;
   items: Item[];
+  incomplete?: string;
 }
 
 const keyOf = ({ namespace, name }: Item) => `${namespace}/${name}`;
@@ -84,6 +85,9 @@ export default function ApprovalsPage() {
     `${inbox.data.pending - inbox.data.mine} for others.`;
   return (
     <Page title="Approvals" summary={summary} command="tuttictl get approvals -A">
+      {inbox.data?.incomplete && (
+        <Notice state="warning" title="Some requests are not shown">{inbox.data.incomplete}</Notice>
+      )}
       <Async of={inbox} what="approvals">{(data) => <Requests inbox={data} />}</Async>
     </Page>
   );

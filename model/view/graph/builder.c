@@ -33,8 +33,10 @@ void graph_builder_fini(struct graph_builder *builder)
 
 bool graph_step(struct graph_builder *builder)
 {
-    builder->is_truncated |= ++builder->steps > STEPS_MAX;
-    return builder->steps <= STEPS_MAX;
+    const struct tt_view_reader *reader = builder->source->reader;
+    bool ok = ++builder->steps <= STEPS_MAX && !reader->is_exhausted(reader->ctx);
+    builder->is_truncated |= !ok;
+    return ok;
 }
 
 /* Stores `value`, which is NULL if its allocation failed. Returns false at a limit. */

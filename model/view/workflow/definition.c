@@ -2,17 +2,23 @@
  * clock jumps to the next deadline. It stops early at a task without a mock. */
 #include "model/view/workflow/definition.h"
 
+#include "base/clock.h"
 #include "model/view/workflow/state_graph.h"
 #include "model/view/workflow/timeline.h"
 
 enum { MOCKS_MAX = 256 };
 
+/* Read once, because a lookup is linear in the members of an object, which the caller chooses. */
+struct mock {
+    struct tt_str state, result;
+    bool is_success; /* `result` is the output, not an error */
+    bool is_used;
+};
 struct test {
     const struct tt_definition_call *call;
     struct tt_asl_run run;
     struct tt_asl_outcome outcome; /* of the last step */
-    yyjson_val *mocks[MOCKS_MAX];
-    bool is_used[MOCKS_MAX];
+    struct mock mocks[MOCKS_MAX];
     size_t mock_count;
     struct tt_asl_task *pending;
     size_t pending_count;
@@ -98,7 +104,11 @@ static int read_mocks(struct test *test, struct tt_err *err)
             return TT_FAIL(err, TT_EBADREQUEST,
                            "mocks[%zu]: must have the string state, and either output or error", i);
         }
-        test->mocks[test->mock_count++] = mock;
+        bool is_success = yyjson_is_str(yyjson_obj_get(mock, "output"));
+        test->mocks[test->mock_count++] =
+            (struct mock){.state = tt_json_get_str(mock, "state"),
+                          .result = tt_json_get_str(mock, is_success ? "output" : "error"),
+                          .is_success = is_success};
     }
     return TT_OK;
 }
@@ -107,19 +117,18 @@ static int read_mocks(struct test *test, struct tt_err *err)
  * false if there is none. */
 static bool find_mock(struct test *test, struct tt_str state, struct tt_asl_signal *ret)
 {
-    size_t found = MOCKS_MAX;
+    struct mock *found = NULL;
     test->spent += test->mock_count + 1;
-    for (size_t i = 0; i < test->mock_count && (found == MOCKS_MAX || test->is_used[found]); i++) {
-        found = tt_str_eq(tt_json_get_str(test->mocks[i], "state"), state) ? i : found;
+    for (size_t i = 0; i < test->mock_count && (found == NULL || found->is_used); i++) {
+        found = tt_str_eq(test->mocks[i].state, state) ? &test->mocks[i] : found;
     }
-    if (found == MOCKS_MAX) {
+    if (found == NULL) {
         return false;
     }
-    bool is_success = yyjson_is_str(yyjson_obj_get(test->mocks[found], "output"));
-    test->is_used[found] = true;
-    ret->kind = is_success ? TT_ASL_TASK_SUCCEEDED : TT_ASL_TASK_FAILED;
-    ret->output = is_success ? tt_json_get_str(test->mocks[found], "output") : TT_STR_NONE;
-    ret->error = is_success ? TT_STR_NONE : tt_json_get_str(test->mocks[found], "error");
+    found->is_used = true;
+    ret->kind = found->is_success ? TT_ASL_TASK_SUCCEEDED : TT_ASL_TASK_FAILED;
+    ret->output = found->is_success ? found->result : TT_STR_NONE;
+    ret->error = found->is_success ? TT_STR_NONE : found->result;
     return true;
 }
 
@@ -176,6 +185,7 @@ static int record(struct test *test, struct tt_err *err)
 static int run_test(struct test *test, struct tt_err *err)
 {
     struct tt_asl_signal signal;
+    uint64_t began_ns = tt_clock_thread_ns();
     int r = tt_asl_start(&test->run, &test->outcome, err);
     for (size_t steps = 0; r == TT_OK; steps++) {
         r = record(test, err);
@@ -186,6 +196,11 @@ static int run_test(struct test *test, struct tt_err *err)
             return TT_FAIL(err, TT_ETOOLARGE,
                            "the execution has not ended after %zu steps; check it for a loop that "
                            "the mocks never leave",
+                           steps);
+        }
+        if (test->call->time_max_ms > 0 &&
+            (tt_clock_thread_ns() - began_ns) / 1000000 >= test->call->time_max_ms) {
+            return TT_FAIL(err, TT_ETOOLARGE, "the execution has used its CPU time after %zu steps",
                            steps);
         }
         test->run.env.seed++;

@@ -20,6 +20,7 @@ struct tt_definition_call {
     size_t steps_max;       /* for a test */
     size_t budget;          /* for a test: the evaluation budget of all steps */
     size_t events_size_max; /* for a test: bytes of JSON */
+    uint64_t time_max_ms;   /* for a test: CPU time of all steps; 0: no limit */
 };
 /* Appends a WorkflowValidation to `out`: the diagnostics and the state graph. */
 int tt_definition_validate(const struct tt_definition_call *call, struct tt_buf *out,

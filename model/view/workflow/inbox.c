@@ -2,27 +2,42 @@
 #include "model/view/workflow/inbox.h"
 
 enum { TITLE_SIZE_MAX = 256 };
+enum { CREATED, DEADLINE }; /* indexes of `fields` */
+
+static const char *const fields[TT_INBOX_FIELD_COUNT][2] = {
+    {"created", "metadata.creationTimestamp"},
+    {"deadline", "spec.deadline"},
+    {"namespace", "metadata.namespace"},
+    {"name", "metadata.name"},
+    {"title", "spec.title"},
+    {"execution", "spec.execution"}};
 
 static bool is_before(const struct tt_inbox_item *a, const struct tt_inbox_item *b)
 {
-    struct tt_str due_a = tt_json_get_str(a->approval, "spec.deadline");
-    struct tt_str due_b = tt_json_get_str(b->approval, "spec.deadline");
+    struct tt_str due_a = a->fields[DEADLINE], due_b = b->fields[DEADLINE];
     if (a->is_mine != b->is_mine) {
         return a->is_mine;
     }
     if (!tt_str_eq(due_a, due_b)) {
         return due_b.len == 0 || (due_a.len > 0 && tt_str_cmp(due_a, due_b) < 0);
     }
-    return tt_str_cmp(tt_json_get_str(a->approval, "metadata.creationTimestamp"),
-                      tt_json_get_str(b->approval, "metadata.creationTimestamp")) < 0;
+    return tt_str_cmp(a->fields[CREATED], b->fields[CREATED]) < 0;
 }
 
-void tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine)
+int tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine, struct tt_err *err)
 {
-    const struct tt_inbox_item item = {approval, is_mine};
+    struct tt_inbox_item item = {.is_mine = is_mine};
     size_t at = inbox->count;
     if (tt_json_get_str(approval, "status.decision").len > 0) {
-        return;
+        return TT_OK;
+    }
+    for (size_t f = 0; f < TT_INBOX_FIELD_COUNT; f++) {
+        struct tt_str text = tt_utf8_head(tt_json_get_str(approval, fields[f][1]), TITLE_SIZE_MAX);
+        const char *copy = text.len > 0 ? tt_arena_strndup(inbox->arena, text.ptr, text.len) : "";
+        if (copy == NULL) {
+            return TT_TOO_LARGE(err, "the inbox");
+        }
+        item.fields[f] = tt_str(copy, text.len);
     }
     inbox->pending_count++;
     inbox->mine_count += is_mine;
@@ -34,27 +49,30 @@ void tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine)
         memmove(&inbox->items[at + 1], &inbox->items[at], (inbox->count - at - 1) * sizeof item);
         inbox->items[at] = item;
     }
+    return TT_OK;
 }
 
 void tt_inbox_write(const struct tt_inbox *inbox, struct tt_buf *out)
 {
-    static const char *const fields[][2] = {
-        {"namespace", "metadata.namespace"},       {"name", "metadata.name"},
-        {"created", "metadata.creationTimestamp"}, {"title", "spec.title"},
-        {"execution", "spec.execution"},           {"deadline", "spec.deadline"}};
     struct tt_json_writer w;
     tt_json_begin(&w, out);
     tt_json_object(&w, NULL);
     tt_json_c(&w, "kind", "ApprovalInbox");
     tt_json_u64(&w, "pending", inbox->pending_count);
     tt_json_u64(&w, "mine", inbox->mine_count);
+    if (inbox->partial_ns.len > 0) {
+        TT_AUTO_FREE char *message =
+            tt_xasprintf("namespace %.*s has too many Approvals, or they are too large",
+                         TT_STR_ARG(inbox->partial_ns));
+        tt_json_c(&w, "incomplete", message);
+    }
     tt_json_array(&w, "items");
     for (size_t i = 0; i < inbox->count; i++) {
         tt_json_object(&w, NULL);
-        for (size_t f = 0; f < sizeof fields / sizeof fields[0]; f++) {
-            struct tt_str text = tt_json_get_str(inbox->items[i].approval, fields[f][1]);
+        for (size_t f = 0; f < TT_INBOX_FIELD_COUNT; f++) {
+            struct tt_str text = inbox->items[i].fields[f];
             if (text.len > 0) {
-                tt_json_str(&w, fields[f][0], tt_utf8_head(text, TITLE_SIZE_MAX));
+                tt_json_str(&w, fields[f][0], text);
             }
         }
         tt_json_bool(&w, "mine", inbox->items[i].is_mine);

@@ -2,7 +2,12 @@
  * added, so a transition costs a binary search once its target is known. */
 #include "model/view/workflow/state_graph.h"
 
-enum { LABEL_SIZE_MAX = 120 };
+enum {
+    LABEL_SIZE_MAX = 120,
+    NAME_SIZE_MAX =
+        320, /* bytes; a valid name has at most 80 characters, and each edge repeats two */
+    WORK_MAX = 20000000,
+};
 
 struct builder {
     struct state_graph *graph;
@@ -44,12 +49,14 @@ static struct state_node *add_state(struct state_graph *graph, const struct stat
     if (node != NULL) {
         return node->machine == sibling->machine ? node : NULL;
     }
-    if (graph->count == STATE_GRAPH_STATES_MAX) {
+    if (graph->count == STATE_GRAPH_STATES_MAX || graph->work > WORK_MAX ||
+        name.len > NAME_SIZE_MAX) {
         graph->is_truncated = true;
         return NULL;
     }
-    yyjson_val *value =
-        yyjson_obj_getn(yyjson_obj_get(sibling->machine, "States"), name.ptr, name.len);
+    yyjson_val *states = yyjson_obj_get(sibling->machine, "States");
+    yyjson_val *value = yyjson_obj_getn(states, name.ptr, name.len);
+    graph->work += yyjson_obj_size(sibling->machine) + yyjson_obj_size(states);
     if (value == NULL) {
         return NULL;
     }
@@ -70,7 +77,10 @@ static void add_start(struct state_graph *graph, yyjson_val *machine, struct sta
                       size_t branch)
 {
     const struct state_node scope = {.machine = machine, .parent = parent, .branch = branch};
-    (void)add_state(graph, &scope, yyjson_obj_get(machine, "StartAt"));
+    struct state_node *node = add_state(graph, &scope, yyjson_obj_get(machine, "StartAt"));
+    if (node != NULL) {
+        node->is_start = true;
+    }
 }
 
 static void add_transition(struct builder *b, struct state_node *node, yyjson_val *target,
@@ -128,11 +138,6 @@ static bool expand(struct builder *b, struct state_node *node)
     return true;
 }
 
-static bool is_start(const struct state_node *node)
-{
-    return tt_str_eq(node->name, tt_json_get_str(node->machine, "StartAt"));
-}
-
 /* Adds every state of the state machine that contains `sibling`. */
 static void add_unreachable(struct state_graph *graph, const struct state_node *sibling)
 {
@@ -162,7 +167,7 @@ int state_graph_build(struct tt_arena *arena, yyjson_val *definition, struct sta
         }
         if (swept == 0) {
             add_unreachable(ret, &(struct state_node){.machine = definition});
-        } else if (ret->nodes[swept - 1].parent != NULL && is_start(&ret->nodes[swept - 1])) {
+        } else if (ret->nodes[swept - 1].parent != NULL && ret->nodes[swept - 1].is_start) {
             add_unreachable(ret, &ret->nodes[swept - 1]);
         }
     }
@@ -252,7 +257,7 @@ static void write_node(struct tt_json_writer *w, const struct state_node *node)
         tt_json_str(w, "parent", node->parent->name);
         tt_json_u64(w, "branch", node->branch);
     }
-    tt_json_bool(w, "start", is_start(node));
+    tt_json_bool(w, "start", node->is_start);
     tt_json_bool(w, "end", yyjson_is_true(yyjson_obj_get(node->value, "End")));
     state_status_write(w, node->status);
     tt_json_u64(w, "runs", node->run_count);

@@ -37,6 +37,7 @@ struct state_node {
     yyjson_val *machine;       /* the enclosing {"StartAt", "States"} */
     struct state_node *parent; /* the enclosing Parallel or Map state; NULL: none */
     size_t branch;             /* index in the parent's Branches */
+    bool is_start;             /* `machine` starts at it */
     struct state_transition *transitions;
     size_t transition_count;
     /* Set by the timeline: */
@@ -49,6 +50,7 @@ struct state_graph {
     struct state_node *nodes; /* breadth-first from StartAt, then the unreachable states */
     size_t count;
     struct state_node **sorted; /* by name */
+    size_t work;                /* members that lookups may have compared */
     bool is_truncated;          /* a limit was reached */
 };
 
