@@ -186,7 +186,10 @@ static int job_run(struct job *job, bool is_test, bool is_json, struct tt_err *e
         struct tt_str where = tt_json_get_str(item, "path");
         size_t line = job->yaml.root != NULL ? yaml_line(&job->yaml, where)
                                              : (size_t)tt_json_get_i64(item, "line", 1);
-        (void)yyjson_set_uint(yyjson_obj_get(item, "line"), line);
+        const char *digits = tt_arena_printf(job->arena, "%zu", line);
+        if (digits != NULL) { /* the numbers of a parsed document are raw text */
+            (void)yyjson_set_raw(yyjson_obj_get(item, "line"), digits, strlen(digits));
+        }
         if (!is_json) {
             ctl_print("%s:%zu: %.*s: %.*s\n", job->path, line, TT_STR_ARG(where),
                       TT_STR_ARG(tt_json_get_str(item, "message")));
