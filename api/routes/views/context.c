@@ -67,7 +67,7 @@ void api_view_limit(struct api_view_context *view, size_t work, uint64_t time_ms
 static bool is_exhausted(void *ctx)
 {
     struct api_view_context *view = ctx;
-    uint64_t now_ns = uv_hrtime();
+    uint64_t now_ns = tt_clock_ns(tt_clock_real());
     if (now_ns >= view->check_ns) {
         uint64_t used_ns = tt_u64_min(tt_clock_thread_ns(), view->deadline_ns);
         view->check_ns = now_ns + (view->deadline_ns - used_ns);
