@@ -23,6 +23,7 @@
 #include "agent/revoked.h"
 #include "agent/runtime/cri_driver.h"
 #include "agent/server/log_server.h"
+#include "agent/server/node_logs.h"
 #include "agent/server/port.h"
 #include "agent/server/sessions.h"
 #include "agent/volumes/claims.h"
@@ -339,9 +340,11 @@ static int open_port(struct agent *agent, struct tt_err *err)
     agent->logs = log_server_new(&logs);
     agent->sessions = sessions_new(&sessions);
     size_t count = sessions_services(agent->sessions, config.services);
-    TT_ASSERT(count + 3 <= PORT_SERVICES_MAX);
+    TT_ASSERT(count + 5 <= PORT_SERVICES_MAX);
     config.services[count++] = sampler_service(agent->sampler, false);
     config.services[count++] = sampler_service(agent->sampler, true);
+    config.services[count++] = node_logs_service(agent->loop);
+    config.services[count++] = node_health_service();
     config.services[count] = log_server_service(agent->logs);
     return port_new(&config, &agent->port, err);
 }

@@ -13,7 +13,7 @@
 #include "lib/http/server.h"
 #include "lib/http/uri.h"
 
-enum { PORT_SERVICES_MAX = 8 };
+enum { PORT_SERVICES_MAX = 12 };
 
 struct port_service {
     const char *prefix; /* e.g. "/containerLogs/" */

@@ -20,6 +20,7 @@
 #include "agent/volumes/mounts.h"
 #include "agent/volumes/unmount.h"
 #include "base/file.h"
+#include "model/kinds/storage/claim_name.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -128,16 +129,18 @@ static int defer_item(struct volumes *plan, struct item *item, const struct tt_e
     return TT_OK;
 }
 
-static int plan_claim(struct volumes *plan, const struct env_context *context, yyjson_val *source,
+static int plan_claim(struct volumes *plan, const struct env_context *context, yyjson_val *volume,
                       struct item *item, struct tt_err *err)
 {
+    char name[TT_CLAIM_NAME_SIZE];
     struct claimed claimed;
     struct tt_err cause;
     tt_err_init(&cause);
     item->kind = ITEM_CLAIM;
     item->group = pod_fs_group(context->pod);
     int r = context->claims.find(context->claims.ctx, tt_str_c(context->pod->namespace),
-                                 tt_json_get_str(source, "claimName"), &claimed, &cause);
+                                 tt_claim_name(tt_str_c(context->pod->name), volume, name),
+                                 &claimed, &cause);
     if (r == TT_EBUSY) {
         return defer_item(plan, item, &cause, err);
     }
@@ -209,9 +212,10 @@ static int plan_volume(struct volumes *plan, const char *root, const struct env_
     } else if ((source = yyjson_obj_get(volume, "emptyDir")) != NULL) {
         plan_empty(source, item);
         item->group = pod_fs_group(context->pod);
-    } else if ((source = yyjson_obj_get(volume, "persistentVolumeClaim")) != NULL &&
+    } else if ((yyjson_obj_get(volume, "persistentVolumeClaim") != NULL ||
+                yyjson_obj_get(volume, "ephemeral") != NULL) &&
                context->claims.find != NULL) {
-        r = plan_claim(plan, context, source, item, err);
+        r = plan_claim(plan, context, volume, item, err);
     } else {
         r = TT_FAIL(err, TT_EBADREQUEST, "unsupported volume type");
     }

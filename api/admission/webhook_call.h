@@ -26,6 +26,10 @@ struct tt_webhook_endpoint {
     struct tt_str ca_pem;      /* CA bundle; "" for the system CAs */
     bool is_scrape;            /* GET `path` without TLS instead, for a MetricSource */
     struct tt_str pod;         /* replaces the Service; "" for none */
+    /* For the discovery document of an extension API server: */
+    struct tt_str headers;           /* GET `path` with these header lines instead; "" to POST */
+    struct tt_str cert_pem, key_pem; /* the client certificate */
+    bool is_unverified;              /* accept any server certificate */
 };
 struct tt_webhook_call {
     struct tt_msg msg;            /* used by the current owner */

@@ -14,6 +14,7 @@
 #include "api/admission/object.h"
 #include "api/auth/roles.h"
 #include "api/compliance/baseline.h"
+#include "api/routes/aggregation/front_proxy.h"
 #include "api/routes/features.h"
 #include "api/routes/finalize_upgrade.h"
 #include "api/serve/worker.h"
@@ -140,6 +141,65 @@ static int add_token_keys(struct bootstrap *b, struct tt_err *err)
         b->ops[b->count++] = op;
     }
     return r ? TT_WRAP(err, r, "create the first token signing key") : TT_OK;
+}
+
+#define FRONT_PROXY_CONFIG_ROW "o/core/configmaps/kube-system/" FRONT_PROXY_CONFIG
+
+static bool has_same_data(struct bootstrap *b, struct tt_str stored, const char *json)
+{
+    yyjson_doc *have = NULL, *want = NULL;
+    return tt_json_read(b->arena, stored, &have, NULL) == TT_OK &&
+           tt_json_read(b->arena, tt_str_c(json), &want, NULL) == TT_OK &&
+           yyjson_equals(yyjson_obj_get(yyjson_doc_get_root(have), "data"),
+                         yyjson_obj_get(yyjson_doc_get_root(want), "data"));
+}
+
+/* Publishes the front-proxy CA, and restores the ConfigMap if it was changed. Deleting the
+ * ConfigMap replaces the CA. */
+static int add_front_proxy(struct bootstrap *b, struct tt_err *err)
+{
+    const struct tt_api_config *config = &b->api->config;
+    const struct tt_item *published = tt_version_get(b->version, TT_STR(FRONT_PROXY_CONFIG_ROW));
+    const struct tt_item *ca = tt_version_get(b->version, TT_STR(FRONT_PROXY_CERT_ROW));
+    struct tt_str pem = ca != NULL ? ca->value.bytes : TT_STR("");
+    if (config->sealer == NULL || config->webhooks == NULL) {
+        return TT_OK;
+    }
+    if (published == NULL || ca == NULL) {
+        TT_ASSERT(b->count + 2 < ROWS_MAX);
+        int r = front_proxy_new_ca(config, b->arena, &b->ops[b->count], err);
+        if (r != TT_OK) {
+            return r;
+        }
+        pem = b->ops[b->count].value.bytes;
+        for (size_t end = b->count + 2; b->count < end; b->count++) {
+            const struct tt_item *old = tt_version_get(b->version, b->ops[b->count].key);
+            b->compares[b->count] =
+                (struct tt_compare){b->ops[b->count].key, old != NULL ? old->mod_revision : 0};
+        }
+    }
+    const char *json = front_proxy_manifest(b->arena, pem);
+    if (json == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the arena is full");
+    }
+    if (published != NULL && has_same_data(b, published->value.bytes, json)) {
+        return TT_OK;
+    }
+    struct tt_object object;
+    struct tt_issues issues;
+    char uid[TT_UUID_TEXT_SIZE];
+    tt_uuid_v4(uid);
+    tt_issues_init(&issues, b->arena);
+    const struct tt_object_create params = {TT_STR(TT_SYSTEM_NAMESPACE),
+                                            tt_clock_wall_ms(config->clock), uid, ""};
+    int r = tt_object_decode(tt_kinds_kind(b->kinds, TT_STR("v1"), TT_STR("ConfigMap")),
+                             tt_str_c(json), TT_FIELDS_STRICT, &issues, &object, err);
+    if (r == TT_OK) { /* skips admission, because the Namespace may be part of this transaction */
+        r = tt_object_prepare_create(&object, &params, err);
+    }
+    return r != TT_OK ? r
+                      : put(b, TT_STR(FRONT_PROXY_CONFIG_ROW),
+                            published != NULL ? published->mod_revision : 0, &object, err);
 }
 
 /* Only a new cluster gets a default Pod Security level, so that an upgrade rejects no pods. */
@@ -401,6 +461,7 @@ int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *versio
     }
     *ret_command = NULL;
     r = r ? r : add_token_keys(&b, err);
+    r = r ? r : add_front_proxy(&b, err);
     if (r == TT_OK && b.count == 0) {
         *ret_command = initial_level_command(api, version);
     }

@@ -459,7 +459,8 @@ static int respond_list(struct reader *reader, struct tt_err *err)
     tt_buf_init(&text, OUTPUT_SIZE_MAX);
     tt_buf_init(&list, OUTPUT_SIZE_MAX);
     if (rq->format == API_FORMAT_TABLE) {
-        tt_table_begin(&list, rq->kind, &(const struct tt_table_list_meta){0}, true);
+        tt_table_begin(&list, rq->kind,
+                       &(const struct tt_table_list_meta){.is_beta = rq->is_beta_table}, true);
     } else {
         bool is_metadata = rq->format == API_FORMAT_METADATA;
         struct tt_str kind = is_metadata ? TT_STR("PartialObjectMetadata") : rq->kind->kind;

@@ -6,6 +6,7 @@
  * only once. Failure: 404 for an unknown group or version. */
 #include "model/render/discovery.h"
 
+#include "api/routes/aggregation/aggregation.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
@@ -121,7 +122,18 @@ static int respond_aggregated(struct api_request *rq, bool core, const char *ver
     if (!bytes || !type) {
         return api_no_memory(err);
     }
-    respond_shared(rq, type, bytes, TT_STR(""));
+    if (core || !aggregation_is_used(rq)) {
+        respond_shared(rq, type, bytes, TT_STR(""));
+        return TT_OK;
+    }
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    tt_buf_append(buf, bytes->ptr, bytes->size);
+    int r = aggregation_extend(rq, AGGREGATION_DISCOVERY, buf, err);
+    if (r != TT_OK || !tt_buf_ok(buf)) {
+        return r != TT_OK ? r : api_no_memory(err);
+    }
+    api_respond_typed(rq, 200, type, tt_buf_view(buf));
     return TT_OK;
 }
 
@@ -149,7 +161,8 @@ static int handle_groups(struct api_request *rq, struct tt_err *err)
     }
     tt_buf_reset(buf);
     tt_discovery_group_list(buf, rq->kinds);
-    return respond_buf(rq, buf, err);
+    int r = aggregation_extend(rq, AGGREGATION_GROUP_LIST, buf, err);
+    return r != TT_OK ? r : respond_buf(rq, buf, err);
 }
 
 /* /api/VERSION, /apis/GROUP, /apis/GROUP/VERSION */
@@ -161,10 +174,17 @@ static int handle_group(struct api_request *rq, struct tt_err *err)
     const struct api_path *path = &rq->path;
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
-    bool known = path->version.len == 0
-                     ? tt_discovery_group(buf, rq->kinds, path->group)
-                     : tt_discovery_resource_list(buf, rq->kinds, path->group, path->version);
-    return known ? respond_buf(rq, buf, err) : unknown(err);
+    if (path->version.len == 0) {
+        (void)tt_discovery_group(buf, rq->kinds, path->group); /* writes nothing if unknown */
+        int r = aggregation_extend(rq, AGGREGATION_GROUP, buf, err);
+        return r != TT_OK ? r : buf->len > 0 ? respond_buf(rq, buf, err) : unknown(err);
+    }
+    if (tt_discovery_resource_list(buf, rq->kinds, path->group, path->version)) {
+        return respond_buf(rq, buf, err);
+    }
+    return aggregation_serves(rq, path->group, path->version)
+               ? aggregation_forward_document(rq, "/apis", path->group, path->version, err)
+               : unknown(err);
 }
 
 /* ---- OpenAPI ---- */
@@ -225,7 +245,18 @@ static int handle_openapi_index(struct api_request *rq, struct tt_err *err)
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     tt_openapi_index(buf, rq->kinds);
-    return respond_buf(rq, buf, err);
+    int r = aggregation_extend(rq, AGGREGATION_OPENAPI, buf, err);
+    return r != TT_OK ? r : respond_buf(rq, buf, err);
+}
+
+static int forward_openapi(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_str version = rq->path.rest, apis, group;
+    return tt_str_cut(&version, '/', &apis) && tt_str_eq_c(apis, "apis") &&
+                   tt_str_cut(&version, '/', &group) && version.len > 0 &&
+                   aggregation_serves(rq, group, version)
+               ? aggregation_forward_document(rq, "/openapi/v3/apis", group, version, err)
+               : unknown(err);
 }
 
 static int handle_openapi(struct api_request *rq, struct tt_err *err)
@@ -235,7 +266,7 @@ static int handle_openapi(struct api_request *rq, struct tt_err *err)
     }
     char hash[TT_OPENAPI_HASH_SIZE];
     if (!tt_openapi_hash(rq->kinds, rq->path.rest, hash)) {
-        return unknown(err);
+        return forward_openapi(rq, err);
     }
     char *etag = tt_arena_printf(rq->arena, "\"%s\"", hash);
     if (!etag) {

@@ -23,6 +23,8 @@ const struct api_feature *const tt_api_features[] = {
     &api_workflow_definition_feature,
     &api_session_feature,
     &api_proxy_feature,
+    &api_aggregation_feature,
+    &api_availability_feature,
     &api_site_link_feature,
     &api_review_feature,
     &api_graph_feature,

@@ -29,6 +29,7 @@ extern const struct api_feature api_cluster_feature, api_upgrade_feature, api_cr
     api_token_request_feature, api_update_feature, api_watch_feature;
 extern const struct api_feature api_compliance_feature, api_stream_feature;
 extern const struct api_feature api_audit_feature, api_audit_segments_feature;
+extern const struct api_feature api_aggregation_feature, api_availability_feature;
 extern const struct api_feature api_cost_feature;
 
 /* Builds one transaction that creates the built-in objects missing from `version`: the

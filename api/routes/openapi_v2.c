@@ -3,7 +3,8 @@
  *
  * kubectl uses OpenAPI v3 except in one case. Before sending the items of a v1 List, it checks here
  * whether the server validates fields (a patch operation with the parameter fieldValidation), and
- * fails if it cannot. Each kind therefore has one path with one operation.
+ * fails if it cannot. Each kind therefore has one path with one operation. The protobuf form has
+ * the definitions of custom resources, for clients that validate them by themselves.
  *
  * Happy path: nested length-delimited messages are written innermost first, using two scratch
  * buffers. Failure: an oversized document is an error. Source of the field numbers: OpenAPIv2.proto
@@ -13,6 +14,7 @@
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "model/render/openapi.h"
+#include "model/render/openapi_v2.h"
 
 enum {
     /* Document.paths, Paths.path, NamedPathItem.{name,value}, PathItem.patch */
@@ -32,6 +34,18 @@ enum {
     QUERY_IN = 2,
     QUERY_NAME = 4,
     ANY_YAML = 2,
+    /* Document.definitions, Schema, and the only field of its wrapper messages */
+    DOCUMENT_DEFINITIONS = 9,
+    SCHEMA_FORMAT = 2,
+    SCHEMA_DESCRIPTION = 4,
+    SCHEMA_REQUIRED = 19,
+    SCHEMA_ADDITIONAL = 21,
+    SCHEMA_TYPE = 22,
+    SCHEMA_ITEMS = 23,
+    SCHEMA_PROPERTIES = 25,
+    SCHEMA_EXTENSION = 31,
+    WRAPPED = 1,
+    DEFINITIONS_SIZE_MAX = 8 << 20, /* further definitions have no fields */
     MESSAGE_SIZE_MAX = 1 << 20,
 };
 #define MEDIA_TYPE "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
@@ -111,6 +125,154 @@ static void put_kind(struct tt_buf *paths, const struct tt_kind *kind, struct sc
     put_bytes(paths, PATHS_PATH, tt_buf_view(&s->buf));
 }
 
+/* ---- definitions ---- */
+
+/* A schema that is being encoded. Its children are encoded first, without recursion. */
+struct frame {
+    yyjson_mut_val *schema;
+    yyjson_mut_obj_iter names; /* the remaining properties */
+    struct tt_str name;        /* of this property in its parent */
+    unsigned field;            /* of the parent that holds this schema */
+    bool has_element;          /* items or additionalProperties was visited */
+    struct tt_buf message, properties;
+};
+
+static void put_type(struct tt_buf *message, struct tt_str type)
+{
+    put_varint(message, SCHEMA_TYPE << 3 | 2);
+    put_varint(message, type.len + 2); /* a type's name is short */
+    put_bytes(message, WRAPPED, type);
+}
+
+static void frame_init(struct frame *frame, yyjson_mut_val *schema, unsigned field,
+                       struct tt_str name)
+{
+    *frame =
+        (struct frame){.schema = schema,
+                       .names = yyjson_mut_obj_iter_with(yyjson_mut_obj_get(schema, "properties")),
+                       .name = name,
+                       .field = field};
+    tt_buf_init(&frame->message, DEFINITIONS_SIZE_MAX);
+    tt_buf_init(&frame->properties, DEFINITIONS_SIZE_MAX);
+    put_bytes(&frame->message, SCHEMA_DESCRIPTION, tt_json_mut_get_text(schema, "description"));
+    put_bytes(&frame->message, SCHEMA_FORMAT, tt_json_mut_get_text(schema, "format"));
+    struct tt_str type = tt_json_mut_get_text(schema, "type");
+    /* Clients reject the whole document if an array has no items. */
+    if (type.len > 0 &&
+        (!tt_str_eq_c(type, "array") || yyjson_mut_is_obj(yyjson_mut_obj_get(schema, "items")))) {
+        put_type(&frame->message, type);
+    }
+    yyjson_mut_arr_iter required = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(schema, "required"));
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&required)) != NULL;) {
+        put_bytes(&frame->message, SCHEMA_REQUIRED, tt_json_mut_str_of(item));
+    }
+}
+
+/* Initializes `child` for the next schema inside `frame`. Returns false if there is none. */
+static bool next_child(struct frame *frame, struct frame *child)
+{
+    yyjson_mut_val *name = yyjson_mut_obj_iter_next(&frame->names);
+    if (name != NULL) {
+        frame_init(child, yyjson_mut_obj_iter_get_val(name), SCHEMA_PROPERTIES,
+                   tt_json_mut_str_of(name));
+        return true;
+    }
+    yyjson_mut_val *items = yyjson_mut_obj_get(frame->schema, "items");
+    yyjson_mut_val *element =
+        items != NULL ? items : yyjson_mut_obj_get(frame->schema, "additionalProperties");
+    if (frame->has_element || !yyjson_mut_is_obj(element)) {
+        return false;
+    }
+    frame->has_element = true;
+    frame_init(child, element, items != NULL ? SCHEMA_ITEMS : SCHEMA_ADDITIONAL, TT_STR(""));
+    return true;
+}
+
+static void put_named(struct tt_buf *list, unsigned field, struct tt_str name, struct tt_str value)
+{
+    TT_AUTO_BUF struct tt_buf named;
+    tt_buf_init(&named, DEFINITIONS_SIZE_MAX);
+    put_bytes(&named, NAMED_NAME, name);
+    put_bytes(&named, NAMED_VALUE, value);
+    put_bytes(list, field, tt_buf_view(&named));
+}
+
+/* Completes the frame's message, appends it to its parent or to `definitions`, and frees it. */
+static void frame_end(struct frame *frame, struct frame *parent, struct tt_buf *definitions)
+{
+    if (frame->properties.len > 0) {
+        put_bytes(&frame->message, SCHEMA_PROPERTIES, tt_buf_view(&frame->properties));
+    }
+    if (parent == NULL || frame->field == SCHEMA_PROPERTIES) {
+        put_named(parent != NULL ? &parent->properties : definitions, WRAPPED, frame->name,
+                  tt_buf_view(&frame->message));
+    } else {
+        wrap(&frame->message, WRAPPED, &frame->properties);
+        put_bytes(&parent->message, frame->field, tt_buf_view(&frame->message));
+    }
+    tt_buf_fini(&frame->message);
+    tt_buf_fini(&frame->properties);
+}
+
+/* Adds the fields that every object has to a schema that lists its properties. */
+static bool add_implicit_fields(struct tt_arena *arena, yyjson_mut_val *schema)
+{
+    static const char *const fields[][2] = {
+        {"apiVersion", "string"}, {"kind", "string"}, {"metadata", NULL}};
+    yyjson_mut_val *properties = yyjson_mut_obj_get(schema, "properties");
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    bool ok = doc != NULL;
+    for (size_t i = 0; ok && properties != NULL && i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *field = yyjson_mut_obj(doc);
+        ok = tt_json_put(doc, properties, tt_str_c(fields[i][0]), field) &&
+             (fields[i][1] == NULL ||
+              tt_json_put_str(doc, field, TT_STR("type"), tt_str_c(fields[i][1])));
+    }
+    return ok;
+}
+
+static void put_definition(struct tt_buf *definitions, const struct tt_kind *kind)
+{
+    struct frame frames[TT_JSON_DEPTH_MAX + 1];
+    size_t depth = 0;
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, TT_OPENAPI_SIZE_MAX);
+    yyjson_mut_val *schema =
+        definitions->len < DEFINITIONS_SIZE_MAX ? tt_openapi_v2_schema(arena, kind->schema) : NULL;
+    frame_init(&frames[0], add_implicit_fields(arena, schema) ? schema : NULL, 0, kind->type->name);
+    TT_AUTO_BUF struct tt_buf yaml;
+    tt_buf_init(&yaml, MESSAGE_SIZE_MAX);
+    tt_buf_printf(&yaml, "- group: \"%.*s\"\n  kind: \"%.*s\"\n  version: \"%.*s\"\n",
+                  TT_STR_ARG(kind->group), TT_STR_ARG(kind->kind), TT_STR_ARG(kind->version));
+    wrap(&yaml, ANY_YAML, &frames[0].properties);
+    tt_buf_reset(&frames[0].properties);
+    put_named(&frames[0].message, SCHEMA_EXTENSION, TT_STR("x-kubernetes-group-version-kind"),
+              tt_buf_view(&yaml));
+    for (bool is_done = false; !is_done;) {
+        if (depth < TT_JSON_DEPTH_MAX && next_child(&frames[depth], &frames[depth + 1])) {
+            depth++;
+            continue;
+        }
+        is_done = depth == 0;
+        frame_end(&frames[depth], is_done ? NULL : &frames[depth - 1], definitions);
+        depth -= !is_done;
+    }
+}
+
+static bool put_definitions(struct tt_buf *document, const struct tt_kinds *kinds)
+{
+    TT_AUTO_BUF struct tt_buf definitions;
+    tt_buf_init(&definitions, TT_OPENAPI_SIZE_MAX);
+    for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
+        if (tt_kinds_at(kinds, i)->schema != NULL) {
+            put_definition(&definitions, tt_kinds_at(kinds, i));
+        }
+    }
+    put_bytes(document, DOCUMENT_DEFINITIONS, tt_buf_view(&definitions));
+    return tt_buf_ok(&definitions);
+}
+
+/* ---- the route ---- */
+
 static int respond_json(struct api_request *rq, struct tt_err *err)
 {
     struct tt_buf *document = &rq->worker->text;
@@ -124,7 +286,11 @@ static int respond_json(struct api_request *rq, struct tt_err *err)
 
 static int handle_openapi_v2(struct api_request *rq, struct tt_err *err)
 {
-    if (tt_str_find_str(rq->http->accept, TT_STR(MEDIA_TYPE)) < 0) {
+    if (api_kinds_defer(rq)) {
+        return TT_OK;
+    }
+    if (tt_str_find_str(rq->http->accept, TT_STR(MEDIA_TYPE)) < 0 &&
+        tt_str_find_str(rq->http->accept, TT_STR(CONTENT_TYPE)) < 0) {
         return respond_json(rq, err);
     }
     struct scratch s;
@@ -143,8 +309,8 @@ static int handle_openapi_v2(struct api_request *rq, struct tt_err *err)
     tt_buf_reset(document);
     put_bytes(document, DOCUMENT_SWAGGER, TT_STR("2.0"));
     put_bytes(document, DOCUMENT_PATHS, tt_buf_view(&paths));
-    bool ok = tt_buf_ok(&paths) && tt_buf_ok(document) && tt_buf_ok(&s.operation) &&
-              tt_buf_ok(&s.buf) && tt_buf_ok(&s.other);
+    bool ok = put_definitions(document, rq->kinds) && tt_buf_ok(&paths) && tt_buf_ok(document) &&
+              tt_buf_ok(&s.operation) && tt_buf_ok(&s.buf) && tt_buf_ok(&s.other);
     tt_buf_fini(&s.operation);
     tt_buf_fini(&s.buf);
     tt_buf_fini(&s.other);

@@ -5,6 +5,7 @@
  * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
  * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
 #include "api/browser/guard.h"
+#include "api/serve/aggregation/api_service.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/console/session.h"
 #include "api/serve/dialect.h"
@@ -16,11 +17,11 @@
 
 /* Parses the parameters of one alternative of an Accept header. Returns false if they are not
  * supported. */
-static bool accept_format(struct tt_str alternative, enum api_format *ret_format)
+static bool accept_format(struct api_request *rq, struct tt_str alternative)
 {
     struct tt_str as = TT_STR("");
     bool meta_group = false;
-    bool known_version = true;
+    struct tt_str version = TT_STR("v1");
     struct tt_str param;
     while (alternative.len > 0 && tt_str_cut(&alternative, ';', &param)) {
         struct tt_str value = tt_str_trim(param);
@@ -31,21 +32,24 @@ static bool accept_format(struct tt_str alternative, enum api_format *ret_format
         } else if (tt_str_eq_c(name, "g")) {
             meta_group = tt_str_eq_c(value, "meta.k8s.io");
         } else if (tt_str_eq_c(name, "v")) {
-            known_version = tt_str_eq_c(value, "v1");
+            version = value;
         }
     }
     if (as.len == 0) {
-        *ret_format = API_FORMAT_JSON;
+        rq->format = API_FORMAT_JSON;
         return true;
     }
-    if (!meta_group || !known_version) {
+    /* Watches share their encoded events, which are v1. */
+    rq->is_beta_table =
+        tt_str_eq_c(version, "v1beta1") && tt_str_eq_c(as, "Table") && !rq->query.watch;
+    if (!meta_group || !(tt_str_eq_c(version, "v1") || rq->is_beta_table)) {
         return false;
     }
     if (tt_str_eq_c(as, "Table")) {
-        *ret_format = API_FORMAT_TABLE;
+        rq->format = API_FORMAT_TABLE;
         return true;
     }
-    *ret_format = API_FORMAT_METADATA;
+    rq->format = API_FORMAT_METADATA;
     return tt_str_eq_c(as, "PartialObjectMetadata") || tt_str_eq_c(as, "PartialObjectMetadataList");
 }
 
@@ -65,7 +69,7 @@ static int negotiate(struct api_request *rq, struct tt_err *err)
         bool is_yaml = tt_str_eq_c(type, "application/yaml") && !rq->query.watch && !rq->dialect;
         bool is_json = tt_str_eq_c(type, "application/json") || tt_str_eq_c(type, "*/*") ||
                        tt_str_eq_c(type, "application/*");
-        if ((is_json || is_yaml) && accept_format(alternative, &rq->format)) {
+        if ((is_json || is_yaml) && accept_format(rq, alternative)) {
             rq->is_yaml = is_yaml;
             return TT_OK;
         }
@@ -129,9 +133,24 @@ static bool is_supported(const struct api_request *rq)
            !tt_str_eq_c(tt_kind_subresource(rq->kind, rq->path.subresource)->verbs, "get");
 }
 
+/* Reports whether the request is for an extension API server. Such a request has no kind. */
+static bool is_aggregated(const struct api_request *rq)
+{
+    if (rq->kind != NULL || rq->dialect != NULL ||
+        tt_kinds_has_group_version(rq->kinds, rq->path.group, rq->path.version)) {
+        return false;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    return api_service_find(version, rq->path.group, rq->path.version) != NULL;
+}
+
 static int resource_verb(struct api_request *rq, struct tt_err *err)
 {
     int r = find_kind(rq, err);
+    if (r != TT_OK && is_aggregated(rq)) {
+        tt_err_init(err);
+        return TT_OK;
+    }
     if (r == TT_OK && rq->fields) {
         r = tt_field_selector_check(rq->fields, rq->kind, err);
         r = r || rq->kind->alias == NULL
@@ -218,6 +237,10 @@ static int dispatch(struct api_request *rq, struct tt_err *err)
 {
     if (rq->path.route) {
         return api_audit_dispatch(rq, rq->path.route->handle, err);
+    }
+    if (rq->kind == NULL) {
+        return api_routing_operation(&rq->worker->api->routing, rq->verb, TT_STR(API_AGGREGATED),
+                                     TT_STR(""))(rq, err);
     }
     api_handler handle = api_routing_operation(&rq->worker->api->routing, rq->verb, rq->path.group,
                                                rq->path.subresource);

@@ -66,6 +66,7 @@ struct api_request {
     const struct tt_label_selector *labels;
     const struct tt_field_selector *fields; /* set together with labels */
     enum api_format format;                 /* JSON for non-resource routes */
+    bool is_beta_table;                     /* the Table is of meta.k8s.io/v1beta1 */
     bool is_yaml;                           /* a complete response is converted to YAML */
     struct tt_str key;                      /* of the object; "" for collections */
     uint64_t start_ns;                      /* monotonic; base of durations and deadlines */

@@ -255,7 +255,7 @@ static int respond_table(struct api_request *rq, int http_status, const struct t
     }
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
-    struct tt_table_list_meta meta = {.revision = row->revision};
+    struct tt_table_list_meta meta = {.revision = row->revision, .is_beta = rq->is_beta_table};
     tt_table_begin(buf, rq->kind, &meta, true);
     struct tt_table_style style = {rq->kind, include,
                                    tt_clock_wall_ms(rq->worker->api->config.clock)};

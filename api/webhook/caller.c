@@ -52,7 +52,7 @@ static void log_failure(struct caller *caller, const struct tt_webhook_call *cal
 {
     uint64_t now = tt_loop_now_ms(caller->loop);
     if (call->code != TT_OK && call->code != TT_EBUSY && !call->endpoint.is_scrape &&
-        now >= caller->next_log_ms) {
+        call->endpoint.headers.len == 0 && now >= caller->next_log_ms) {
         caller->next_log_ms = now + LOG_INTERVAL_MS;
         TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook", TT_F_C("why", call->message));
     }

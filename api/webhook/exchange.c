@@ -49,6 +49,11 @@ struct webhook_exchange {
     bool is_ending;    /* the call's result is set */
 };
 
+static bool is_get(const struct tt_webhook_call *call)
+{
+    return call->endpoint.is_scrape || call->endpoint.headers.len > 0;
+}
+
 /* ---- completion ---- */
 
 /* Wipes and frees a buffer that may have held a Secret. */
@@ -89,7 +94,7 @@ static void end(struct webhook_exchange *exchange, int code, const char *why)
     }
     exchange->is_ending = true;
     call->code = code;
-    if (code != TT_OK && call->endpoint.is_scrape) {
+    if (code != TT_OK && is_get(call)) {
         (void)tt_elide(tt_str_c(why), call->message, sizeof call->message);
     } else if (code != TT_OK) {
         struct tt_str path = call->endpoint.path;
@@ -146,7 +151,7 @@ static void on_response(struct webhook_exchange *exchange)
     } else if (status != HTTP_OK) {
         char text[128];
         (void)snprintf(text, sizeof text, "the %s responded with status %d",
-                       call->endpoint.is_scrape ? "pod" : "webhook", status);
+                       is_get(call) ? "pod" : "webhook", status);
         end(exchange, TT_EPROTO, text);
     } else {
         call->response = tt_str(copy, exchange->body.len);
@@ -170,10 +175,12 @@ static bool write_request(struct webhook_exchange *exchange)
     const struct tt_webhook_call *call = exchange->call;
     struct tt_buf *buf = &exchange->request;
     struct tt_str path = call->endpoint.path;
-    if (call->endpoint.is_scrape) {
-        tt_buf_printf(buf, "GET %s%.*s HTTP/1.1\r\nhost: %s:%u\r\nconnection: close\r\n\r\n",
+    if (is_get(call)) {
+        tt_buf_printf(buf, "GET %s%.*s HTTP/1.1\r\nhost: %s:%u\r\nconnection: close\r\n",
                       path.len > 0 && path.ptr[0] == '/' ? "" : "/", TT_STR_ARG(path),
                       exchange->host, exchange->port);
+        tt_buf_str(buf, call->endpoint.headers);
+        tt_buf_c(buf, "\r\n");
         return tt_buf_ok(buf);
     }
     tt_buf_printf(buf, "POST %s%.*s?timeout=%" PRIu32 "s HTTP/1.1\r\n",
@@ -287,9 +294,13 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
                 ? TT_FAIL(&err, TT_EINVALID, "the path contains spaces or control characters")
             : write_request(exchange) ? TT_OK
                                       : TT_FAIL(&err, TT_ETOOLARGE, "the request is too large");
+    const struct tt_webhook_endpoint *endpoint = &exchange->call->endpoint;
     const struct tt_tls_pipe_config tls = {.request = tt_buf_view(&exchange->request),
-                                           .server_name = exchange->host,
-                                           .ca_pem = exchange->call->endpoint.ca_pem};
+                                           .server_name =
+                                               endpoint->is_unverified ? NULL : exchange->host,
+                                           .ca_pem = endpoint->ca_pem,
+                                           .cert_pem = endpoint->cert_pem,
+                                           .key_pem = endpoint->key_pem};
     r = r || exchange->call->endpoint.is_scrape ? r : tt_tls_pipe_new(&tls, &exchange->tls, &err);
     r = r ? r : tt_http_tunnel_open(config, &exchange->tunnel, &err);
     if (r == TT_OK) {

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pki_internal.h"
 
 enum { CHUNK_SIZE = 1024 };
 
@@ -49,6 +50,15 @@ static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *
              SSL_set_tlsext_host_name(ssl, config->server_name) == 1));
 }
 
+static bool present(SSL *ssl, const struct tt_tls_pipe_config *config)
+{
+    TT_PKI_AUTO_CERT cert = NULL;
+    TT_PKI_AUTO_KEY key = NULL;
+    return tt_pki_cert_from_pem(config->cert_pem, &cert, NULL) == TT_OK &&
+           tt_pki_key_from_pem(config->key_pem, &key, NULL) == TT_OK &&
+           SSL_use_certificate(ssl, cert) == 1 && SSL_use_PrivateKey(ssl, key) == 1;
+}
+
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err)
 {
@@ -57,7 +67,8 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
     BIO *in = BIO_new(BIO_s_mem());
     BIO *out = BIO_new(BIO_s_mem());
     bool is_ready = ssl != NULL && in != NULL && out != NULL &&
-                    (config->server_name == NULL || verify(context, ssl, config));
+                    (config->server_name == NULL || verify(context, ssl, config)) &&
+                    (config->cert_pem.len == 0 || present(ssl, config));
     SSL_CTX_free(context); /* ssl holds a reference */
     if (!is_ready) {
         SSL_free(ssl);

@@ -15,7 +15,8 @@ struct tt_tls_pipe_config {
     struct tt_str request; /* sent after the handshake */
     /* Required name or address in the certificate; NULL: no verification. */
     const char *server_name;
-    struct tt_str ca_pem; /* trusted CAs; "": the system's CAs */
+    struct tt_str ca_pem;            /* trusted CAs; "": the system's CAs */
+    struct tt_str cert_pem, key_pem; /* the client certificate; "": none */
 };
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err) TT_MUST_USE;

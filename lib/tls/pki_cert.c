@@ -80,7 +80,8 @@ static int add_usage(X509 *cert, uint8_t bits, struct tt_err *err)
 static int add_extended_usage(X509 *cert, enum tt_role role, struct tt_err *err)
 {
     EXTENDED_KEY_USAGE *usage = sk_ASN1_OBJECT_new_null();
-    bool ok = usage != NULL && sk_ASN1_OBJECT_push(usage, OBJ_nid2obj(NID_client_auth)) > 0;
+    bool ok = usage != NULL && (role == TT_IDENTITY_NONE ||
+                                sk_ASN1_OBJECT_push(usage, OBJ_nid2obj(NID_client_auth)) > 0);
     if (ok && role != TT_IDENTITY_USER && role != TT_IDENTITY_SITE) {
         ok = sk_ASN1_OBJECT_push(usage, OBJ_nid2obj(NID_server_auth)) > 0;
     }
@@ -197,7 +198,7 @@ static int push_host(GENERAL_NAMES *names, struct tt_str host, struct tt_err *er
 static int add_names(X509 *cert, const char *uri, const char *hosts, struct tt_err *err)
 {
     GENERAL_NAMES *names = sk_GENERAL_NAME_new_null();
-    int r = names != NULL && push_text_name(names, GEN_URI, tt_str_c(uri))
+    int r = names != NULL && (uri == NULL || push_text_name(names, GEN_URI, tt_str_c(uri)))
                 ? 0
                 : TT_FAIL_SSL(err, TT_ENOMEM, "build a subject alternative name");
     struct tt_str rest = hosts != NULL && hosts[0] != '\0' ? tt_str_c(hosts) : TT_STR_NONE;
@@ -342,7 +343,10 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
 {
     char uri[sizeof((struct tt_peer_identity *)NULL)->uri];
     struct tt_str name = tt_str_c(subject->name);
-    int r = tt_identity_format(ca->cluster, subject->role, name, uri, sizeof uri, err);
+    bool has_identity = subject->role != TT_IDENTITY_NONE;
+    int r = has_identity
+                ? tt_identity_format(ca->cluster, subject->role, name, uri, sizeof uri, err)
+                : 0;
     if (r == 0) {
         r = add_groups(cert, subject->groups, err);
     }
@@ -362,7 +366,7 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
         r = add_extended_usage(cert, subject->role, err);
     }
     if (r == 0) {
-        r = add_names(cert, uri, subject->hosts, err);
+        r = add_names(cert, has_identity ? uri : NULL, subject->hosts, err);
     }
     if (r == 0) {
         r = add_key_ids(cert, ca->cert, err);
@@ -385,6 +389,32 @@ static int sign_leaf(const struct tt_pki_ca *ca, X509 *cert, struct tt_err *err)
     return 0;
 }
 
+static int build(const struct tt_pki_ca *ca, EVP_PKEY *key, const struct tt_pki_subject *subject,
+                 uint64_t wall_ms, X509 *cert, struct tt_err *err)
+{
+    int r = begin(cert, key, err);
+    if (r == 0) {
+        r = set_times(cert, wall_ms, validity_of(subject), err);
+    }
+    if (r == 0) {
+        r = fill_leaf(ca, cert, subject, wall_ms, err);
+    }
+    return r == 0 ? sign_leaf(ca, cert, err) : r;
+}
+
+int pki_build_serving(const struct tt_pki_ca *ca, EVP_PKEY *key,
+                      const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
+                      struct tt_err *err)
+{
+    TT_ASSERT(subject->role == TT_IDENTITY_NONE);
+    TT_PKI_AUTO_CERT cert = X509_new();
+    int r = build(ca, key, subject, wall_ms, cert, err);
+    if (r == 0) {
+        *ret_cert = TT_TAKE(cert);
+    }
+    return r;
+}
+
 int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err)
@@ -394,16 +424,7 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
         return r;
     }
     TT_PKI_AUTO_CERT cert = X509_new();
-    r = begin(cert, key, err);
-    if (r == 0) {
-        r = set_times(cert, wall_ms, validity_of(subject), err);
-    }
-    if (r == 0) {
-        r = fill_leaf(ca, cert, subject, wall_ms, err);
-    }
-    if (r == 0) {
-        r = sign_leaf(ca, cert, err);
-    }
+    r = build(ca, key, subject, wall_ms, cert, err);
     if (r != 0) {
         return TT_WRAP(err, r, "certificate for %s %s", tt_role_name(subject->role), subject->name);
     }

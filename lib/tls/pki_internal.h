@@ -27,6 +27,11 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err) TT_MUST_USE;
 
+/* Creates a TLS server certificate for subject->hosts, without an identity, in the same way. */
+int pki_build_serving(const struct tt_pki_ca *ca, EVP_PKEY *key,
+                      const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
+                      struct tt_err *err) TT_MUST_USE;
+
 /* Adds the authority key ID of `issuer`, if it has one. */
 int pki_add_authority_id(X509 *cert, X509 *issuer, struct tt_err *err) TT_MUST_USE;
 /* Returns the PEM text from its second certificate on, or an empty string. */

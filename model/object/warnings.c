@@ -41,7 +41,6 @@ static const struct tt_field_warning pod_spec_warnings[] = {
     {"volumes.cephfs", NULL, TT_WARN_NO_START},
     {"volumes.cinder", NULL, TT_WARN_NO_START},
     {"volumes.csi", NULL, TT_WARN_NO_START},
-    {"volumes.ephemeral", NULL, TT_WARN_NO_START},
     {"volumes.fc", NULL, TT_WARN_NO_START},
     {"volumes.flexVolume", NULL, TT_WARN_NO_START},
     {"volumes.flocker", NULL, TT_WARN_NO_START},

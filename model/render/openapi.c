@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "lib/json/json.h"
+#include "model/render/openapi_v2.h"
 
 enum {
     SCHEMAS_SIZE_MAX = 8 << 20, /* of the custom resources in one document */
@@ -266,10 +267,9 @@ static void write_crd_schema(struct tt_json_writer *w, const struct tt_kind *kin
     }
 }
 
-static void write_schema(struct tt_json_writer *w, const struct tt_kinds *kinds,
+static void write_schema(struct tt_json_writer *w, const struct tt_kind *kind,
                          const struct tt_type *type)
 {
-    const struct tt_kind *kind = kind_of_type(kinds, type);
     struct tt_str doc = kind != NULL ? kind->doc : type->doc;
     open_object(w, type->name, "");
     if (doc.len > 0) {
@@ -535,7 +535,7 @@ static void write_document(struct tt_json_writer *w, const struct tt_kinds *kind
         if (kind != NULL && is_omitted[i]) {
             write_open_schema(w, kind, omitted_doc);
         } else {
-            write_schema(w, kinds, set.types[i]);
+            write_schema(w, kind, set.types[i]);
         }
         if (kind != NULL) {
             write_list_schema(w, kind);
@@ -575,13 +575,17 @@ static void write_definition(struct tt_json_writer *w, const struct tt_kinds *ki
     const struct tt_kind *kind = kind_of_type(kinds, type);
     if (kind != NULL && (is_omitted || preserves_unknown(kind))) {
         write_open_schema(w, kind, is_omitted ? omitted_doc : NULL);
+    } else if (kind != NULL && kind->schema != NULL) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, TT_OPENAPI_SIZE_MAX);
+        struct tt_kind reduced = *kind;
+        reduced.schema = tt_openapi_v2_schema(arena, kind->schema);
+        write_schema(w, &reduced, type);
     } else {
-        write_schema(w, kinds, type);
+        write_schema(w, kind, type);
     }
 }
 
-/* Appends text with its references rewritten for v2. Schemas are otherwise the same in both
- * versions. */
+/* Appends text with its references rewritten for v2. */
 static void put_with_v2_refs(struct tt_buf *buf, struct tt_str text)
 {
     const struct tt_str prefix = tt_str_c(ref_prefix);

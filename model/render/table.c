@@ -72,7 +72,8 @@ void tt_table_begin(struct tt_buf *buf, const struct tt_kind *kind,
                     const struct tt_table_list_meta *meta, bool with_columns)
 {
     struct tt_json_writer w;
-    tt_buf_c(buf, "{\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":{");
+    tt_buf_printf(buf, "{\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/%s\",\"metadata\":{",
+                  meta->is_beta ? "v1beta1" : "v1");
     tt_buf_printf(buf, "\"resourceVersion\":\"%llu\"", (unsigned long long)meta->revision);
     if (meta->continue_token.len > 0) {
         tt_buf_c(buf, ",\"continue\":");

@@ -21,6 +21,7 @@ struct tt_table_list_meta {
     uint64_t revision;            /* shown as resourceVersion */
     struct tt_str continue_token; /* empty: none */
     uint64_t remaining;           /* 0: omitted */
+    bool is_beta;                 /* the version is v1beta1, which has the same fields */
 };
 /* Appends the start of a Table: its list metadata, the kind's column definitions (an empty list
  * unless with_columns is set) and the opening of the rows array. */

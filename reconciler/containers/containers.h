@@ -30,6 +30,8 @@ struct tt_controller *tt_scheduler_controller_new(void);
 /* Creates the controller that binds PersistentVolumeClaims to volumes, and provisions and reclaims
  * PersistentVolumes. */
 struct tt_controller *tt_volume_controller_new(void);
+/* Creates the controller that creates the claims of pods' generic ephemeral volumes. */
+struct tt_controller *tt_ephemeral_controller_new(void);
 
 /* Creates the controller that taints unreachable and not-ready nodes, and evicts the pods that do
  * not tolerate a node's NoExecute taints. */

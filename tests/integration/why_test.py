@@ -196,8 +196,9 @@ CASES = [
     Case("Widget", "a", "out of stock", {}, conditions("Ready", "False", "out of stock")),
     Case("CustomResourceDefinition", "gadgets.example.com", NO_SERVICE,
          definition("gadgets", "Gadget", conversion=CONVERSION)),
-    Case("APIService", "v1.a.example.com", NO_EFFECT, spec(
-        group="a.example.com", version="v1", groupPriorityMinimum=1, versionPriority=1)),
+    Case("APIService", "v1.a.example.com", "is not available.*not found", spec(
+        group="a.example.com", version="v1", groupPriorityMinimum=1, versionPriority=1,
+        service={"namespace": "default", "name": "absent"})),
     Case("MutatingWebhookConfiguration", "a", NO_SERVICE, webhooks("absent")),
     Case("ValidatingWebhookConfiguration", "a", UNSCHEDULED, webhooks("web", 80)),
     Case("ValidatingWebhookConfiguration", "port", "has no port 443", webhooks("manual")),

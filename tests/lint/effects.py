@@ -66,7 +66,6 @@ SAME_AS = {"PodSpec.initContainers", "PodSpec.ephemeralContainers"}
 # Data that is stored for external clients and users to read. Whole kinds come first.
 FOR_CLIENTS = {
     "Event": "informational, for users",
-    "APIService": "read by clients of aggregated APIs",
     "CertificateSigningRequest": "read by external signers",
     "CustomResourceDefinition": "read generically by model/crd/",
     "Ingress": "read by an external ingress controller",

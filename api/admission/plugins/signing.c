@@ -1,4 +1,4 @@
-/* Admits CertificateSigningRequests. Signers are external clients that trust these objects, so the
+/* Admits CertificateSigningRequests. Signers trust these objects, so the
  * requester's identity is taken from the authenticated request, and approving and signing each
  * require their own permission. Source: Kubernetes 1.32, admission plugins CertificateApproval and
  * CertificateSigning. */

@@ -8,6 +8,8 @@
 #include "base/host_port.h"
 #include "base/map.h"
 #include "lib/http/client.h"
+#include "lib/http/gateway.h"
+#include "lib/http/uri.h"
 #include "lib/tls/identity.h"
 
 enum {
@@ -151,7 +153,7 @@ static void relayed_done(struct tt_http_call *call, const struct tt_err *cause)
         } else {
             struct tt_err err;
             tt_err_init(&err);
-            TT_IGNORE(TT_FAIL(&err, TT_EUNAVAILABLE, "cannot get metrics from the %s: %s",
+            TT_IGNORE(TT_FAIL(&err, TT_EUNAVAILABLE, "cannot reach the %s: %s",
                               relayed->is_agent ? "node's agent" : "leader", tt_err_cause(cause)));
             api_fail(rq, &err);
         }
@@ -257,11 +259,41 @@ int api_relay_to_leader(struct api_request *rq, bool *ret_is_relayed, struct tt_
     return TT_FAIL(err, TT_EUNAVAILABLE, "metrics are unavailable until a leader is elected");
 }
 
+/* Returns the node of "NAME", "NAME:PORT" or "SCHEME:NAME:PORT". An agent has only one port. */
+static struct tt_str node_of(const struct api_request *rq)
+{
+    struct tt_str rest = rq->path.name, first = rest, second = rest;
+    (void)tt_str_cut(&rest, ':', &first); /* the name is not empty */
+    return tt_str_find(rest, ':') >= 0 && tt_str_cut(&rest, ':', &second) ? second : first;
+}
+
+static bool is_logs(const struct api_request *rq)
+{
+    return tt_str_starts(rq->path.rest, TT_STR("/logs/"));
+}
+
+/* Monitoring charts are granted nodes/proxy, which must not include the logs of every pod. */
+static int authorize_logs(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
+    const struct tt_auth_request request = {.access = TT_ACCESS_RESOURCE,
+                                            .verb = TT_VERB_GET,
+                                            .group = TT_STR(""),
+                                            .resource = TT_STR("nodes"),
+                                            .subresource = TT_STR("log"),
+                                            .ns = TT_STR(""),
+                                            .name = node_of(rq)};
+    return tt_authorize(&rq->subject, &request, &basis, NULL, err);
+}
+
 static int relay_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_agent_endpoint agent;
     char identity[TT_AGENT_HOST_SIZE];
-    int r = tt_agent_endpoint_of(version, rq->arena, rq->path.name, &agent, err);
+    int r = is_logs(rq) ? authorize_logs(rq, version, err) : TT_OK;
+    if (r == TT_OK) {
+        r = tt_agent_endpoint_of(version, rq->arena, node_of(rq), &agent, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -279,12 +311,34 @@ static int relay_from(struct api_request *rq, struct tt_version *version, struct
     return relay_to(rq, &to, err);
 }
 
+/* Serves /pods as a list of the node's pods, which is authorized again as such. */
+static int list_pods(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_http_request *http = tt_http_request_edit(rq->ex);
+    struct tt_buf *query = &rq->worker->text;
+    tt_buf_reset(query);
+    tt_buf_c(query, "fieldSelector=spec.nodeName%3D");
+    tt_uri_encode(query, node_of(rq));
+    http->path = TT_STR("/api/v1/pods");
+    http->query = tt_str_c(tt_arena_strndup(rq->arena, query->ptr, query->len));
+    rq->kind = NULL;
+    rq->key = TT_STR("");
+    return http->query.len > 0 ? api_serve(rq, err) : api_no_memory(err);
+}
+
 int api_relay_to_node(struct api_request *rq, struct tt_err *err)
 {
-    if (rq->http->method != TT_HTTP_GET || (!tt_str_eq_c(rq->path.rest, "/metrics/resource") &&
-                                            !tt_str_eq_c(rq->path.rest, "/stats/summary"))) {
+    struct tt_str rest = rq->path.rest;
+    bool is_pods = tt_str_eq_c(rest, "/pods") || tt_str_eq_c(rest, "/pods/");
+    bool is_known = is_pods || is_logs(rq) || tt_str_eq_c(rest, "/metrics/resource") ||
+                    tt_str_eq_c(rest, "/stats/summary") || tt_str_eq_c(rest, "/healthz");
+    if (rq->http->method != TT_HTTP_GET || !is_known) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "a node serves only GET /metrics/resource and GET /stats/summary");
+                       "a node serves only GET /healthz, /logs/, /metrics/resource, /pods and "
+                       "/stats/summary");
+    }
+    if (is_pods) {
+        return list_pods(rq, err);
     }
     api_barrier(rq, relay_from);
     return TT_OK;

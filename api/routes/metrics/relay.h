@@ -17,7 +17,7 @@ void api_relay_close(void *relay);
 /* Relays the request to the leader, and sets *ret_is_relayed, unless this server leads. */
 int api_relay_to_leader(struct api_request *rq, bool *ret_is_relayed,
                         struct tt_err *err) TT_MUST_USE;
-/* Serves nodes/NAME/proxy/metrics/resource and nodes/NAME/proxy/stats/summary. */
+/* Serves nodes/NAME/proxy, for a fixed set of read-only paths. */
 int api_relay_to_node(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -166,7 +166,8 @@ static int list_local(struct api_request *rq, struct tt_version *version, struct
         return r;
     }
     if (rq->format == API_FORMAT_TABLE) {
-        tt_table_begin(&list, rq->kind, &(const struct tt_table_list_meta){0}, true);
+        tt_table_begin(&list, rq->kind,
+                       &(const struct tt_table_list_meta){.is_beta = rq->is_beta_table}, true);
     } else {
         bool is_metadata = rq->format == API_FORMAT_METADATA;
         const char *kind = rq->kind->namespaced ? "PodMetrics" : "NodeMetrics";

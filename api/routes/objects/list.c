@@ -335,7 +335,7 @@ static void write_tail(const struct list_op *op, struct tt_buf *buf)
  * `chunk`. */
 static int wrap_table(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
-    struct tt_table_list_meta meta = {op->revision, op->token, op->remaining};
+    struct tt_table_list_meta meta = {op->revision, op->token, op->remaining, rq->is_beta_table};
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     tt_table_begin(buf, rq->kind, &meta, true);
@@ -358,7 +358,7 @@ static void begin_chunk(struct api_request *rq, struct list_op *op)
     if (rq->format != API_FORMAT_TABLE) {
         write_head(rq, &op->chunk);
     } else if (op->limit == 0) {
-        struct tt_table_list_meta meta = {.revision = op->revision};
+        struct tt_table_list_meta meta = {.revision = op->revision, .is_beta = rq->is_beta_table};
         tt_table_begin(&op->chunk, rq->kind, &meta, true);
     }
 }

@@ -9,6 +9,7 @@
  * the newer object. */
 #include "api/admission/protection.h"
 #include "api/admission/review.h"
+#include "api/routes/auth/csr.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/routes/schedule.h"
@@ -125,6 +126,9 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
     }
     if (r == TT_OK) {
         r = tt_admit_validate(&op->admission, object, old, part_of(rq), err);
+    }
+    if (r == TT_OK) {
+        r = api_csr_sign(rq, &op->admission, object, old, err);
     }
     if (r == TT_OK) {
         r = api_write_encode(rq, op, object, err);

@@ -8,6 +8,8 @@
  * The client's credentials are never forwarded. Pages are served from the API's origin, so a
  * sandbox policy denies them that origin's privileges. Failure: a Status before the response
  * starts; afterwards the stream is aborted. */
+#include "api/routes/pods/proxy.h"
+
 #include "api/routes/features.h"
 #include "api/routes/metrics/relay.h"
 #include "api/routes/pods/connect.h"
@@ -15,7 +17,6 @@
 #include "api/routes/pods/proxy_target.h"
 #include "lib/http/response.h"
 #include "lib/http/tunnel.h"
-#include "lib/tls/pipe.h"
 
 enum {
     HEAD_MAX = 64 << 10,
@@ -37,6 +38,8 @@ struct proxy {
     size_t ciphertext_sent;            /* bytes of ciphertext already sent */
     struct proxy_links links;          /* link rewriter for HTML */
     struct tt_buf buffered;            /* response bytes not yet sent to the client */
+    bool is_api;                       /* see api_proxy_call */
+    bool is_refused;                   /* the response is a redirect that must not be forwarded */
     bool is_streaming;                 /* the response has started */
     bool is_complete;                  /* the response is complete */
 };
@@ -111,6 +114,13 @@ static bool is_forwarded_header(struct tt_str name)
     return !is_own;
 }
 
+static bool is_api_header(struct tt_str name)
+{
+    return tt_str_eq_c(name, "content-type") || tt_str_eq_c(name, "warning") ||
+           tt_str_eq_c(name, "retry-after") || tt_str_eq_c(name, "etag") ||
+           tt_str_eq_c(name, "audit-id");
+}
+
 /* Returns the proxy prefix: the request path without the part meant for the pod. */
 static struct tt_str root_of(const struct api_request *rq)
 {
@@ -151,7 +161,10 @@ static void on_response_head(void *ctx)
     struct tt_http_header headers[HEADERS_MAX];
     size_t count = 0;
     size_t all;
-    if (!proxy->rq) {
+    int status = tt_http_response_status(proxy->response);
+    /* A client would send its credential to the target of a redirect (CVE-2022-3172). */
+    proxy->is_refused = proxy->is_api && status / 100 == 3 && status != 304;
+    if (!proxy->rq || proxy->is_refused) {
         return;
     }
     const struct tt_http_header *found = tt_http_response_headers(proxy->response, &all);
@@ -159,14 +172,15 @@ static void on_response_head(void *ctx)
         (struct tt_http_header){TT_STR("content-security-policy"),
                                 TT_STR("sandbox allow-forms allow-popups allow-scripts")};
     for (size_t i = 0; i < all && count < HEADERS_MAX; i++) {
-        if (is_forwarded_header(found[i].name)) {
+        if (proxy->is_api && is_api_header(found[i].name)) {
+            headers[count++] = found[i];
+        } else if (!proxy->is_api && is_forwarded_header(found[i].name)) {
             detect_html(proxy, &found[i]);
             headers[count++] = rewrite_location(proxy, found[i]);
         }
     }
     proxy->is_streaming = true;
-    api_stream_proxy(proxy->rq, tt_http_response_status(proxy->response), headers, count,
-                     client_drained);
+    api_stream_proxy(proxy->rq, status, headers, count, client_drained);
 }
 
 static void on_response_data(void *ctx, struct tt_str bytes)
@@ -218,7 +232,8 @@ static void read_response(struct proxy *proxy, struct tt_str bytes)
 {
     enum tt_http_response_state state = tt_http_response_read(proxy->response, &bytes);
     proxy->is_complete = state == TT_HTTP_RESPONSE_DONE;
-    if ((state != TT_HTTP_RESPONSE_MORE && !proxy->is_complete) || !tt_buf_ok(&proxy->buffered)) {
+    if ((state != TT_HTTP_RESPONSE_MORE && !proxy->is_complete) || !tt_buf_ok(&proxy->buffered) ||
+        proxy->is_refused) {
         tt_http_tunnel_close(proxy->tunnel); /* tunnel_closed reports it to the client */
     } else if (proxy->is_streaming && !flush(proxy)) {
         tt_http_tunnel_pause(proxy->tunnel, true);
@@ -271,7 +286,11 @@ static void report_failure(struct proxy *proxy, const struct tt_err *cause)
     struct tt_err err;
     tt_err_init(&err);
     if (!cause) {
-        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the pod did not send a valid HTTP response");
+        (void)TT_FAIL(
+            &err, TT_EUNAVAILABLE, "%s",
+            proxy->is_refused
+                ? "the extension API server responded with a redirect, which is not permitted"
+                : "the pod did not send a valid HTTP response");
     }
     if (proxy->is_streaming) {
         api_stream_abort(rq);
@@ -290,7 +309,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     }
     bool was_complete = proxy->is_complete;
     proxy->is_complete = tt_http_response_end(proxy->response) == TT_HTTP_RESPONSE_DONE;
-    if (!proxy->is_complete || !tt_buf_ok(&proxy->buffered)) {
+    if (!proxy->is_complete || !tt_buf_ok(&proxy->buffered) || proxy->is_refused) {
         report_failure(proxy, err);
     } else if (!was_complete) {
         (void)flush(proxy); /* on false, client_drained continues */
@@ -299,7 +318,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
 
 /* ---- start ---- */
 
-static int write_head(const struct api_request *rq, const struct tt_pod_port *target,
+static int write_head(const struct api_request *rq, const struct api_proxy_call *call,
                       struct tt_buf *head, struct tt_err *err)
 {
     static const char *const methods[] = {
@@ -307,11 +326,11 @@ static int write_head(const struct api_request *rq, const struct tt_pod_port *ta
         [TT_HTTP_PUT] = "PUT",         [TT_HTTP_PATCH] = "PATCH", [TT_HTTP_DELETE] = "DELETE",
         [TT_HTTP_OPTIONS] = "OPTIONS", [TT_HTTP_LOCK] = "LOCK",   [TT_HTTP_UNLOCK] = "UNLOCK"};
     const struct tt_http_request *http = rq->http;
-    struct tt_str path = rq->path.rest.len > 0 ? rq->path.rest : TT_STR("/");
-    tt_buf_printf(head, "%s %.*s%s%.*s HTTP/1.1\r\n", methods[http->method], TT_STR_ARG(path),
-                  http->query.len > 0 ? "?" : "", TT_STR_ARG(http->query));
+    tt_buf_printf(head, "%s %.*s%s%.*s HTTP/1.1\r\n", methods[http->method], TT_STR_ARG(call->path),
+                  call->query.len > 0 ? "?" : "", TT_STR_ARG(call->query));
     tt_buf_printf(head, "host: %.*s:%u\r\nconnection: close\r\ncontent-length: %zu\r\n",
-                  TT_STR_ARG(target->pod), target->port, http->body.len);
+                  TT_STR_ARG(call->host), call->port.port, http->body.len);
+    tt_buf_str(head, call->headers);
     const struct tt_http_header headers[] = {{TT_STR("accept"), http->accept},
                                              {TT_STR("content-type"), http->content_type},
                                              {TT_STR("if-none-match"), http->if_none_match}};
@@ -327,24 +346,24 @@ static int write_head(const struct api_request *rq, const struct tt_pod_port *ta
     return tt_buf_ok(head) ? TT_OK : api_no_memory(err);
 }
 
-/* Passes the whole request to TLS at once. The certificate is not verified, because the tunnel's
- * destination is known and no CA signs for pods. */
-static int begin_tls(struct proxy *proxy, struct tt_err *err)
+/* Passes the whole request to TLS at once. */
+static int begin_tls(struct proxy *proxy, struct tt_tls_pipe_config config, struct tt_err *err)
 {
     tt_buf_str(&proxy->head, proxy->rest);
     proxy->rest = TT_STR("");
     if (!tt_buf_ok(&proxy->head)) {
         return api_no_memory(err);
     }
-    const struct tt_tls_pipe_config config = {.request = tt_buf_view(&proxy->head)};
+    config.request = tt_buf_view(&proxy->head);
     return tt_tls_pipe_new(&config, &proxy->tls, err);
 }
 
 static int open_tunnel(struct api_request *rq, struct proxy *proxy,
-                       const struct tt_pod_port *target, struct tt_err *err)
+                       const struct api_proxy_call *call, struct tt_err *err)
 {
+    const struct tt_pod_port *target = &call->port;
     char uri[TT_AGENT_HOST_SIZE];
-    const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(rq->path.ns),
+    const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(call->ns),
                                        TT_STR_ARG(target->pod), target->port);
     int r = path ? tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &target->agent,
                                               uri, err)
@@ -363,29 +382,24 @@ static int open_tunnel(struct api_request *rq, struct proxy *proxy,
     return r ? r : tt_http_tunnel_open(&config, &proxy->tunnel, err);
 }
 
-static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+int api_proxy_send(struct api_request *rq, const struct api_proxy_call *call, struct tt_err *err)
 {
     static const struct tt_http_response_events events = {on_response_head, on_response_data};
-    struct api_proxy_target target;
-    int r = api_connect_review(rq, version, err);
-    if (r == TT_EPENDING) {
-        return api_reviews_send(rq, proxy_from, err);
-    }
-    r = r ? r : api_proxy_find(rq, version, &target, err);
-    r = r ? r : api_tunnel_acquire(rq, err);
+    int r = api_tunnel_acquire(rq, err);
     if (r) {
         return r;
     }
     struct proxy *proxy = TT_NEW(struct proxy);
     proxy->rq = rq;
+    proxy->is_api = call->is_api;
     proxy->rest = rq->http->body;
     proxy->response = tt_http_response_new(&events, proxy, rq->http->method == TT_HTTP_HEAD);
     tt_buf_init(&proxy->head, HEAD_MAX + rq->http->body.len);
     tt_buf_init(&proxy->ciphertext, TLS_OVERHEAD + 2 * rq->http->body.len);
     tt_buf_init(&proxy->buffered, BUFFER_MAX);
-    r = write_head(rq, &target.port, &proxy->head, err);
-    r = r || !target.is_tls ? r : begin_tls(proxy, err);
-    r = r ? r : open_tunnel(rq, proxy, &target.port, err);
+    r = write_head(rq, call, &proxy->head, err);
+    r = r || !call->is_tls ? r : begin_tls(proxy, call->tls, err);
+    r = r ? r : open_tunnel(rq, proxy, call, err);
     if (r) {
         proxy_free(proxy);
         return r;
@@ -393,6 +407,28 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
     rq->op = proxy;
     rq->cleanup = proxy_cleanup;
     return TT_OK;
+}
+
+/* A pod's certificate is not verified, because the tunnel's destination is known and no CA signs
+ * for pods. */
+static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct api_proxy_target target;
+    int r = api_connect_review(rq, version, err);
+    if (r == TT_EPENDING) {
+        return api_reviews_send(rq, proxy_from, err);
+    }
+    r = r ? r : api_proxy_find(rq, version, &target, err);
+    if (r) {
+        return r;
+    }
+    const struct api_proxy_call call = {.ns = rq->path.ns,
+                                        .port = target.port,
+                                        .host = target.port.pod,
+                                        .path = rq->path.rest.len > 0 ? rq->path.rest : TT_STR("/"),
+                                        .query = rq->http->query,
+                                        .is_tls = target.is_tls};
+    return api_proxy_send(rq, &call, err);
 }
 
 /* Redirects to the path with a trailing slash, which a page's relative links need. */

@@ -1,12 +1,10 @@
 /* The hooks of the auth kinds; see model/kinds/area.h. */
 #include "model/kinds/auth/hooks.h"
 
-#define NO_SIGNER "tutti has no built-in signer: the request waits for an external signer"
+#define NO_SIGNER "tutti does not sign these requests: nodes join with a join token"
 
 static const struct tt_field_warning certificate_signing_request_warnings[] = {
-    {"spec.signerName", "kubernetes.io/kube-apiserver-client", NO_SIGNER},
     {"spec.signerName", "kubernetes.io/kube-apiserver-client-kubelet", NO_SIGNER},
-    {"spec.signerName", "kubernetes.io/kubelet-serving", NO_SIGNER},
     {.path = NULL},
 };
 

@@ -1,16 +1,10 @@
 /* The hooks of the extensions kinds; see model/kinds/area.h. */
 #include "model/kinds/extensions/hooks.h"
 
-#define NO_AUDIT       "has no effect: its values could put a secret in the audit log"
-#define NO_AGGREGATION "not supported yet: requests for this API are not proxied to the service"
+#define NO_AUDIT "has no effect: its values could put a secret in the audit log"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
-    {.path = NULL},
-};
-
-static const struct tt_field_warning api_service_warnings[] = {
-    {"spec.service", NULL, NO_AGGREGATION},
     {.path = NULL},
 };
 
@@ -38,8 +32,6 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding",
              "mutatingadmissionpolicybindings"),
      .storage_alias = &beta_policy},
-    {TT_KIND("apiregistration.k8s.io", "APIService", "apiservices"),
-     .warnings = api_service_warnings},
     {TT_KIND("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions"),
      .warn = kinds_warn_crd},
     {TT_KIND("flowcontrol.apiserver.k8s.io", "FlowSchema", "flowschemas"),
@@ -52,8 +44,8 @@ static const struct tt_kind_hooks kinds[] = {
      .warnings = validating_admission_policy_warnings},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook,
-                                                   NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_api_service, kinds_validate_crd,
+                                                   kinds_validate_webhook, NULL};
 
 const struct tt_area kinds_area_extensions = {
     .kinds = kinds,

@@ -8,6 +8,7 @@
 
 #include "model/kinds/area.h"
 
+extern const struct tt_rule kinds_validate_api_service[];
 extern const struct tt_rule kinds_validate_crd[];
 extern const struct tt_rule kinds_validate_webhook[];
 extern const struct cell_rendering kinds_cells_extensions[];

@@ -354,8 +354,7 @@ static void find_in_signing_request(yyjson_val *request, const struct cause_look
         tt_buf_c(&cause->text, denied != NULL ? "was denied" : "has failed");
         finder_write_reason(&cause->text, ": ", denied != NULL ? denied : failed);
     } else if (tt_json_get_str(request, "status.certificate").len == 0) {
-        tt_buf_printf(&cause->text,
-                      "is waiting for %sthe external signer %.*s; tutti has no built-in one",
+        tt_buf_printf(&cause->text, "is waiting for %sthe signer %.*s",
                       tt_condition_is_true(request, "Approved") ? "" : "approval and for ",
                       TT_STR_ARG(tt_json_get_str(request, "spec.signerName")));
     }
@@ -388,6 +387,16 @@ static void find_in_client_config(struct tt_str name, yyjson_val *config,
     if (!has_port) {
         tt_buf_printf(&cause->text, ": Service %.*s/%.*s has no port %lld", TT_STR_ARG(id.ns),
                       TT_STR_ARG(id.name), (long long)number);
+    }
+}
+
+static void find_in_api_service(yyjson_val *service, const struct cause_lookup *lookup,
+                                struct tt_cause *cause)
+{
+    (void)lookup;
+    if (!tt_condition_is_true(service, "Available")) {
+        tt_buf_c(&cause->text, "is not available");
+        finder_write_reason(&cause->text, ": ", tt_condition_find(service, "Available"));
     }
 }
 
@@ -497,7 +506,7 @@ const struct finder finders_cluster[] = {
     {"", "Secret", find_in_secret, NULL},
     {"certificates.k8s.io", "CertificateSigningRequest", find_in_signing_request, NULL},
     {"apiextensions.k8s.io", "CustomResourceDefinition", find_in_definition, NULL},
-    {"apiregistration.k8s.io", "APIService", NULL, "API aggregation is not supported"},
+    {"apiregistration.k8s.io", "APIService", find_in_api_service, NULL},
     {ADMISSION, "MutatingWebhookConfiguration", find_in_webhooks, NULL},
     {ADMISSION, "ValidatingWebhookConfiguration", find_in_webhooks, NULL},
     {ADMISSION, "MutatingAdmissionPolicy", find_in_policy, NULL},

@@ -3,8 +3,10 @@
  * volume_controller.c provisions the volume there, and sets the annotation for existing volumes. */
 #include "reconciler/containers/scheduler/claims.h"
 
+#include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/containers/storage/external.h"
 
 static struct tt_str node_of(const struct tt_view *claim)
 {
@@ -27,7 +29,8 @@ static int waits_for_consumer(struct tt_pass *pass, const struct tt_view *claim,
     struct tt_view class = {.item = NULL};
     int r = ref.name.len > 0 ? tt_pass_get(pass, &ref, &class, err) : TT_OK;
     *ret_waits = class.item != NULL &&
-                 tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) &&
+                 (tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) ||
+                  external_waits_for_consumer(&class)) &&
                  tt_view_str(claim, "spec.volumeName").len == 0 &&
                  tt_json_get(claim->root, "spec.selector") == NULL &&
                  !tt_str_eq_c(tt_view_str(claim, "spec.volumeMode"), "Block");
@@ -84,6 +87,13 @@ static bool is_known(const struct claims *claims, struct tt_str name)
     return known;
 }
 
+/* Reports whether an unrelated claim has the name of an ephemeral volume's claim. */
+static bool is_foreign(const struct tt_view *pod, yyjson_val *volume, const struct tt_view *claim)
+{
+    return claim->item != NULL && yyjson_obj_get(volume, "ephemeral") != NULL &&
+           !tt_claim_is_owned(claim->root, tt_view_uid(pod));
+}
+
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err)
 {
@@ -93,10 +103,10 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
     *ret_claims = (struct claims){.node = TT_STR("")};
     yyjson_arr_foreach(volumes, i, n, volume)
     {
-        const struct tt_object_ref ref = {
-            .resource = TT_STR("persistentvolumeclaims"),
-            .ns = pod->ref.ns,
-            .name = tt_json_get_str(volume, "persistentVolumeClaim.claimName")};
+        char name[TT_CLAIM_NAME_SIZE];
+        struct tt_object_ref ref = {.resource = TT_STR("persistentvolumeclaims"),
+                                    .ns = pod->ref.ns,
+                                    .name = tt_claim_name(pod->ref.name, volume, name)};
         struct tt_view claim;
         if (r != TT_OK || ret_claims->problem != NULL || ref.name.len == 0 ||
             is_known(ret_claims, ref.name)) {
@@ -105,10 +115,15 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
         if (ret_claims->items == NULL) {
             ret_claims->items = tt_arena_alloc(pass->arena, n * sizeof *ret_claims->items);
         }
-        r = ret_claims->items != NULL
+        ref.name = tt_str_c(tt_arena_strndup(pass->arena, ref.name.ptr, ref.name.len));
+        r = ret_claims->items != NULL && ref.name.len > 0
                 ? tt_pass_get(pass, &ref, &claim, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "read the pod's claims: memory limit exceeded");
-        r = r == TT_OK ? check_claim(pass, ret_claims, &claim, err) : r;
+        if (r == TT_OK) {
+            r = is_foreign(pod, volume, &claim)
+                    ? set_problem(pass, ret_claims, &claim, "was not created for this pod", err)
+                    : check_claim(pass, ret_claims, &claim, err);
+        }
     }
     return r;
 }

@@ -12,14 +12,17 @@
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
+#include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
 #include "model/schema/quantity.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/containers/storage/external.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
-#define KEY "*/all"
+#define KEY          "*/all"
+#define CLAIM_NEEDLE "olumeClaim" /* in persistentVolumeClaim and volumeClaimTemplate */
 enum {
     OBJECTS_MAX = 1 << 20,
     RETRY_MS = 30000,
@@ -57,6 +60,7 @@ struct volume {
     struct tt_str claim_uid;       /* "": only pre-bound */
     struct storage capacity;
     bool is_provisioned; /* tutti provisioned its directory */
+    bool is_external;    /* an external provisioner deletes it */
     bool deletes_data;   /* reclaim policy Delete */
     bool has_finalizer;  /* it has the protection finalizer */
     bool is_deleting;
@@ -186,6 +190,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .claim_uid = copy(rec, tt_json_get_str(spec, "claimRef.uid")),
         .capacity = read_storage(view, "capacity.storage"),
         .is_provisioned = tt_volume_is_provisioned(spec, view->ref.name),
+        .is_external = external_owns(view),
         .deletes_data =
             tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
         .has_finalizer = tt_view_has_finalizer(view, TT_VOLUME_FINALIZER),
@@ -390,22 +395,25 @@ static int provision(struct volume_pass *rec, const struct claim *claim,
 }
 
 /* Provisions a volume if the claim's class uses tutti's provisioner and the scheduler has selected
- * a node. */
+ * a node. Hands the claim to any other provisioner. */
 static int maybe_provision(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
                                       .resource = TT_STR("storageclasses"),
                                       .name = claim->request.class};
     struct tt_view class;
-    if (claim->request.class.len == 0 || claim->request.node.len == 0 || claim->request.is_block ||
-        claim->has_selector) {
+    if (claim->request.class.len == 0) {
         return TT_OK;
     }
     int r = tt_pass_get(rec->pass, &ref, &class, err);
-    bool is_ours = r == TT_OK && class.item != NULL &&
-                   tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER);
-    if (!is_ours) {
+    if (r != TT_OK || class.item == NULL) {
         return r;
+    }
+    if (!tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER)) {
+        return external_request(rec->pass, claim->item, &class, claim->request.node.len > 0, err);
+    }
+    if (claim->request.node.len == 0 || claim->request.is_block || claim->has_selector) {
+        return TT_OK;
     }
     /* The claim's author can set the node. Only an agent can release a provisioned volume, so one
      * on an unknown node would outlive its claim and its namespace. */
@@ -442,7 +450,7 @@ static int collect_user(void *ctx, const struct tt_view *pod, struct tt_err *err
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
     const struct volume_pass *rec = ctx;
-    char key[TT_OBJECT_KEY_SIZE_MAX];
+    char key[TT_OBJECT_KEY_SIZE_MAX], own[TT_CLAIM_NAME_SIZE];
     yyjson_val *volume;
     size_t i, n;
     (void)err; /* cannot fail */
@@ -452,7 +460,7 @@ static int collect_user(void *ctx, const struct tt_view *pod, struct tt_err *err
     }
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
     {
-        struct tt_str name = tt_json_get_str(volume, "persistentVolumeClaim.claimName");
+        struct tt_str name = tt_claim_name(pod->ref.name, volume, own);
         uint64_t *oldest =
             name.len > 0 ? tt_map_get(rec->users, user_key(pod->ref.ns, name, key)) : NULL;
         if (oldest != NULL && pod->item->create_revision < *oldest) {
@@ -468,10 +476,8 @@ static int find_user(struct volume_pass *rec, struct user_query query, bool *ret
                      struct tt_err *err)
 {
     const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = query.ns};
-    const struct tt_pass_search search = {.prefix = &pods,
-                                          .needle = TT_STR("persistentVolumeClaim"),
-                                          .each = collect_user,
-                                          .ctx = rec};
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = TT_STR(CLAIM_NEEDLE), .each = collect_user, .ctx = rec};
     char key[TT_OBJECT_KEY_SIZE_MAX];
     int r = TT_OK;
     if (tt_map_get(rec->searched, query.ns) == NULL) {
@@ -641,7 +647,8 @@ static struct tt_str phase_of(const struct volume *volume, bool is_bound, bool i
     if (!is_released) {
         return TT_STR("Available");
     }
-    return volume->deletes_data && !volume->is_provisioned && !volume->is_deleting
+    return volume->deletes_data && !volume->is_provisioned && !volume->is_external &&
+                   !volume->is_deleting
                ? TT_STR("Failed")
                : TT_STR("Released");
 }
@@ -747,7 +754,7 @@ static bool frees_claims(const struct tt_change *change, const struct tt_object_
     struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
     bool is_finished =
         change->item == NULL || tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    return is_finished && tt_observe_contains(observer, pod, "persistentVolumeClaim");
+    return is_finished && tt_observe_contains(observer, pod, CLAIM_NEEDLE);
 }
 
 static const struct tt_controller declaration = {

@@ -1,0 +1,16 @@
+/* Serves the node's /var/log and the agent's health to the API servers, for nodes/NAME/proxy.
+ *
+ * Ownership: a read on the thread pool owns its state and outlives a cancelled request.
+ * Thread: the loop thread; files are read on the thread pool.
+ * Errors: 404 for anything but a directory or a regular file below /var/log. */
+#ifndef AGENT_SERVER_NODE_LOGS_H
+#define AGENT_SERVER_NODE_LOGS_H
+
+#include "agent/server/port.h"
+
+/* Returns the service for GET /logs/PATH. Borrows the loop. */
+struct port_service node_logs_service(struct tt_loop *loop);
+/* Returns the service for GET /healthz. */
+struct port_service node_health_service(void);
+
+#endif

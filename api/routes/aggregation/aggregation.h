@@ -1,0 +1,49 @@
+/* API aggregation: serves the group version of an APIService from an extension API server.
+ *
+ *   forward.c       forwards authorized requests
+ *   availability.c  on the leader, checks each server and stores its resources
+ *   documents.c     adds the stored resources to the discovery documents
+ *
+ * Ownership: results live in the given arena.
+ * Thread: the worker's.
+ * Errors: TT_EUNAVAILABLE if the extension API server cannot be reached. */
+#ifndef API_ROUTES_AGGREGATION_AGGREGATION_H
+#define API_ROUTES_AGGREGATION_AGGREGATION_H
+
+#include "api/admission/webhook_call.h"
+#include "api/routes/aggregation/front_proxy.h"
+#include "api/serve/aggregation/api_service.h"
+#include "api/serve/worker.h"
+
+/* Followed by an APIService's name: its resources, as a JSON array of APIResourceDiscovery. */
+#define AGGREGATION_RESOURCES_PREFIX "t/apiservice-resources/"
+#define AGGREGATION_RESOURCES_END    "t/apiservice-resources0"
+
+/* Reads the address of the APIService's server, and how to verify it, into *ret_endpoint. */
+int aggregation_endpoint(struct tt_arena *arena, yyjson_val *api_service,
+                         struct tt_webhook_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
+/* Reports whether an extension API server serves the group version. The kinds of this server take
+ * precedence over an APIService. */
+bool aggregation_serves(const struct api_request *rq, struct tt_str group, struct tt_str version);
+/* Responds with the discovery or OpenAPI document at `prefix`/GROUP/VERSION of the extension API
+ * server. The handler must return the result of this function. */
+int aggregation_forward_document(struct api_request *rq, const char *prefix, struct tt_str group,
+                                 struct tt_str version, struct tt_err *err) TT_MUST_USE;
+
+enum aggregation_document {
+    AGGREGATION_DISCOVERY,  /* APIGroupDiscoveryList */
+    AGGREGATION_GROUP_LIST, /* APIGroupList */
+    AGGREGATION_GROUP,      /* APIGroup rq->path.group; empty if this server has no such group */
+    AGGREGATION_OPENAPI,    /* the index of OpenAPI v3 */
+};
+/* Reports whether any APIService exists. */
+bool aggregation_is_used(const struct api_request *rq);
+/* Adds the aggregated APIs to the JSON document in `buf`. */
+int aggregation_extend(struct api_request *rq, enum aggregation_document document,
+                       struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
+/* Converts an APIResourceList into a JSON array of APIResourceDiscovery. Copies only values of the
+ * right type, so that one server cannot make discovery undecodable. Returns false if `list` is not
+ * a JSON object or the result does not fit. */
+bool aggregation_convert_resources(struct tt_arena *arena, struct tt_str list, struct tt_buf *out);
+
+#endif

@@ -1,0 +1,17 @@
+/* The built-in signers of CertificateSigningRequests (ADR 0449).
+ *
+ * Ownership: the certificate is added to the object's document.
+ * Thread: the worker's.
+ * Errors: TT_EFORBIDDEN if the approver may not have the requested identity. */
+#ifndef API_ROUTES_AUTH_CSR_H
+#define API_ROUTES_AUTH_CSR_H
+
+#include "api/admission/object.h"
+#include "api/serve/request.h"
+
+/* If the admitted update from `old` to `object` approves a request for a built-in signer, sets
+ * status.certificate, or the condition Failed if the request is invalid. Ignores other updates. */
+int api_csr_sign(struct api_request *rq, struct tt_admission *admission, struct tt_object *object,
+                 const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+
+#endif
