@@ -75,3 +75,13 @@
   any_errors_fatal: true
   roles:
     - role: agent
+
+- name: Configure the image registries of all nodes
+  hosts: tutti_agents
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Configure containerd
+      ansible.builtin.include_role:
+        name: agent
+        tasks_from: registries

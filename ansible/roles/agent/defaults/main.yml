@@ -3,3 +3,6 @@
 tutti_agent_options: {}
 # Installs Debian's containerd if it is missing. Set to false to use another CRI runtime; see tutti_agent_options.
 tutti_containerd: true
+# Mirrors and private CAs by image registry: {docker.io: {mirrors: ["https://mirror.example.com"], ca: files/ca.crt}}.
+tutti_registries: {}
+tutti_containerd_directory: /etc/containerd
