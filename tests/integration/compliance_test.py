@@ -238,10 +238,11 @@ class Compliance(AwsTest):
 
         def metric(pattern):
             with server.client() as client:
-                return int(re.search(pattern + r" (\d+)", client.call("GET", "/metrics").text)[1])
+                found = re.search(pattern + r" (\d+)", client.call("GET", "/metrics").text)
+            return found and int(found[1])  # absent until this server has scanned the policy
 
         self.config_map("worse")
-        wait_for("the scan runs without a request", lambda: metric(
+        wait_for("a scrape starts a scan", lambda: metric(
             'tutti_compliance_violations{policy="reported".*result="warn"}') == 2, HANG_S, 0.2)
         rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/reports"
         ann = {"Impersonate-User": "ann"}

@@ -128,7 +128,7 @@ class Expressions(unittest.TestCase):
                          {"subnet": before["subnet-b"]["metadata"]["uid"], "via": "nat-gateway"})
         self.assertEqual(self.status()["outputs"],
                          {"cidrs": ["10.0.0.0/24", "10.0.1.0/24", "10.0.2.0/24"], "empty": 0})
-        self.assertRegex(self.ctl("graph net"), r"route\[b\] .* subnet\[b\], ?nat-gateway\n")
+        self.assertRegex(self.ctl("graph net"), r"route\[b\] .* nat-gateway, subnet\[b\] +ready\n")
         self.assertEqual(self.actions(NETWORK.replace("[a, b, c]", "[c, b, a]")), {})
 
         smaller = NETWORK.replace("[a, b, c], nat: true", "[c, b], nat: false")

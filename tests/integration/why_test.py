@@ -295,7 +295,8 @@ CASES = [
 def discover(cluster):
     """Returns the group version and the discovery entry of every stored kind."""
     groups = cluster.call("GET", "/apis")["groups"]
-    versions = ["v1"] + [group["preferredVersion"]["groupVersion"] for group in groups]
+    versions = ["v1"] + [group["preferredVersion"]["groupVersion"] for group in groups
+                         if group["name"] != "a.example.com"]  # its APIService is unavailable
     kinds = {}
     for version in versions:
         for resource in cluster.call("GET", prefix(version))["resources"]:
