@@ -1,7 +1,7 @@
 /* Runs one scan at a time on a pool of one thread, and publishes its report under a mutex. After a
  * scan, the next one waits for a multiple of its CPU time, which bounds the scanner's share of a
- * core however often objects change or reports are requested. Changed objects are scanned only
- * for a reader of reports or metrics, so several writes of an object cost one evaluation. */
+ * core however often objects change or reports are requested. Changes are scanned only for a
+ * reader of reports or metrics, so several writes of an object or a policy cost one evaluation. */
 #include "api/compliance/scanner.h"
 
 #include <inttypes.h>
@@ -127,8 +127,7 @@ void tt_scanner_tick(struct tt_scanner *scanner)
 {
     TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     pthread_mutex_lock(&scanner->mutex);
-    if (scanner->report == NULL ||
-        tt_version_marked(version, TT_MARK_WEBHOOKS) > scanner->report->revision) {
+    if (scanner->report == NULL) {
         (void)refresh(scanner, tt_version_revision(version),
                       scanner->failure == NULL ? 1 : PAUSE_FACTOR);
     }

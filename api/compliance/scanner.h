@@ -16,7 +16,7 @@ struct tt_scanner *tt_scanner_new(struct tt_store *store, struct tt_registry *re
                                   const struct tt_clock *clock);
 /* Cancels a running scan, waits for it and frees the scanner. Accepts NULL. */
 void tt_scanner_free(struct tt_scanner *scanner);
-/* Starts the first scan, or a scan after a policy has changed. Call it about once a second. */
+/* Starts the first scan, so that the first scrape has a result. Call it about once a second. */
 void tt_scanner_tick(struct tt_scanner *scanner);
 /* Sets *ret_report to a reference to the latest report if that includes `revision`. Otherwise sets
  * it to NULL and starts a scan; the caller must ask again later. */

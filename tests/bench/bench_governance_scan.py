@@ -1,6 +1,6 @@
 """Measures a full compliance scan of ConfigMaps against 20 policies, and write latency during it.
 
-A change of one binding starts a full scan. One policy fails for a tenth of the objects. The writes
+A report after a change of one binding needs a full scan. A tenth of the objects fail. The writes
 go to a namespace that the policies do not select, so only the scan can delay them. The "peer" of
 the latency rows is the same server while no full scan is running.
 """
