@@ -2,8 +2,10 @@
  * address, and one EndpointSlice per server because their ports may differ. */
 #include "agent/network/api_service.h"
 
+#include <netdb.h>
 #include <stdio.h>
 
+#include "base/log.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/service_range.h"
 
@@ -24,6 +26,24 @@ static void put(struct services *services, set_object *set, const char *name, yy
     set(services, TT_STR("default"), tt_str_c(name), yyjson_doc_get_root(doc));
 }
 
+/* Writes the first IPv4 address of `host`, or "" if it has none. Blocks for a host name. */
+static void resolve(const char *host, char out[TT_IPV4_TEXT_SIZE])
+{
+    const struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    struct sockaddr_in address;
+    out[0] = '\0';
+    if (getaddrinfo(host, NULL, &hints, &found) != 0) {
+        TT_LOG(TT_LOG_WARN, "network",
+               "the kubernetes Service omits a server: its name has no IPv4 address",
+               TT_F_C("name", host));
+        return;
+    }
+    memcpy(&address, found->ai_addr, sizeof address);
+    tt_ipv4_format(ntohl(address.sin_addr.s_addr), out);
+    freeaddrinfo(found);
+}
+
 void api_service_set(struct services *services, const struct tt_endpoint *servers, uint32_t count)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_MAX);
@@ -37,6 +57,7 @@ void api_service_set(struct services *services, const struct tt_endpoint *server
     for (uint32_t i = 0; i < count; i++) {
         char name[NAME_SIZE];
         (void)snprintf(name, sizeof name, "kubernetes/%u", i); /* no stored slice has this name */
+        resolve(servers[i].host, address);
         yyjson_mut_val *labels = yyjson_mut_obj(doc);
         bool fits = tt_json_put_str(doc, labels, TT_STR("kubernetes.io/service-name"),
                                     TT_STR("kubernetes"));
@@ -45,7 +66,7 @@ void api_service_set(struct services *services, const struct tt_endpoint *server
             TT_JSON_BUILD(doc,
                           "{metadata: {labels: %}, addressType: %, endpoints: [{addresses: [%]}],"
                           " ports: [{name: %, port: %, protocol: %}]}",
-                          TT_IN(labels), TT_IN("IPv4"), TT_IN((const char *)servers[i].host),
+                          TT_IN(labels), TT_IN("IPv4"), TT_IN(address),
                           TT_IN("https"), TT_IN((int)servers[i].port), TT_IN("TCP"));
         put(services, services_set_slice, name, slice, arena);
     }

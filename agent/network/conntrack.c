@@ -1,4 +1,4 @@
-/* Requests a dump of the IPv4 entries and keeps the reply source of those with DNAT. */
+/* Requests a dump of the IPv4 entries. The source of the reply direction is the endpoint. */
 #include "agent/network/conntrack.h"
 
 #include <arpa/inet.h>
@@ -35,7 +35,7 @@ static int add_entry(void *ctx, struct tt_str body)
     return tt_map_set(ctx, tt_str((const char *)&address, sizeof address), ctx, NULL);
 }
 
-int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err)
+static int visit_entries(netlink_visit *visit, void *ctx, struct tt_err *err)
 {
     struct netlink netlink;
     const struct nfgenmsg header = {.nfgen_family = AF_INET};
@@ -45,7 +45,66 @@ int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err)
     }
     netlink_begin(&netlink, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP, &header,
                   sizeof header);
-    r = netlink_dump(&netlink, add_entry, addresses, err);
+    r = netlink_dump(&netlink, visit, ctx, err);
     netlink_close(&netlink);
     return r == TT_OK ? TT_OK : TT_WRAP(err, r, "list the tracked connections");
+}
+
+int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err)
+{
+    return visit_entries(add_entry, addresses, err);
+}
+
+struct deletion {
+    struct netlink netlink; /* the dump occupies its own socket */
+    bool (*is_stale)(void *ctx, const struct conntrack_flow *flow);
+    void *ctx;
+};
+
+static uint16_t port_of(struct tt_str tuple, uint16_t type)
+{
+    struct tt_str value = netlink_find(netlink_find(tuple, CTA_TUPLE_PROTO), type);
+    uint16_t port = 0;
+    if (value.len == sizeof port) {
+        memcpy(&port, value.ptr, sizeof port);
+    }
+    return ntohs(port);
+}
+
+static int delete_if_stale(void *ctx, struct tt_str body)
+{
+    struct deletion *deletion = ctx;
+    const struct nfgenmsg header = {.nfgen_family = AF_INET};
+    struct tt_str entry = tt_str_skip(body, sizeof header);
+    struct tt_str original = netlink_find(entry, CTA_TUPLE_ORIG);
+    struct tt_str reply = netlink_find(entry, CTA_TUPLE_REPLY);
+    struct tt_str protocol = netlink_find(netlink_find(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
+    if (protocol.len != 1 || protocol.ptr[0] != IPPROTO_UDP) {
+        return TT_OK;
+    }
+    const struct conntrack_flow flow = {
+        .destination = number_of(netlink_find(netlink_find(original, CTA_TUPLE_IP), CTA_IP_V4_DST)),
+        .endpoint = number_of(netlink_find(netlink_find(reply, CTA_TUPLE_IP), CTA_IP_V4_SRC)),
+        .port = port_of(original, CTA_PROTO_DST_PORT),
+        .endpoint_port = port_of(reply, CTA_PROTO_SRC_PORT)};
+    if (deletion->is_stale(deletion->ctx, &flow)) {
+        netlink_begin(&deletion->netlink, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE, 0,
+                      &header, sizeof header);
+        netlink_attr(&deletion->netlink, CTA_TUPLE_ORIG | NLA_F_NESTED, original.ptr, original.len);
+        TT_IGNORE(netlink_send(&deletion->netlink, "delete a flow", NULL)); /* it may have expired */
+    }
+    return TT_OK;
+}
+
+int conntrack_delete_udp(bool (*is_stale)(void *ctx, const struct conntrack_flow *flow), void *ctx,
+                         struct tt_err *err)
+{
+    struct deletion deletion = {.is_stale = is_stale, .ctx = ctx};
+    int r = netlink_open_netfilter(&deletion.netlink, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = visit_entries(delete_if_stale, &deletion, err);
+    netlink_close(&deletion.netlink);
+    return r;
 }

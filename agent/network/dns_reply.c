@@ -11,7 +11,11 @@
 
 enum {
     TTL_S = 5,
-    ADDRESSES_MAX = 256,
+    ADDRESSES_MAX = 4000, /* about as many as a TCP message holds */
+    TARGETS_MAX = 1000,
+    HOSTS_MAX = 16,
+    TCP_SIZE_MAX = 65535,
+    RECORD_SIZE_MIN = 12,
     LABELS_MAX = 8,
     ALIASES_MAX = 8, /* maximum CNAME chain length */
     UDP_SIZE_MAX = 1232,
@@ -26,6 +30,7 @@ struct reply {
     const ldns_rr *question;         /* borrowed */
     const ldns_rdf *owner;           /* record owner: the queried name or a CNAME target */
     const char *cname;               /* CNAME target of owner; NULL = none */
+    size_t count_max;                /* more records cannot fit in the response */
     bool name_exists;                /* the name exists */
     size_t count;                    /* records in the answer section */
 };
@@ -57,14 +62,14 @@ static void push_address(struct reply *reply, uint32_t address)
     }
 }
 
-/* Adds an SRV or PTR record. `data` is its RDATA in zone file syntax. */
-static void push_text(struct reply *reply, ldns_rr_type type, const char *data)
+/* Adds a record of the type named `type`. `data` is its RDATA in zone file syntax. */
+static void push_text(struct reply *reply, const char *type, const char *data)
 {
     char text[4 * NAME_SIZE];
-    char *owner = ldns_rdf2str(ldns_rr_owner(reply->question));
+    char *owner = ldns_rdf2str(reply->owner);
     ldns_rr *record = NULL;
     int size = snprintf(text, sizeof text, "%s %d IN %s %s", owner != NULL ? owner : ".", TTL_S,
-                        type == LDNS_RR_TYPE_SRV ? "SRV" : "PTR", data);
+                        type, data);
     LDNS_FREE(owner);
     if (size > 0 && (size_t)size < sizeof text &&
         ldns_rr_new_frm_str(&record, text, TTL_S, NULL, NULL) == LDNS_STATUS_OK) {
@@ -81,6 +86,32 @@ static bool is_query_for(const struct reply *reply, ldns_rr_type type)
 
 /* ---- names ---- */
 
+/* Adds the SRV records of a port, or of all ports if `port` is NULL, if the query asks for them.
+ * Returns whether there are any. */
+static bool push_targets(struct reply *reply, struct tt_str ns, struct tt_str name,
+                         const struct services_port *port)
+{
+    struct services_target targets[TARGETS_MAX];
+    struct services_name found;
+    if (!services_find(reply->services, ns, name, &found)) {
+        return false;
+    }
+    size_t count = services_targets(reply->services, ns, name, port, targets, TARGETS_MAX);
+    for (size_t i = 0; i < count && i < reply->count_max && is_query_for(reply, LDNS_RR_TYPE_SRV);
+         i++) {
+        char own[TT_IPV4_TEXT_SIZE];
+        char data[2 * NAME_SIZE];
+        services_label(targets[i].address, own);
+        const char *host = targets[i].host != NULL ? targets[i].host : own;
+        (void)snprintf(data, sizeof data, "0 %zu %u %s%s%.*s.%.*s.svc." DOMAIN ".",
+                       count < 100 ? 100 / count : 1, targets[i].port,
+                       found.address != 0 ? "" : host, found.address != 0 ? "" : ".",
+                       TT_STR_ARG(name), TT_STR_ARG(ns));
+        push_text(reply, "SRV", data);
+    }
+    return count > 0;
+}
+
 static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str name,
                             struct tt_str host)
 {
@@ -92,11 +123,14 @@ static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str
         }
         return;
     }
-    reply->name_exists = host.len == 0;
     if (found.external_name != NULL && host.len == 0) {
         push(reply, LDNS_RR_TYPE_CNAME, ldns_dname_new_frm_str(found.external_name));
         reply->cname = found.external_name;
+        reply->name_exists = true;
         return;
+    }
+    if (host.len == 0 && ldns_rr_get_type(reply->question) == LDNS_RR_TYPE_SRV) {
+        (void)push_targets(reply, ns, name, NULL); /* its addresses decide whether it exists */
     }
     if (found.address != 0 && host.len == 0) {
         push_address(reply, found.address);
@@ -104,7 +138,7 @@ static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str
     }
     size_t count = services_endpoints(reply->services, ns, name, host, addresses, ADDRESSES_MAX);
     size_t start = count > 0 ? ldns_pkt_id(reply->packet) % count : 0; /* rotates the order */
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && i < reply->count_max; i++) {
         push_address(reply, addresses[(start + i) % count]);
     }
 }
@@ -124,50 +158,45 @@ static void resolve_pod(struct reply *reply, struct tt_str dashed)
     }
 }
 
-/* Formats the DNS label of an endpoint without a hostname: its address with dashes. */
-static void name_endpoint(const struct services_target *target, char out[TT_IPV4_TEXT_SIZE])
-{
-    tt_ipv4_format(target->address, out);
-    for (char *at = out; *at != '\0'; at++) {
-        *at = (char)(*at == '.' ? '-' : *at);
-    }
-}
-
 /* Resolves an SRV name. `labels` holds _PORT, _PROTOCOL, the Service name and its namespace. */
 static void resolve_srv(struct reply *reply, const struct tt_str labels[4])
 {
-    struct services_target targets[ADDRESSES_MAX];
-    struct services_name found;
     const struct services_port port = {tt_str_skip(labels[0], 1), tt_str_skip(labels[1], 1)};
-    if (labels[0].len < 2 || labels[0].ptr[0] != '_' || labels[1].len < 2 ||
-        labels[1].ptr[0] != '_' || !services_find(reply->services, labels[3], labels[2], &found)) {
-        return;
+    if (labels[0].len > 1 && labels[0].ptr[0] == '_' && labels[1].len > 1 &&
+        labels[1].ptr[0] == '_') {
+        reply->name_exists = push_targets(reply, labels[3], labels[2], &port);
     }
-    size_t count =
-        services_targets(reply->services, labels[3], labels[2], &port, targets, ADDRESSES_MAX);
-    reply->name_exists = count > 0;
-    for (size_t i = 0; i < count && is_query_for(reply, LDNS_RR_TYPE_SRV); i++) {
-        char own[TT_IPV4_TEXT_SIZE];
-        char data[2 * NAME_SIZE];
-        name_endpoint(&targets[i], own);
-        const char *host = targets[i].host != NULL ? targets[i].host : own;
-        (void)snprintf(data, sizeof data, "0 %zu %u %s%s%.*s.%.*s.svc." DOMAIN ".", 100 / count,
-                       targets[i].port, found.address != 0 ? "" : host,
-                       found.address != 0 ? "" : ".", TT_STR_ARG(labels[2]), TT_STR_ARG(labels[3]));
-        push_text(reply, LDNS_RR_TYPE_SRV, data);
+}
+
+/* Adds a PTR record for the Service `key` (namespace/name), or for its endpoint `host`. */
+static void push_pointer(struct reply *reply, const char *key, const char *host)
+{
+    struct tt_str ns = TT_STR(""), name = tt_str_c(key);
+    char data[2 * NAME_SIZE];
+    TT_IGNORE(tt_str_cut(&name, '/', &ns)); /* every key has a slash */
+    reply->name_exists = true;
+    if (is_query_for(reply, LDNS_RR_TYPE_PTR)) {
+        (void)snprintf(data, sizeof data, "%s%s%.*s.%.*s.svc." DOMAIN ".", host,
+                       host[0] != '\0' ? "." : "", TT_STR_ARG(name), TT_STR_ARG(ns));
+        push_text(reply, "PTR", data);
     }
 }
 
 static void resolve_ptr(struct reply *reply, uint32_t address)
 {
-    const char *key = services_owner(reply->services, address);
-    const char *slash = key != NULL ? strchr(key, '/') : NULL;
-    char data[2 * NAME_SIZE];
-    reply->name_exists = slash != NULL;
-    if (slash != NULL && is_query_for(reply, LDNS_RR_TYPE_PTR)) {
-        (void)snprintf(data, sizeof data, "%s.%.*s.svc." DOMAIN ".", slash + 1, (int)(slash - key),
-                       key);
-        push_text(reply, LDNS_RR_TYPE_PTR, data);
+    struct services_host hosts[HOSTS_MAX];
+    char label[TT_IPV4_TEXT_SIZE];
+    if (tt_cidr_has(tt_service_range(), address)) {
+        const char *key = services_owner(reply->services, address);
+        if (key != NULL) {
+            push_pointer(reply, key, "");
+        }
+        return;
+    }
+    size_t count = services_hosts(reply->services, address, hosts, HOSTS_MAX);
+    services_label(address, label);
+    for (size_t i = 0; i < count; i++) {
+        push_pointer(reply, hosts[i].service, hosts[i].host != NULL ? hosts[i].host : label);
     }
 }
 
@@ -194,6 +223,11 @@ static void resolve_name(struct reply *reply, struct tt_str name)
         }
     } else if (tt_str_eq_c(kind, "pod") && count == 3) {
         resolve_pod(reply, labels[0]);
+    } else if (tt_str_eq_c(kind, "dns-version") && count == 1) {
+        reply->name_exists = true;
+        if (is_query_for(reply, LDNS_RR_TYPE_TXT)) {
+            push_text(reply, "TXT", "\"1.1.0\"");
+        }
     }
 }
 
@@ -215,19 +249,19 @@ static void finish(struct reply *reply)
     }
 }
 
-static bool write_packet(ldns_pkt *packet, size_t size_max, struct tt_buf *out)
+/* Appends `packet` to `out` if it has at most `size_max` bytes. Returns its size, or 0. */
+static size_t write_packet(ldns_pkt *packet, size_t size_max, struct tt_buf *out)
 {
     uint8_t *bytes = NULL;
     size_t size = 0;
     if (ldns_pkt2wire(&bytes, packet, &size) != LDNS_STATUS_OK) {
-        return false;
+        return 0;
     }
-    bool fits = size_max == 0 || size <= size_max;
-    if (fits) {
+    if (size <= size_max) {
         tt_buf_append(out, bytes, size);
     }
     LDNS_FREE(bytes);
-    return fits;
+    return size;
 }
 
 static ldns_pkt *begin(const ldns_pkt *query, const ldns_rr *question)
@@ -245,33 +279,43 @@ static ldns_pkt *begin(const ldns_pkt *query, const ldns_rr *question)
     return packet;
 }
 
-/* The subject of a query: a name in the cluster domain, or a Service address. */
+/* The subject of a query: a name in the cluster domain, or an address. */
 struct subject {
     struct tt_str name; /* without the domain; NONE = the domain itself */
     uint32_t address;   /* 0 for a name query */
 };
 
-/* Serializes and frees `packet`. */
+static size_t size_limit(const ldns_pkt *query, size_t size_max)
+{
+    size_t edns_size = ldns_pkt_edns_udp_size(query);
+    if (size_max == 0) {
+        return TCP_SIZE_MAX;
+    }
+    return edns_size > size_max ? tt_size_min(edns_size, UDP_SIZE_MAX) : size_max;
+}
+
+/* Serializes and frees `packet`. A response that is too long keeps the records that fit, because
+ * some resolvers do not repeat the query over TCP. */
 static enum dns_outcome write_response(const ldns_pkt *query, ldns_pkt *packet, size_t size_max,
                                        struct tt_buf *out)
 {
-    size_t edns_size = ldns_pkt_edns_udp_size(query);
-    size_max =
-        size_max != 0 && edns_size > size_max ? tt_size_min(edns_size, UDP_SIZE_MAX) : size_max;
-    bool is_written = write_packet(packet, size_max, out);
-    ldns_pkt_free(packet);
-    if (!is_written) { /* send a truncated response, so the client uses TCP */
-        packet = begin(query, ldns_rr_list_rr(ldns_pkt_question(query), 0));
-        if (packet != NULL) {
-            ldns_pkt_set_tc(packet, true);
-            is_written = write_packet(packet, size_max, out);
-            ldns_pkt_free(packet);
+    ldns_rr_list *answer = ldns_pkt_answer(packet);
+    size_max = size_limit(query, size_max);
+    size_t size = write_packet(packet, size_max, out);
+    while (size > size_max && ldns_rr_list_rr_count(answer) > 0) {
+        size_t kept = ldns_rr_list_rr_count(answer) * size_max / size;
+        while (ldns_rr_list_rr_count(answer) > kept) {
+            ldns_rr_free(ldns_rr_list_pop_rr(answer));
         }
+        ldns_pkt_set_ancount(packet, (uint16_t)kept);
+        ldns_pkt_set_tc(packet, true);
+        size = write_packet(packet, size_max, out);
     }
-    return is_written ? DNS_RESOLVED : DNS_IGNORED;
+    ldns_pkt_free(packet);
+    return size > 0 && size <= size_max ? DNS_RESOLVED : DNS_IGNORED;
 }
 
-/* Parses a reverse name ("4.3.2.1.in-addr.arpa") and reports whether it is a Service address. */
+/* Parses a reverse name ("4.3.2.1.in-addr.arpa"). Returns false for any other name. */
 static bool parse_reverse_name(struct tt_str name, uint32_t *ret_address)
 {
     struct tt_str part;
@@ -288,7 +332,7 @@ static bool parse_reverse_name(struct tt_str name, uint32_t *ret_address)
         address |= (uint32_t)byte << 8 * i;
     }
     *ret_address = address;
-    return name.ptr == NULL && tt_cidr_has(tt_service_range(), address);
+    return name.ptr == NULL && address != 0;
 }
 
 /* Reports whether `owner` is a cluster name. Writes it to `out` in lower case; *ret_subject points
@@ -326,7 +370,7 @@ static enum dns_outcome write_alias_query(const ldns_pkt *query, const ldns_rdf 
     }
     ldns_pkt_set_id(packet, ldns_pkt_id(query));
     ldns_pkt_set_edns_udp_size(packet, ldns_pkt_edns_udp_size(query));
-    bool is_written = write_packet(packet, 0, out);
+    bool is_written = write_packet(packet, TCP_SIZE_MAX, out) > 0;
     ldns_pkt_free(packet);
     return is_written ? DNS_ALIAS : DNS_IGNORED;
 }
@@ -343,7 +387,7 @@ static enum dns_outcome follow_cnames(struct reply *reply, const ldns_pkt *query
         ldns_rdf *name = ldns_dname_new_frm_str(reply->cname);
         reply->cname = NULL;
         reply->owner = name;
-        if (name != NULL && is_cluster_name(name, text, &subject)) {
+        if (name != NULL && is_cluster_name(name, text, &subject) && subject.address == 0) {
             reply->name_exists = false;
             resolve_name(reply, subject.name);
         } else if (name != NULL) {
@@ -362,6 +406,7 @@ static enum dns_outcome reply_to(const struct services *services, const ldns_pkt
     struct reply reply = {.services = services,
                           .question = question,
                           .owner = ldns_rr_owner(question),
+                          .count_max = size_limit(query, size_max) / RECORD_SIZE_MIN,
                           .packet = begin(query, question)};
     if (reply.packet == NULL) {
         return DNS_IGNORED;
@@ -371,7 +416,9 @@ static enum dns_outcome reply_to(const struct services *services, const ldns_pkt
     } else {
         resolve_name(&reply, subject->name);
     }
-    enum dns_outcome outcome = follow_cnames(&reply, query, out);
+    bool is_foreign = subject->address != 0 && !reply.name_exists &&
+                      !tt_cidr_has(tt_service_range(), subject->address);
+    enum dns_outcome outcome = is_foreign ? DNS_EXTERNAL : follow_cnames(&reply, query, out);
     if (outcome != DNS_RESOLVED) {
         ldns_pkt_free(reply.packet);
         return outcome;

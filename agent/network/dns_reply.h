@@ -1,10 +1,12 @@
 /* Builds the response to a single DNS query for a cluster name, without any I/O.
  *
  *   NAME.NAMESPACE.svc.cluster.local       the cluster IP; if headless, the ready pods' IPs
- *   HOST.NAME.NAMESPACE.svc.cluster.local  one of those pods, by its hostname
+ *   HOST.NAME.NAMESPACE.svc.cluster.local  one of those pods, by its hostname or as 1-2-3-4
  *   1-2-3-4.NAMESPACE.pod.cluster.local    1.2.3.4
  *   _PORT._tcp.NAME.NAMESPACE.svc...       SRV: the targets of the named port
- *   4.3.2.1.in-addr.arpa                   PTR: the Service with the address 1.2.3.4
+ *   NAME.NAMESPACE.svc.cluster.local       SRV: the targets of all ports
+ *   dns-version.cluster.local              TXT: the version of the specification
+ *   4.3.2.1.in-addr.arpa                   PTR: the Service or endpoint with that address
  *
  * Stub resolvers do not follow CNAMEs, so the response for an ExternalName includes the records of
  * its target. Source: Kubernetes DNS-Based Service Discovery; RFC 1035, RFC 2308.
@@ -26,8 +28,8 @@ enum dns_outcome {
 /* Resets `out` and writes the response to the DNS message `query` there. The result specifies
  * whether to send `out` to the client, forward `query` upstream or ignore it; for DNS_ALIAS, `out`
  * instead holds a query for the CNAME target, to send upstream. `size_max` is the UDP size limit,
- * which the query's EDNS size can raise to 1232, or 0 for none; a longer response is replaced by
- * one with the TC bit set. */
+ * which the query's EDNS size can raise to 1232, or 0 for none; a longer response is truncated
+ * and has the TC bit set. */
 enum dns_outcome dns_reply(const struct services *services, struct tt_str query, size_t size_max,
                            struct tt_buf *out);
 /* Builds in `out` the DNS response to a client's `query` for an ExternalName Service, from the

@@ -3,11 +3,12 @@
  *   wrapped     drops VXLAN packets that do not come from a cluster node
  *   wrapping    drops VXLAN packets that pods send: after SNAT they would come from a node
  *   knowing     limits the DNS server to pods and the node itself
- *   arriving    applies DNAT for cluster IPs, node ports and host ports
+ *   arriving    applies DNAT for cluster IPs, node ports, host ports and external addresses
  *   asking      applies DNAT for the node's own processes; 127.0.0.1 reaches host ports
  *               but not node ports, whose endpoints may be on other nodes
  *   handing_on, sending
- *               reject traffic to Services without endpoints, so that clients fail fast
+ *               reject traffic to Services without endpoints, so that clients fail fast, and drop
+ *               pod packets that conntrack cannot translate, to which a peer would send a reset
  *   leaving, entering
  *               enforce egress and ingress policies (isolation.c) on the first packet of a
  *               connection; traffic from or to the node itself is exempt
@@ -31,6 +32,9 @@
     "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX        \
     "*\" } reject"
 #define REJECT_NO_ENDPOINTS(chain) "rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject"
+#define REJECT_EXTERNAL(chain)                                                                     \
+    "rule " chain " ct state new ip daddr . meta l4proto . th dport @no_endpoints reject"
+#define EXTERNAL(chain) "rule " chain " ip daddr . meta l4proto . th dport vmap @external_services"
 #define ADDRESS_PORTS                                                                              \
     "map address_ports { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }"
 
@@ -74,13 +78,15 @@ static void add_overlay(const char *table, struct tt_buf *out)
                   OVERLAY_PORT);
 }
 
-void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out)
-{
-    static const char *const lines[] = {
+static const char *const base_lines[] = {
         "set pod_ranges { type ipv4_addr; flags interval; }",
         "set nodes { type ipv4_addr; }",
         "map services { type ipv4_addr . inet_proto . inet_service : verdict; }",
         "map node_services { type inet_proto . inet_service : verdict; }",
+        "map external_services { type ipv4_addr . inet_proto . inet_service : verdict; }",
+        "set no_endpoints { type ipv4_addr . inet_proto . inet_service; }",
+        "map health_checks { type inet_service : ipv4_addr . inet_service; }",
+        "set affinity { type ipv4_addr . mark; flags dynamic, timeout; size 262144; }",
         "set selves { type ipv4_addr . ipv4_addr; }",
         "map ports { type inet_proto . inet_service : ipv4_addr . inet_service; }",
         ADDRESS_PORTS,
@@ -95,19 +101,25 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
         "rule to_pod dnat ip to meta l4proto . th dport map @ports",
         "chain to_node",
         "rule to_node meta l4proto . th dport vmap @node_services",
+        "rule to_node dnat ip to tcp dport map @health_checks",
         "rule to_node jump to_pod",
         "chain arriving { type nat hook prerouting priority -100; }",
         "rule arriving ip daddr . meta l4proto . th dport vmap @services",
         "rule arriving fib daddr type local jump to_node",
+        EXTERNAL("arriving"),
         "chain asking { type nat hook output priority -100; }",
         "rule asking ip daddr . meta l4proto . th dport vmap @services",
         "rule asking ip daddr 127.0.0.0/8 jump to_pod",
         "rule asking ip daddr != 127.0.0.0/8 fib daddr type local jump to_node",
+        EXTERNAL("asking"),
         "chain handing_on { type filter hook forward priority 0; }",
+        "rule handing_on ct state invalid ip saddr @pod_ranges drop",
         REJECT_NO_ENDPOINTS("handing_on"),
+        REJECT_EXTERNAL("handing_on"),
         "chain sending { type filter hook output priority 0; }",
         "rule sending oifname \"lo\" accept",
         REJECT_NO_ENDPOINTS("sending"),
+        REJECT_EXTERNAL("sending"),
         "map leaving { type ipv4_addr : verdict; }",
         "chain leaving { type filter hook forward priority 10; }",
         "rule leaving ct state established,related accept",
@@ -120,11 +132,14 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
         "rule entering ip daddr vmap @entering",
         "chain departing { type nat hook postrouting priority 100; }",
     };
+
+void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out)
+{
     char text[TT_CIDR_TEXT_SIZE];
     char node[TT_IPV4_TEXT_SIZE];
     tt_cidr_format(range, text);
     tt_ipv4_format(gateway, node);
-    add_lines(table, lines, sizeof lines / sizeof lines[0], out);
+    add_lines(table, base_lines, sizeof base_lines / sizeof base_lines[0], out);
     tt_buf_printf(out, "add rule ip %s departing ip saddr . ip daddr @selves snat to %s\n", table,
                   node);
     add_loopback(table, node, out);

@@ -1,9 +1,6 @@
 /* Services and EndpointSlices arrive in any order. The first to arrive creates the entry, which has
  * no effect until the Service exists. Watch events mark an entry as changed, and services_apply
- * rewrites its ruleset section.
- *
- * Each Service port gets a chain that picks an endpoint, and map elements that jump to that chain
- * from the cluster IP and from the node port.
+ * rewrites its ruleset section (proxy/rules.h).
  *
  * The rules grow with ports times endpoints, so small objects can produce more than one nftables
  * transaction holds. Namespaces therefore share RULES_SIZE_MAX (base/share.h). A Service beyond its
@@ -13,7 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/network/packets.h"
+#include "agent/network/proxy/flows.h"
+#include "agent/network/proxy/rules.h"
 #include "base/cidr.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -25,60 +23,18 @@
 enum {
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 1 << 17,
-    PORTS_MAX = 64, /* per Service */
-    ADDRESSES_MAX = 1000,
-    PORT_NAME_SIZE = 64,
-    KEY_SIZE = 520,
+    UDP_FRONTENDS_MAX = 1 << 20,
     VARIABLE_SIZE = 64, /* one DNS label in a variable name */
-    HOLDS_PER_S = 5000, /* logged for each port, so that one Service cannot flood the agent */
-    TEXT_MAX = 16 << 20,
+    AFFINITY_DEFAULT_S = 10800,
+    AFFINITY_MAX_S = 86400,
     RULES_SIZE_MAX = 32 << 20 /* bytes of commands for all Services */
 };
 #define API_KEY "default/kubernetes"
 
-struct port {
-    char name[PORT_NAME_SIZE]; /* matches Service ports to slice ports */
-    char protocol[5];          /* "tcp", "udp", "sctp" */
-    uint16_t number;           /* Service port or endpoint port */
-    uint16_t node_port;        /* Services only; 0 = none */
-};
-struct ports {
-    struct port *all; /* owned */
-    size_t count;     /* at most PORTS_MAX */
-};
-struct slice {
-    struct tt_list link;     /* in the Service's slice list */
-    struct service *service; /* borrowed; lives while it has slices */
-    struct ports ports;
-    uint32_t *addresses;  /* owned; ready endpoints only */
-    char **hosts;         /* owned; each address's hostname or NULL */
-    size_t address_count; /* at most ADDRESSES_MAX */
-};
-struct service {
-    char *key; /* owned; namespace/name */
-    struct tt_list slices;
-    struct ports ports;
-    uint32_t address;    /* cluster IP; 0 = none */
-    char *external_name; /* owned; NULL unless type is ExternalName */
-    size_t rules_size;   /* bytes of its section in the ruleset */
-    size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
-    enum services_mode mode;
-    bool exists;     /* false if known only from its slices */
-    bool is_sticky;  /* sessionAffinity is ClientIP */
-    bool is_changed; /* not yet applied to the ruleset */
-};
-struct services {
-    struct tt_map *all;    /* owned; key -> struct service */
-    struct tt_map *slices; /* owned; namespace/name -> struct slice */
-    struct tt_map *usage;  /* owned; namespace -> size_t, the sum of its rules_size */
-    size_t rules_size;     /* of all Services */
-    bool is_dirty;         /* at least one Service has changed */
-};
-
-static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[KEY_SIZE])
+static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[SERVICE_KEY_SIZE])
 {
-    int size = snprintf(out, KEY_SIZE, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
-    return tt_str(out, (size_t)size < KEY_SIZE ? (size_t)size : KEY_SIZE - 1);
+    int size = snprintf(out, SERVICE_KEY_SIZE, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    return tt_str(out, (size_t)size < SERVICE_KEY_SIZE ? (size_t)size : SERVICE_KEY_SIZE - 1);
 }
 
 /* ---- parsing ---- */
@@ -102,7 +58,7 @@ static void read_ports(yyjson_val *list, struct ports *ports)
     size_t count;
     yyjson_val *from;
     tt_free(ports->all);
-    ports->all = tt_xcalloc(PORTS_MAX, sizeof *ports->all);
+    ports->all = tt_xcalloc(SERVICE_PORTS_MAX, sizeof *ports->all);
     ports->count = 0;
     yyjson_arr_foreach(list, index, count, from)
     {
@@ -110,7 +66,7 @@ static void read_ports(yyjson_val *list, struct ports *ports)
         struct tt_str name = tt_json_get_str(from, "name");
         int64_t number = tt_json_get_i64(from, "port", 0);
         int64_t node_port = tt_json_get_i64(from, "nodePort", 0);
-        if (ports->count == PORTS_MAX || name.len >= PORT_NAME_SIZE || number < 1 ||
+        if (ports->count == SERVICE_PORTS_MAX || name.len >= SERVICE_PORT_NAME_SIZE || number < 1 ||
             number > UINT16_MAX || node_port < 0 || node_port > UINT16_MAX ||
             !read_protocol(tt_json_get_str(from, "protocol"), port.protocol)) {
             continue;
@@ -131,26 +87,36 @@ static bool is_valid_endpoint(uint32_t address)
     return first != 0 && first != 127 && first < 224 && address >> 16 != (169u << 8 | 254u);
 }
 
-static void read_addresses(yyjson_val *endpoints, struct slice *slice)
+static void read_endpoints(yyjson_val *endpoints, struct slice *slice)
 {
     size_t index;
     size_t count;
-    yyjson_val *endpoint;
-    slice->addresses = tt_xcalloc(yyjson_arr_size(endpoints) + 1, sizeof *slice->addresses);
-    slice->hosts = tt_xcalloc(yyjson_arr_size(endpoints) + 1, sizeof *slice->hosts);
-    yyjson_arr_foreach(endpoints, index, count, endpoint)
+    yyjson_val *from;
+    slice->endpoints = tt_xcalloc(yyjson_arr_size(endpoints) + 1, sizeof *slice->endpoints);
+    yyjson_arr_foreach(endpoints, index, count, from)
     {
-        uint32_t address;
-        struct tt_str text =
-            tt_json_str_of(yyjson_arr_get_first(yyjson_obj_get(endpoint, "addresses")));
-        if (!yyjson_is_false(tt_json_get(endpoint, "conditions.ready")) &&
-            tt_ipv4_parse(text, &address) && is_valid_endpoint(address) &&
-            slice->address_count < ADDRESSES_MAX) {
-            struct tt_str host = tt_json_get_str(endpoint, "hostname");
-            slice->hosts[slice->address_count] = host.len > 0 ? tt_str_xdup(host) : NULL;
-            slice->addresses[slice->address_count++] = address;
+        struct tt_str text = tt_json_str_of(yyjson_arr_get_first(yyjson_obj_get(from, "addresses")));
+        struct endpoint endpoint = {
+            .node = tt_str_hash(tt_json_get_str(from, "nodeName")),
+            .is_ready = !yyjson_is_false(tt_json_get(from, "conditions.ready"))};
+        bool is_draining = yyjson_is_true(tt_json_get(from, "conditions.terminating")) &&
+                           !yyjson_is_false(tt_json_get(from, "conditions.serving"));
+        if ((endpoint.is_ready || is_draining) && tt_ipv4_parse(text, &endpoint.address) &&
+            is_valid_endpoint(endpoint.address) && slice->endpoint_count < SERVICE_ENDPOINTS_MAX) {
+            struct tt_str host = tt_json_get_str(from, "hostname");
+            endpoint.host = host.len > 0 ? tt_str_xdup(host) : NULL;
+            slice->endpoints[slice->endpoint_count++] = endpoint;
         }
     }
+}
+
+static uint32_t read_affinity(yyjson_val *spec)
+{
+    int64_t timeout_s = tt_json_get_i64(spec, "sessionAffinityConfig.clientIP.timeoutSeconds", 0);
+    if (!tt_str_eq_c(tt_json_get_str(spec, "sessionAffinity"), "ClientIP")) {
+        return 0;
+    }
+    return timeout_s > 0 && timeout_s <= AFFINITY_MAX_S ? (uint32_t)timeout_s : AFFINITY_DEFAULT_S;
 }
 
 /* ---- entries ---- */
@@ -161,6 +127,7 @@ static void service_free(void *value)
     tt_free(service->key);
     tt_free(service->ports.all);
     tt_free(service->external_name);
+    external_fini(&service->external);
     tt_free(service);
 }
 
@@ -169,11 +136,10 @@ static void slice_free(void *value)
     struct slice *slice = value;
     tt_list_remove(&slice->link);
     tt_free(slice->ports.all);
-    for (size_t i = 0; i < slice->address_count; i++) {
-        tt_free(slice->hosts[i]);
+    for (size_t i = 0; i < slice->endpoint_count; i++) {
+        tt_free(slice->endpoints[i].host);
     }
-    tt_free(slice->hosts);
-    tt_free(slice->addresses);
+    tt_free(slice->endpoints);
     tt_free(slice);
 }
 
@@ -214,12 +180,14 @@ static uint32_t read_cluster_ip(yyjson_val *spec, struct tt_str ns, struct tt_st
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     struct service *service = ensure_service(services, key_of(ns, name, text));
     if (service == NULL) {
         return;
     }
     yyjson_val *spec = yyjson_obj_get(object, "spec");
+    yyjson_val *labels = tt_json_get(object, "metadata.labels");
+    flows_mark_service(services, service); /* the addresses that it may lose */
     service->address = read_cluster_ip(spec, ns, tt_str_c(service->key));
     /* externalName can be left over after the type changes. */
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
@@ -228,15 +196,21 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
     tt_free(service->external_name);
     service->external_name = other.len > 0 ? tt_str_xdup(other) : NULL;
     service->exists = object != NULL;
-    service->is_sticky = tt_str_eq_c(tt_json_get_str(spec, "sessionAffinity"), "ClientIP");
+    service->affinity_s = read_affinity(spec);
+    service->is_local = tt_str_eq_c(tt_json_get_str(spec, "internalTrafficPolicy"), "Local");
+    service->is_ignored =
+        yyjson_obj_get(labels, "service.kubernetes.io/service-proxy-name") != NULL ||
+        yyjson_obj_get(labels, "service.kubernetes.io/headless") != NULL;
     read_ports(yyjson_obj_get(spec, "ports"), &service->ports);
+    external_read(service, object);
+    (void)external_probe(service, services->address); /* it has changed anyway */
     mark_changed(services, service);
 }
 
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     struct tt_str key = key_of(ns, name, text);
     struct slice *old = tt_map_get(services->slices, key);
     if (old != NULL) {
@@ -249,7 +223,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
         return;
     }
     struct slice *slice = TT_NEW(struct slice);
-    char owner_key[KEY_SIZE];
+    char owner_key[SERVICE_KEY_SIZE];
     slice->service = ensure_service(services, key_of(ns, owner, owner_key));
     tt_list_init(&slice->link);
     if (slice->service == NULL || tt_map_set(services->slices, key, slice, NULL) != TT_OK) {
@@ -258,7 +232,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     }
     tt_list_push_back(&slice->service->slices, &slice->link);
     read_ports(yyjson_obj_get(object, "ports"), &slice->ports);
-    read_addresses(yyjson_obj_get(object, "endpoints"), slice);
+    read_endpoints(yyjson_obj_get(object, "endpoints"), slice);
     mark_changed(services, slice->service);
 }
 
@@ -273,12 +247,87 @@ bool services_set_mode(struct services *services, struct tt_str key, enum servic
     return true;
 }
 
+void services_set_node(struct services *services, const char *name, uint32_t address,
+                       uint32_t gateway)
+{
+    services->node = tt_str_hash(tt_str_c(name));
+    services->address = address;
+    services->gateway = gateway;
+}
+
+void services_probe_ports(struct services *services)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    while (tt_map_next(services->all, &cursor, &key, &value)) {
+        if (external_probe(value, services->address)) {
+            mark_changed(services, value);
+        }
+    }
+}
+
+/* Returns the slice's number for the Service port `port`, or 0 if it has none. */
+static uint16_t number_in(const struct slice *slice, const struct port *port)
+{
+    for (size_t i = 0; i < slice->ports.count; i++) {
+        const struct port *own = &slice->ports.all[i];
+        if (strcmp(own->name, port->name) == 0 && strcmp(own->protocol, port->protocol) == 0) {
+            return own->number;
+        }
+    }
+    return 0;
+}
+
+const struct endpoint *endpoint_next(struct endpoint_cursor *cursor)
+{
+    const struct tt_list *head = &cursor->service->slices;
+    cursor->link = cursor->link != NULL ? cursor->link : head->next;
+    for (; cursor->link != head; cursor->link = cursor->link->next, cursor->next = 0) {
+        const struct slice *slice = TT_CONTAINER_OF(cursor->link, const struct slice, link);
+        if (cursor->next == 0 && cursor->port != NULL) {
+            cursor->number = number_in(slice, cursor->port);
+        }
+        if (cursor->next < slice->endpoint_count && (cursor->port == NULL || cursor->number != 0)) {
+            return &slice->endpoints[cursor->next++];
+        }
+    }
+    return NULL;
+}
+
+static const struct endpoint *next_ready(struct endpoint_cursor *cursor)
+{
+    const struct endpoint *endpoint = endpoint_next(cursor);
+    while (endpoint != NULL && !endpoint->is_ready) {
+        endpoint = endpoint_next(cursor);
+    }
+    return endpoint;
+}
+
 /* ---- DNS lookups ---- */
+
+void services_label(uint32_t address, char out[TT_IPV4_TEXT_SIZE])
+{
+    tt_ipv4_format(address, out);
+    for (char *at = out; *at != '\0'; at++) {
+        *at = (char)(*at == '.' ? '-' : *at);
+    }
+}
+
+static bool has_label(const struct endpoint *endpoint, struct tt_str label)
+{
+    char dashed[TT_IPV4_TEXT_SIZE];
+    if (endpoint->host != NULL) {
+        return tt_str_eq_c(label, endpoint->host);
+    }
+    services_label(endpoint->address, dashed);
+    return tt_str_eq_c(label, dashed);
+}
 
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
     if (service == NULL || !service->exists) {
         return false;
@@ -290,19 +339,17 @@ bool services_find(const struct services *services, struct tt_str ns, struct tt_
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     size_t count = 0;
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
     if (service == NULL) {
         return 0;
     }
-    const struct tt_list *head = &service->slices;
-    for (const struct tt_list *node = head->next; node != head; node = node->next) {
-        const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        for (size_t i = 0; i < slice->address_count && count < count_max; i++) {
-            if (host.len == 0 || tt_str_eq_c(host, slice->hosts[i])) {
-                out[count++] = slice->addresses[i];
-            }
+    struct endpoint_cursor cursor = {.service = service};
+    const struct endpoint *endpoint;
+    while (count < count_max && (endpoint = next_ready(&cursor)) != NULL) {
+        if (host.len == 0 || has_label(endpoint, host)) {
+            out[count++] = endpoint->address;
         }
     }
     return count;
@@ -310,42 +357,50 @@ size_t services_endpoints(const struct services *services, struct tt_str ns, str
 
 static bool is_port(const struct port *port, const struct services_port *query)
 {
-    return tt_str_eq_nocase(query->name, tt_str_c(port->name)) &&
-           tt_str_eq_nocase(query->protocol, tt_str_c(port->protocol));
-}
-
-static const struct port *find_port(const struct ports *ports, const struct services_port *query)
-{
-    for (size_t i = 0; i < ports->count; i++) {
-        if (is_port(&ports->all[i], query)) {
-            return &ports->all[i];
-        }
-    }
-    return NULL;
+    return query == NULL || (tt_str_eq_nocase(query->name, tt_str_c(port->name)) &&
+                             tt_str_eq_nocase(query->protocol, tt_str_c(port->protocol)));
 }
 
 size_t services_targets(const struct services *services, struct tt_str ns, struct tt_str name,
                         const struct services_port *port, struct services_target *out,
                         size_t count_max)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     size_t count = 0;
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
-    const struct port *own = service != NULL ? find_port(&service->ports, port) : NULL;
-    if (own == NULL || count_max == 0) {
-        return 0;
-    }
-    if (service->address != 0) {
-        out[0] = (struct services_target){service->address, own->number, NULL};
-        return 1;
-    }
-    const struct tt_list *head = &service->slices;
-    for (const struct tt_list *node = head->next; node != head; node = node->next) {
-        const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        const struct port *target = find_port(&slice->ports, port);
-        for (size_t i = 0; target != NULL && i < slice->address_count && count < count_max; i++) {
+    for (size_t i = 0; service != NULL && i < service->ports.count && count < count_max; i++) {
+        struct endpoint_cursor cursor = {.service = service, .port = &service->ports.all[i]};
+        const struct endpoint *endpoint;
+        if (!is_port(cursor.port, port)) {
+            continue;
+        }
+        if (service->address != 0) {
+            out[count++] = (struct services_target){service->address, cursor.port->number, NULL};
+            continue;
+        }
+        while (count < count_max && (endpoint = next_ready(&cursor)) != NULL) {
             out[count++] =
-                (struct services_target){slice->addresses[i], target->number, slice->hosts[i]};
+                (struct services_target){endpoint->address, cursor.number, endpoint->host};
+        }
+    }
+    return count;
+}
+
+size_t services_hosts(const struct services *services, uint32_t address, struct services_host *out,
+                      size_t count_max)
+{
+    size_t at = 0, count = 0;
+    struct tt_str key;
+    void *value;
+    while (tt_map_next(services->all, &at, &key, &value)) {
+        const struct service *service = value;
+        struct endpoint_cursor cursor = {.service = service};
+        const struct endpoint *endpoint;
+        while (service->exists && count < count_max && (endpoint = next_ready(&cursor)) != NULL) {
+            if (endpoint->address == address && (endpoint->host != NULL || service->address == 0)) {
+                out[count++] = (struct services_host){service->key, endpoint->host};
+                break;
+            }
         }
     }
     return count;
@@ -373,8 +428,8 @@ bool services_route_to(const struct services *services, uint32_t address)
     while (tt_map_next(services->slices, &cursor, &key, &value)) {
         const struct slice *slice = value;
         bool has_cluster_ip = slice->service->exists && slice->service->address != 0;
-        for (size_t i = 0; has_cluster_ip && i < slice->address_count; i++) {
-            if (slice->addresses[i] == address) {
+        for (size_t i = 0; has_cluster_ip && i < slice->endpoint_count; i++) {
+            if (slice->endpoints[i].is_ready && slice->endpoints[i].address == address) {
                 return true;
             }
         }
@@ -472,44 +527,21 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 
 /* ---- rules ---- */
 
-static bool first_endpoint(const struct service *service, const struct port *port,
-                           struct sockaddr_in *ret_endpoint)
+/* Reports whether the destination belongs to `port`. Only the number of a node port is compared. */
+static bool is_destination(const struct service *service, const struct port *port, uint32_t address,
+                           uint16_t number)
 {
-    const struct services_port query = {tt_str_c(port->name), tt_str_c(port->protocol)};
-    const struct tt_list *head = &service->slices;
-    for (const struct tt_list *node = head->next; node != head; node = node->next) {
-        const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        const struct port *target = find_port(&slice->ports, &query);
-        if (slice->address_count > 0 && target != NULL) {
-            *ret_endpoint = (struct sockaddr_in){.sin_family = AF_INET,
-                                                 .sin_port = htons(target->number),
-                                                 .sin_addr.s_addr = htonl(slice->addresses[0])};
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool can_hold(const struct service *service, const struct port *port)
-{
-    return service->mode != SERVICES_HOLD_NONE && strcmp(port->protocol, "tcp") == 0;
-}
-
-static enum services_route route_of(const struct service *service, const struct port *port)
-{
-    struct sockaddr_in endpoint;
-    bool is_ready = first_endpoint(service, port, &endpoint);
-    if (can_hold(service, port) && (!is_ready || service->mode == SERVICES_HOLD_ALL)) {
-        return SERVICES_HOLD;
-    }
-    return is_ready ? SERVICES_FORWARD : SERVICES_REFUSE;
+    bool is_external = port->is_on_nodes || service->external.count > 0;
+    return address == service->address
+               ? number == port->number
+               : number == port->node_port || (is_external && number == port->number);
 }
 
 static const struct port *tcp_port(const struct service *service, uint32_t address, uint16_t port)
 {
     for (size_t i = 0; service != NULL && i < service->ports.count; i++) {
         const struct port *own = &service->ports.all[i];
-        if (port == (address == service->address ? own->number : own->node_port) &&
+        if (is_destination(service, own, address, port) &&
             strcmp(own->protocol, "tcp") == 0) {
             return own;
         }
@@ -522,103 +554,21 @@ enum services_route services_route(const struct services *services, struct tt_st
 {
     const struct service *service = tt_map_get(services->all, key);
     const struct port *own = tcp_port(service, address, port);
-    return own != NULL ? route_of(service, own) : SERVICES_REFUSE;
+    return own != NULL ? service_rules_route(service, own) : SERVICES_REFUSE;
 }
 
 bool services_backend(const struct services *services, struct tt_str key, uint32_t address,
                       uint16_t port, struct sockaddr_in *ret_endpoint)
 {
     const struct service *service = tt_map_get(services->all, key);
-    const struct port *own = tcp_port(service, address, port);
-    return own != NULL && first_endpoint(service, own, ret_endpoint);
-}
-
-/* Appends map elements ("0 : 10.244.1.2 . 80, 1 : ...") and returns their number. */
-static size_t write_endpoints(const struct service *service, const struct port *port,
-                              struct tt_buf *out)
-{
-    size_t written = 0;
-    const struct tt_list *head = &service->slices;
-    for (const struct tt_list *node = head->next; node != head; node = node->next) {
-        const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        for (size_t i = 0; i < slice->ports.count; i++) {
-            const struct port *target = &slice->ports.all[i];
-            bool matches = strcmp(target->name, port->name) == 0 &&
-                           strcmp(target->protocol, port->protocol) == 0;
-            for (size_t j = 0; matches && j < slice->address_count && written < ADDRESSES_MAX;
-                 j++) {
-                char address[TT_IPV4_TEXT_SIZE];
-                tt_ipv4_format(slice->addresses[j], address);
-                tt_buf_printf(out, "%s%zu : %s . %u", written > 0 ? ", " : "", written, address,
-                              target->number);
-                written++;
-            }
-        }
+    struct endpoint_cursor cursor = {.service = service, .port = tcp_port(service, address, port)};
+    const struct endpoint *endpoint = cursor.port != NULL ? next_ready(&cursor) : NULL;
+    if (endpoint != NULL) {
+        *ret_endpoint = (struct sockaddr_in){.sin_family = AF_INET,
+                                             .sin_port = htons(cursor.number),
+                                             .sin_addr.s_addr = htonl(endpoint->address)};
     }
-    return written;
-}
-
-struct rules {
-    const char *table;       /* borrowed */
-    struct tt_buf *add;      /* borrowed; commands that add the section */
-    struct tt_buf *elements; /* borrowed; commands that delete elements; run first */
-    struct tt_buf *chains;   /* borrowed; commands that delete chains */
-};
-
-/* Appends a rule that logs new connections: all of them if they are held, or else a sample. */
-static void write_log(const struct service *service, const char *chain, bool is_held,
-                      const struct rules *to)
-{
-    struct tt_str ns = TT_STR(""), name = tt_str_c(service->key);
-    TT_IGNORE(tt_str_cut(&name, '/', &ns)); /* every key has a slash */
-    unsigned rate = is_held ? HOLDS_PER_S : 2;
-    tt_buf_printf(to->add,
-                  "add rule ip %s %s limit rate %u/second burst %u packets "
-                  "log prefix \"%.*s%c%.*s\" group %d\n",
-                  to->table, chain, rate, rate, TT_STR_ARG(ns),
-                  is_held ? '/' : SERVICES_SAMPLE_MARK, TT_STR_ARG(name), PACKETS_LOG_GROUP);
-}
-
-static void write_port(const struct service *service, const struct port *port, unsigned number,
-                       const struct rules *to)
-{
-    TT_AUTO_BUF struct tt_buf endpoints;
-    char chain[KEY_SIZE + 32];
-    char address[TT_IPV4_TEXT_SIZE];
-    tt_buf_init(&endpoints, TEXT_MAX / 4);
-    size_t count = write_endpoints(service, port, &endpoints);
-    bool is_held = route_of(service, port) == SERVICES_HOLD;
-    if (count == 0 && !is_held) {
-        return; /* no endpoints: the base rules reject the traffic */
-    }
-    /* The full name, because a tenant could choose a name with the hash of another Service. */
-    (void)snprintf(chain, sizeof chain, "service/%s/%u", service->key, number);
-    tt_ipv4_format(service->address, address);
-    tt_buf_printf(to->add, "add chain ip %s %s\n", to->table, chain);
-    if (can_hold(service, port)) {
-        write_log(service, chain, is_held, to);
-    }
-    if (is_held) {
-        tt_buf_printf(to->add, "add rule ip %s %s drop\n", to->table, chain);
-    } else {
-        tt_buf_printf(
-            to->add,
-            "add rule ip %s %s meta l4proto %s dnat ip addr . port to %s mod %zu map { %.*s }\n",
-            to->table, chain, port->protocol,
-            service->is_sticky ? "jhash ip saddr" : "numgen random", count, (int)endpoints.len,
-            endpoints.ptr);
-    }
-    tt_buf_printf(to->add, "add element ip %s services { %s . %s . %u : goto %s }\n", to->table,
-                  address, port->protocol, port->number, chain);
-    tt_buf_printf(to->elements, "delete element ip %s services { %s . %s . %u }\n", to->table,
-                  address, port->protocol, port->number);
-    if (port->node_port != 0) {
-        tt_buf_printf(to->add, "add element ip %s node_services { %s . %u : goto %s }\n", to->table,
-                      port->protocol, port->node_port, chain);
-        tt_buf_printf(to->elements, "delete element ip %s node_services { %s . %u }\n", to->table,
-                      port->protocol, port->node_port);
-    }
-    tt_buf_printf(to->chains, "delete chain ip %s %s\n", to->table, chain);
+    return endpoint != NULL;
 }
 
 static struct tt_str namespace_of(const struct service *service)
@@ -669,30 +619,39 @@ static bool charge_rules(struct services *services, struct service *service, siz
     return fits;
 }
 
+static bool has_external_address(const struct service *service)
+{
+    bool has_address = service->external.count > 0;
+    for (size_t i = 0; i < service->ports.count; i++) {
+        has_address |= service->ports.all[i].is_on_nodes;
+    }
+    return has_address;
+}
+
 static int put_rules(struct services *services, struct service *service, struct ruleset *rules,
                      const char *table, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf add;
-    TT_AUTO_BUF struct tt_buf remove;
-    TT_AUTO_BUF struct tt_buf chains;
-    tt_buf_init(&add, TEXT_MAX);
-    tt_buf_init(&remove, TEXT_MAX);
-    tt_buf_init(&chains, TEXT_MAX);
-    const struct rules to = {table, &add, &remove, &chains};
-    for (size_t i = 0; service->address != 0 && i < service->ports.count; i++) {
-        write_port(service, &service->ports.all[i], (unsigned)i, &to);
-    }
-    if (!charge_rules(services, service, add.len) || add.len == 0) {
+    struct service_scripts all, inside = {.add.len = 0};
+    int r = TT_OK;
+    service_rules_write(services, service, table, true, &all);
+    bool is_complete = tt_buf_ok(&all.add) && tt_buf_ok(&all.remove);
+    if (!charge_rules(services, service, is_complete ? all.add.len : 2 * RULES_SIZE_MAX) ||
+        all.add.len == 0) {
         ruleset_drop(rules, "service", tt_str_c(service->key));
-        return TT_OK;
+    } else {
+        const struct ruleset_scripts desired = {tt_buf_view(&all.add), tt_buf_view(&all.remove)};
+        struct ruleset_scripts fallback = {TT_STR(""), TT_STR("")};
+        if (has_external_address(service)) { /* a conflict must not affect the cluster IP */
+            service_rules_write(services, service, table, false, &inside);
+            fallback =
+                (struct ruleset_scripts){tt_buf_view(&inside.add), tt_buf_view(&inside.remove)};
+        }
+        r = ruleset_put_guarded(rules, "service", tt_str_c(service->key), &desired, &fallback, err);
     }
-    tt_buf_str(&remove, tt_buf_view(&chains));
-    if (!tt_buf_ok(&add) || !tt_buf_ok(&remove)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "service %s has too many endpoints", service->key);
-    }
-    const struct ruleset_scripts desired = {tt_buf_view(&add), tt_buf_view(&remove)};
-    const struct ruleset_scripts none = {TT_STR(""), TT_STR("")};
-    return ruleset_put_guarded(rules, "service", tt_str_c(service->key), &desired, &none, err);
+    service_scripts_fini(&all);
+    service_scripts_fini(&inside);
+    flows_mark_service(services, service);
+    return r;
 }
 
 bool services_are_dirty(const struct services *services)
@@ -741,7 +700,7 @@ int services_apply(struct services *services, struct ruleset *rules, const char 
 
 size_t services_rules_size(const struct services *services, struct tt_str ns, struct tt_str name)
 {
-    char text[KEY_SIZE];
+    char text[SERVICE_KEY_SIZE];
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
     return service != NULL ? service->rules_size : 0;
 }
@@ -754,6 +713,7 @@ struct services *services_new(void)
     services->all = tt_map_new(SERVICES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
     services->usage = tt_map_new(SERVICES_MAX, tt_free);
+    services->udp_frontends = tt_map_new(UDP_FRONTENDS_MAX, tt_free);
     return services;
 }
 
@@ -763,6 +723,7 @@ void services_free(struct services *services)
         tt_map_free(services->slices); /* first: slices are linked into Services */
         tt_map_free(services->all);
         tt_map_free(services->usage);
+        tt_map_free(services->udp_frontends);
         tt_free(services);
     }
 }

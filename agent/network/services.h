@@ -13,6 +13,7 @@
 #include <netinet/in.h>
 
 #include "agent/network/ruleset.h"
+#include "base/cidr.h"
 #include "lib/json/json.h"
 
 struct services;
@@ -22,9 +23,16 @@ void services_free(struct services *services); /* accepts NULL */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);
 /* Adds or updates an EndpointSlice in the node's table. A NULL `object` deletes it. Only IPv4
- * slices with the label kubernetes.io/service-name are kept, and only their ready endpoints. */
+ * slices with the label kubernetes.io/service-name are kept, and only endpoints that are ready,
+ * or terminating but still serving. */
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
+/* Sets this node's name, its address and its pods' gateway, which the next rules use. */
+void services_set_node(struct services *services, const char *name, uint32_t address,
+                       uint32_t gateway);
+/* Checks again which load balancer ports are in use by the node's processes, and marks the Services
+ * that this changes. */
+void services_probe_ports(struct services *services);
 /* Which new TCP connections to a Service its rules drop and log for activators.h. Unless the mode
  * is SERVICES_HOLD_NONE, the rules also log a sample of the forwarded connections, with
  * SERVICES_SAMPLE_MARK in place of the slash in the key. */
@@ -34,7 +42,7 @@ enum { SERVICES_SAMPLE_MARK = '+' };
 bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode);
 enum services_route { SERVICES_REFUSE, SERVICES_HOLD, SERVICES_FORWARD };
 /* Returns what the rules of the Service `key` do with a new TCP connection to `address` and `port`.
- * An address other than the cluster IP selects a node port. */
+ * An address other than the cluster IP selects a node port or an external address. */
 enum services_route services_route(const struct services *services, struct tt_str key,
                                    uint32_t address, uint16_t port);
 /* Finds a ready endpoint for such a connection. Returns false if there is none. */
@@ -50,8 +58,8 @@ struct services_name {
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name);
 /* Writes up to `count_max` ready endpoint addresses of a Service to `out` and returns the number
- * written. A non-empty `host` selects only the endpoints with that hostname. An address that is in
- * several EndpointSlices is written once for each. */
+ * written. A non-empty `host` selects only the endpoints with that hostname or, without one,
+ * that services_label. An address that is in several EndpointSlices is written once for each. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max);
 /* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service. */
@@ -66,10 +74,21 @@ struct services_port {
 };
 /* Writes up to `count_max` SRV targets of a named Service port to `out` and returns their number:
  * the cluster IP, or the ready endpoints of a headless Service. Returns 0 if the Service or port
- * does not exist. */
+ * does not exist. A NULL `port` selects all ports. */
 size_t services_targets(const struct services *services, struct tt_str ns, struct tt_str name,
                         const struct services_port *port, struct services_target *out,
                         size_t count_max);
+/* Formats the DNS label of an endpoint without a hostname: its address with dashes. */
+void services_label(uint32_t address, char out[TT_IPV4_TEXT_SIZE]);
+/* A DNS name of an endpoint. The strings are valid until the next update. */
+struct services_host {
+    const char *service; /* namespace/name */
+    const char *host;    /* hostname or NULL */
+};
+/* Writes up to `count_max` names of the ready endpoint `address` to `out` and returns their number:
+ * one for each Service that is headless or gives it a hostname. */
+size_t services_hosts(const struct services *services, uint32_t address, struct services_host *out,
+                      size_t count_max);
 enum { SERVICES_VARIABLES_MAX = 2048 };
 /* Appends the Service environment variables as "NAME=VALUE" lines, at most SERVICES_VARIABLES_MAX.
  * Covers the API Service and, unless `ns` is "", the namespace's Services with a cluster IP and a

@@ -1,0 +1,30 @@
+/* Attracts the traffic for addresses from AddressPools to this node, by answering ARP requests for
+ * them (RFC 826). The addresses are not assigned to an interface, so the node's own processes do
+ * not listen on them and nothing remains when the agent stops.
+ *
+ * Ownership: embedded in its owner, which must live until the loop has ended.
+ * Thread: the network thread.
+ * Errors: logged; the next announcer_set retries. */
+#ifndef AGENT_NETWORK_PROXY_ANNOUNCER_H
+#define AGENT_NETWORK_PROXY_ANNOUNCER_H
+
+#include "base/loop.h"
+#include "base/map.h"
+
+struct announcer {
+    struct tt_loop *loop;     /* borrowed */
+    struct tt_map *addresses; /* owned; a key is an address in host byte order; NULL = none */
+    uv_poll_t poll;           /* valid if is_open */
+    int fd;                   /* likewise */
+    bool is_open;
+};
+enum { ANNOUNCER_ADDRESSES_MAX = 1 << 16 };
+/* Adds an address, in host byte order, to a map for announcer_set that frees with tt_free. */
+void announcer_add(struct tt_map *addresses, uint32_t address);
+/* Takes the map of addresses to answer for, and broadcasts the new ones (RFC 5227, section 3). */
+void announcer_set(struct announcer *announcer, struct tt_map *addresses);
+/* Repeats the broadcasts of recently added addresses, in case a neighbour missed them. */
+void announcer_tick(struct announcer *announcer);
+void announcer_close(struct announcer *announcer);
+
+#endif
