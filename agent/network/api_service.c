@@ -66,8 +66,8 @@ void api_service_set(struct services *services, const struct tt_endpoint *server
             TT_JSON_BUILD(doc,
                           "{metadata: {labels: %}, addressType: %, endpoints: [{addresses: [%]}],"
                           " ports: [{name: %, port: %, protocol: %}]}",
-                          TT_IN(labels), TT_IN("IPv4"), TT_IN(address),
-                          TT_IN("https"), TT_IN((int)servers[i].port), TT_IN("TCP"));
+                          TT_IN(labels), TT_IN("IPv4"), TT_IN(address), TT_IN("https"),
+                          TT_IN((int)servers[i].port), TT_IN("TCP"));
         put(services, services_set_slice, name, slice, arena);
     }
 }

@@ -91,7 +91,8 @@ static int delete_if_stale(void *ctx, struct tt_str body)
         netlink_begin(&deletion->netlink, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE, 0,
                       &header, sizeof header);
         netlink_attr(&deletion->netlink, CTA_TUPLE_ORIG | NLA_F_NESTED, original.ptr, original.len);
-        TT_IGNORE(netlink_send(&deletion->netlink, "delete a flow", NULL)); /* it may have expired */
+        TT_IGNORE(
+            netlink_send(&deletion->netlink, "delete a flow", NULL)); /* it may have expired */
     }
     return TT_OK;
 }

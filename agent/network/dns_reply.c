@@ -12,7 +12,7 @@
 enum {
     TTL_S = 5,
     ADDRESSES_MAX = 4000, /* about as many as a TCP message holds */
-    TARGETS_MAX = 1000,
+    TARGETS_MAX = 900,
     HOSTS_MAX = 16,
     TCP_SIZE_MAX = 65535,
     RECORD_SIZE_MIN = 12,

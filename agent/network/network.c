@@ -63,7 +63,7 @@ struct network {
     struct tt_timer batch;                    /* batches changes before applying them */
     struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
-    struct proxy *proxy;                      /* owned */
+    struct service_proxy *proxy;              /* owned */
     struct isolation *isolation;              /* owned */
     struct activators *activators;            /* closed before the loop exits; NULL = not open */
     bool lacks_activators;      /* their watch has failed, as it does with older servers */
@@ -138,7 +138,7 @@ static int detach(struct network *network, struct tt_str sandbox, struct tt_err 
         isolation_touch(network->isolation, tt_str_c(pod->name));
         r = apply_isolation(network, network->rules, pod, err);
         r = r != TT_OK ? r : ruleset_commit(network->rules, err);
-        proxy_sync_pod(network->proxy, pod);
+        service_proxy_sync_pod(network->proxy, pod);
     }
     if (r == TT_OK) { /* the address is now safe to reuse */
         attachments_remove(network->attachments, sandbox);
@@ -186,7 +186,7 @@ static int attach(struct network *network, const struct cni_request *request,
     }
     (void)close(link.namespace_fd); /* the interface is set up by now */
     if (r == TT_OK) {
-        proxy_sync_pod(network->proxy, pod);
+        service_proxy_sync_pod(network->proxy, pod);
         write_result(request, &link, response);
     }
     return r;
@@ -314,7 +314,7 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
     r = r != TT_OK ? r : ruleset_commit(rules, err);
     network->is_dirty = r != TT_OK;
     if (r == TT_OK) {
-        proxy_sync(network->proxy);
+        service_proxy_sync(network->proxy);
     }
     return r;
 }
@@ -466,7 +466,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     yyjson_val *root = exists ? yyjson_doc_get_root(doc) : NULL;
     bool has_range = tt_cidr_parse(tt_json_get_str(root, "spec.podCIDR"), &node.range) &&
                      node.range.bits <= RANGE_BITS_MAX && node.range.bits >= RANGE_BITS_MIN;
-    proxy_set_node(network->proxy, object->name, root);
+    service_proxy_set_node(network->proxy, object->name, root);
     if (is_own && has_range) { /* this Node is recreated if it is deleted */
         set_pod_cidr(network, node.range);
     }
@@ -608,7 +608,7 @@ void network_uninstall(const char *config_dir)
 static void tick_fired(struct tt_timer *timer)
 {
     struct network *network = TT_CONTAINER_OF(timer, struct network, tick);
-    proxy_tick(network->proxy);
+    service_proxy_tick(network->proxy);
     sync_network(network);
     complete_drained(network, true);
 }
@@ -668,7 +668,7 @@ static void loop_started(void *ctx)
     tt_timer_init(&network->tick, network->loop, tick_fired);
     tt_timer_start(&network->tick, TICK_MS, TICK_MS);
     tt_timer_init(&network->batch, network->loop, batch_fired);
-    network->proxy = proxy_new(network->loop, network->services);
+    network->proxy = service_proxy_new(network->loop, network->services);
     if (open_client(network, err) != TT_OK || open_informers(network, err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "network", "failed to start the pod network", TT_F_ERR(err));
     }
@@ -692,7 +692,7 @@ static void loop_stopping(void *ctx)
     struct network *network = ctx;
     tt_timer_close(&network->tick, NULL);
     tt_timer_close(&network->batch, NULL);
-    proxy_close(network->proxy);
+    service_proxy_close(network->proxy);
     activators_close(network->activators);
     if (network->dns != NULL) {
         dns_server_close(network->dns);
@@ -757,7 +757,7 @@ void network_free(struct network *network)
     tt_loop_free(network->loop);
     ruleset_free(network->rules);
     attachments_free(network->attachments);
-    proxy_free(network->proxy);
+    service_proxy_free(network->proxy);
     peers_free(network->peers);
     services_free(network->services);
     isolation_free(network->isolation);

@@ -95,10 +95,11 @@ static void read_endpoints(yyjson_val *endpoints, struct slice *slice)
     slice->endpoints = tt_xcalloc(yyjson_arr_size(endpoints) + 1, sizeof *slice->endpoints);
     yyjson_arr_foreach(endpoints, index, count, from)
     {
-        struct tt_str text = tt_json_str_of(yyjson_arr_get_first(yyjson_obj_get(from, "addresses")));
-        struct endpoint endpoint = {
-            .node = tt_str_hash(tt_json_get_str(from, "nodeName")),
-            .is_ready = !yyjson_is_false(tt_json_get(from, "conditions.ready"))};
+        struct tt_str text =
+            tt_json_str_of(yyjson_arr_get_first(yyjson_obj_get(from, "addresses")));
+        struct endpoint endpoint = {.node = tt_str_hash(tt_json_get_str(from, "nodeName")),
+                                    .is_ready =
+                                        !yyjson_is_false(tt_json_get(from, "conditions.ready"))};
         bool is_draining = yyjson_is_true(tt_json_get(from, "conditions.terminating")) &&
                            !yyjson_is_false(tt_json_get(from, "conditions.serving"));
         if ((endpoint.is_ready || is_draining) && tt_ipv4_parse(text, &endpoint.address) &&
@@ -541,8 +542,7 @@ static const struct port *tcp_port(const struct service *service, uint32_t addre
 {
     for (size_t i = 0; service != NULL && i < service->ports.count; i++) {
         const struct port *own = &service->ports.all[i];
-        if (is_destination(service, own, address, port) &&
-            strcmp(own->protocol, "tcp") == 0) {
+        if (is_destination(service, own, address, port) && strcmp(own->protocol, "tcp") == 0) {
             return own;
         }
     }

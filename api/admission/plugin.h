@@ -63,6 +63,7 @@ struct tt_admission_plugin {
     X(admission_job_plugin)                                                                        \
     X(admission_autoscaler_plugin)                                                                 \
     X(admission_service_plugin)                                                                    \
+    X(admission_service_address_plugin)                                                            \
     X(admission_ingress_plugin)                                                                    \
     X(admission_storage_protection_plugin)                                                         \
     X(admission_default_storage_class_plugin)                                                      \

@@ -41,6 +41,8 @@ struct tt_controller *tt_endpoint_controller_new(void);
  * which pods reach the servers. Borrows `cluster`, the source of the server addresses, until the
  * controller is freed. */
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
+/* Creates the controller that assigns external addresses to Services of type LoadBalancer. */
+struct tt_controller *tt_service_balancer_controller_new(void);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
 /* Creates the controller that wakes a workload when a client connects to its Service. */

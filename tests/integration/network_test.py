@@ -2,9 +2,12 @@
 
 The tests run in numeric order, and each leaves the cluster in the state that the next one needs.
 """
+import contextlib
+import http.client
 import json
 import os
 import re
+import select
 import socket
 import socketserver
 import subprocess
@@ -26,9 +29,15 @@ from nodes import Nodes, skip_reason  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 PODS = "/api/v1/namespaces/default/pods"
+SERVICES = "/api/v1/namespaces/default/services"
+MERGE = {"Content-Type": "application/merge-patch+json"}
 SMALL_RANGE = "10.250.0.0/29"  # addresses for five pods
 SMALL_CAPACITY = 5
 SERVE = "mkdir -p /www; hostname > /www/index.html; exec httpd -f -p 80 -h /www"
+# Responds with the pod's name and the client's address, and keeps serving after SIGTERM.
+SERVE_PEER = """mkdir -p /www/cgi-bin; cd /www
+printf '#!/bin/sh\\necho; echo $(hostname) $REMOTE_ADDR\\n' > cgi-bin/peer; chmod +x cgi-bin/peer
+exec httpd -f -p 0.0.0.0:80"""
 
 
 def pod(name, node, script=SERVE, ports=(), **more):
@@ -41,6 +50,25 @@ def pod(name, node, script=SERVE, ports=(), **more):
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"app": name}},
         "spec": {"nodeName": node, "terminationGracePeriodSeconds": 0, "containers": [main]},
     }  # fmt: skip
+
+
+def service(name, app, port, **spec):
+    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
+            "spec": {"selector": {"app": app}, "ports": [{"port": port, "targetPort": 80}], **spec}}
+
+
+def peer(address, port, path="/cgi-bin/peer"):
+    """Returns the words of the response from a SERVE_PEER pod, or [] if it cannot connect."""
+    connection = http.client.HTTPConnection(address, port, timeout=1)
+    try:
+        connection.connect()
+        connection.sock.settimeout(HANG_S)
+        connection.request("GET", path)
+        return connection.getresponse().read().decode().split()
+    except OSError:
+        return []
+    finally:
+        connection.close()
 
 
 class EchoAddress(BaseHTTPRequestHandler):
@@ -269,10 +297,7 @@ class NetworkTest(unittest.TestCase):
                 pod("front-2", "n2", readinessProbe=healthy)]  # fmt: skip
         for one in both:
             one["metadata"]["labels"] = {"app": "front"}
-        service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "front"},
-                   "spec": {"type": "NodePort", "selector": {"app": "front"},
-                            "ports": [{"port": 8000, "targetPort": 80}]}}  # fmt: skip
-        self.apply(service, *both)
+        self.apply(service("front", "front", 8000, type="NodePort"), *both)
         spec = self.get("/api/v1/namespaces/default/services/front")["spec"]
         self.assertEqual(spec["clusterIPs"], [spec["clusterIP"]])
         self.wait_ready("front-1")
@@ -320,6 +345,13 @@ class NetworkTest(unittest.TestCase):
                     "spec": wrong})  # fmt: skip
             self.assertEqual(answer.code, 422, answer.text)
             self.assertIn(reason, answer.json["message"])
+        ports = [{"name": name.lower(), "port": 53, "protocol": name} for name in ("TCP", "UDP")]
+        for more, count in (({"type": "NodePort"}, 1),
+                            ({"type": "LoadBalancer", "allocateLoadBalancerNodePorts": False}, 0)):
+            both = self.cluster.call("POST", f"{SERVICES}?dryRun=All",
+                                     service("both", "web", 53, ports=ports, **more), codes=(201,))
+            numbers = {p["nodePort"] for p in both["spec"]["ports"] if "nodePort" in p}
+            self.assertEqual(len(numbers), count)
 
     # ---- DNS ----
 
@@ -473,7 +505,8 @@ class NetworkTest(unittest.TestCase):
     def test_19_pod_is_terminated_only_after_routing_to_it_stops(self):
         out = f"{self.cluster.dir}/out"
         os.mkdir(out)
-        on_term = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1;"
+        on_term = ("for i in $(seq 12); do wget -q -O - http://$LAST_SERVICE_HOST/;"
+                   "done >/out/new 2>&1;"
                    "mv /out/new /out/answer; exit 0")  # fmt: skip
         serve = (f"trap '{on_term}' TERM; mkdir -p /www; hostname > /www/index.html;"
                  "httpd -p 80 -h /www; while true; do sleep 0.1; done")  # fmt: skip
@@ -489,9 +522,180 @@ class NetworkTest(unittest.TestCase):
                  lambda: address in self.lookup("last.default.svc.cluster.local"), 20, 0.1)
         self.apply(last)
         wait_for("it serves", lambda: self.asked(node.enter, address) == "last", 20, 0.1)
+        heir = pod("heir", "n1")
+        heir["metadata"]["labels"] = {"app": "last"}
+        self.apply(heir)
+        wait_for("both serve", lambda: self.asked(node.enter, address) == "heir")
         self.delete("last")
         with open(f"{out}/answer", encoding="utf-8") as handle:
-            self.assertIn("refused", handle.read(), "it got SIGTERM while traffic was routed to it")
+            self.assertEqual(set(handle.read().split()), {"heir"}, "SIGTERM came too early")
+        self.delete("heir")
+
+    # ---- traffic from outside ----
+
+    def patch(self, path, body, **more):
+        return self.cluster.call("PATCH", path, body, MERGE, **more)
+
+    def wait_balancer(self, name, reason, addresses):
+        def is_assigned():
+            status = self.get(f"{SERVICES}/{name}")["status"]
+            return ([c["reason"] for c in status.get("conditions", [])] == [reason] and
+                    [i["ip"] for i in status["loadBalancer"].get("ingress", [])] == addresses)
+
+        wait_for(f"{name} has {reason} and {addresses}", is_assigned)
+
+    @staticmethod
+    def wait_pods(address, port, *names):
+        wait_for(f"{address}:{port} leads to {names}", lambda: {
+            "".join(peer(address, port)[:1]) for _ in range(8)} == set(names))
+
+    def test_30_load_balancer_is_served_on_the_nodes(self):
+        n1, n2 = (node.address for node in self.nodes.values())
+        pods = [pod("edge-1", "n1", SERVE_PEER), pod("edge-2", "n2", SERVE_PEER)]
+        for one in pods:
+            one["metadata"]["labels"] = {"app": "edge", "name": one["metadata"]["name"]}
+            one["spec"]["terminationGracePeriodSeconds"] = 600
+        self.apply(*pods, service("edge", "edge", 443, type="LoadBalancer"))
+        self.wait_balancer("edge", "NodeAddresses", [n1, n2])
+        self.wait_pods(n1, 443, "edge-1", "edge-2")
+        self.wait_pods(n2, 443, "edge-1", "edge-2")
+        self.apply(service("rival", "web", 443, type="LoadBalancer"))
+        self.wait_balancer("rival", "PortUnavailable", [])
+        self.ctl.ok("delete", "service/rival")
+
+    def test_31_process_of_a_node_keeps_its_port(self):
+        n1, n2 = self.nodes.values()
+        with n2.place.inside():
+            server = ThreadingHTTPServer(("", 6000), EchoAddress)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        self.apply(service("thief", "edge", 6000, type="LoadBalancer"))
+        self.wait_pods(n1.address, 6000, "edge-1", "edge-2")
+        wait_for("n2 reports the conflict", lambda: "a process listens on it" in n2.log())
+        self.wait_pods(n2.address, 6000, lan.HUB)
+        wait_for("n1 does not intercept it",
+                 lambda: self.asked(n1.enter, f"{n2.address}:6000") == n1.address)
+        self.ctl.ok("delete", "service/thief")
+
+    def test_32_local_policies_use_the_nodes_own_pods(self):
+        n1, n2 = self.nodes.values()
+        spec = self.patch(f"{SERVICES}/edge", {"spec": {
+            "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"}})["spec"]
+        for node, name in ((n1, "edge-1"), (n2, "edge-2")):
+            self.wait_pods(node.address, 443, name)
+            wait_for("the node is healthy", lambda n=node: '"localEndpoints":1' in "".join(
+                peer(n.address, spec["healthCheckNodePort"])))
+            self.assertEqual(wait_for("a pod responds", lambda n=node: peer(n.address, 443)),
+                             [name, lan.HUB])
+            with node.place.inside():
+                self.wait_pods(spec["clusterIP"], 443, name)
+        self.patch(f"{SERVICES}/edge", {"spec": {"selector": {"name": "edge-2"}}})
+        self.wait_balancer("edge", "NodeAddresses", [n2.address])
+        wait_for("n1 is unhealthy", lambda: '"localEndpoints":0' in "".join(
+            peer(n1.address, spec["healthCheckNodePort"])))
+        wait_for("n1 drops the traffic", lambda: not peer(n1.address, 443))
+        spec = self.patch(f"{SERVICES}/edge", {"spec": {"type": "ClusterIP"}})["spec"]
+        self.assertFalse({"healthCheckNodePort", "externalTrafficPolicy"} & set(spec))
+        wait_for("the status is empty",
+                 lambda: self.get(f"{SERVICES}/edge")["status"] == {"loadBalancer": {}})
+
+    def test_33_tenant_needs_permission_for_external_ips_and_low_ports(self):
+        address, n1 = "198.51.100.7", self.nodes["n1"].address
+        tenant = {"Impersonate-User": "tenant"}
+        self.apply({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+                    "metadata": {"name": "tenant"},
+                    "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole",
+                                "name": "cluster-admin"},
+                    "subjects": [{"kind": "User", "name": "tenant"}]})  # fmt: skip
+        claim = service("claim", "edge", 22, type="LoadBalancer")
+        claim["metadata"]["annotations"] = {"tutti.dev/authorized-addresses": f"nodes:22,{address}"}
+        self.cluster.call("POST", SERVICES, claim, tenant, codes=(201,))
+        self.wait_balancer("claim", "PortNotAuthorized", [])
+        external = {"spec": {"externalIPs": [address]}}
+        denied = self.cluster.call("PATCH", f"{SERVICES}/claim", external, MERGE | tenant,
+                                   codes=(403,))
+        self.assertIn("externalips.network.tutti.dev", denied["message"])
+        self.patch(f"{SERVICES}/claim", external)
+        edited = self.cluster.call("PATCH", f"{SERVICES}/claim",
+                                   {"metadata": {"annotations": None}}, MERGE | tenant)
+        self.assertEqual(edited["metadata"]["annotations"],
+                         {"tutti.dev/authorized-addresses": address})
+        lan.sh(f"ip route add {address} via {n1}")
+        self.wait_pods(address, 22, "edge-1", "edge-2")
+        self.assertEqual(peer(n1, 22), [])
+        self.patch(f"{SERVICES}/claim", {"metadata": claim["metadata"]})
+        self.wait_pods(n1, 22, "edge-1", "edge-2")
+        self.ctl.ok("delete", "service/claim")
+
+    def test_34_pool_address_is_announced_and_moves_to_another_node(self):
+        address = "10.200.0.100"
+        self.apply({"apiVersion": "network.tutti.dev/v1", "kind": "AddressPool",
+                    "metadata": {"name": "lan"},
+                    "spec": {"addresses": [self.nodes["n1"].address, address]}},
+                   service("pooled", "edge", 80, type="LoadBalancer",
+                           externalTrafficPolicy="Local"))  # fmt: skip
+        self.wait_balancer("pooled", "AddressPool", [address])
+        self.assertIn(address, self.ctl.ok("get", "addresspools"))
+        for name in ("edge-1", "edge-2", "edge-1"):
+            self.patch(f"{SERVICES}/pooled", {"spec": {"selector": {"name": name}}})
+            wait_for(f"{name} responds", lambda n=name: peer(address, 80) == [n, lan.HUB])
+        self.patch(f"{SERVICES}/pooled", {"spec": {"loadBalancerSourceRanges": ["192.0.2.0/24"]}})
+        wait_for("other clients are denied", lambda: not peer(address, 80))
+        self.patch(f"{SERVICES}/pooled", {"spec": {"loadBalancerSourceRanges": [f"{lan.HUB}/32"]}})
+        self.wait_pods(address, 80, "edge-1")
+        self.apply(service("next", "edge", 80, type="LoadBalancer"))
+        self.wait_balancer("next", "PoolExhausted", [])
+        self.ctl.ok("delete", "service/pooled")
+        self.wait_balancer("next", "AddressPool", [address])
+        self.wait_pods(address, 80, "edge-1", "edge-2")
+
+    def test_35_session_affinity_lasts_until_its_timeout(self):
+        self.apply(service("sticky", "edge", 80, sessionAffinity="ClientIP"))
+        address = self.get(f"{SERVICES}/sticky")["spec"]["clusterIP"]
+        node = self.nodes["n1"]
+        with node.place.inside():
+            first = wait_for("a pod responds", lambda: peer(address, 80))[0]
+            self.assertEqual({word for _ in range(16) for word in peer(address, 80)[:1]}, {first})
+        self.patch(f"{SERVICES}/sticky",
+                   {"spec": {"sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 1}}}})
+        wait_for("the timeout changes",
+                 lambda: "timeout 1s" in lan.sh("nft list ruleset", node.enter))
+        with node.place.inside():
+            wait_for("a pod responds", lambda: peer(address, 80))
+        wait_for("the node forgets the client", lambda: "expires" not in lan.sh(
+            "nft list ruleset", node.enter), step_s=0.3)
+
+    def test_36_udp_flow_moves_when_its_endpoint_is_removed(self):
+        def udp_socket():
+            return self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+
+        def arrives(server):
+            with contextlib.suppress(OSError):  # refused until the node has the rules
+                client.send(b"x")
+            return select.select([server], [], [], 0.05)[0]
+
+        self.apply({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "udp"},
+                    "spec": {"ports": [{"port": 53, "protocol": "UDP"}]}})  # fmt: skip
+        with self.nodes["n1"].place.inside():
+            client = udp_socket()
+        client.connect((self.get(f"{SERVICES}/udp")["spec"]["clusterIP"], 53))
+        for server in (udp_socket(), udp_socket()):
+            server.bind((lan.OUTSIDE, 0))
+            self.apply({"apiVersion": "v1", "kind": "Endpoints", "metadata": {"name": "udp"},
+                        "subsets": [{"addresses": [{"ip": lan.OUTSIDE}], "ports": [
+                            {"port": server.getsockname()[1], "protocol": "UDP"}]}]})  # fmt: skip
+            wait_for("the same socket reaches the endpoint", lambda s=server: arrives(s))
+
+    def test_37_terminating_pods_serve_only_if_no_pod_is_ready(self):
+        address = "10.200.0.100"
+        self.cluster.call("DELETE", f"{PODS}/edge-1")
+        self.wait_pods(address, 80, "edge-2")
+        self.cluster.call("DELETE", f"{PODS}/edge-2")
+        self.wait_pods(address, 80, "edge-1", "edge-2")
+        for name in ("edge-1", "edge-2"):
+            self.cluster.call("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
+        wait_for("no pod responds", lambda: not peer(address, 80))
 
     # ---- two nodes ----
 

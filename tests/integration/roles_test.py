@@ -25,6 +25,7 @@ NOT_CREATED = {
     "it limits the users of a namespace": "limitranges resourcequotas",
     "it sets or lifts the rules of all namespaces": "planpolicies policyexceptions",
     "it decides which namespaces receive credentials": "credentialsources",
+    "it decides which addresses the nodes announce": "addresspools",
     "it decides which clusters receive Secrets": "sites",
     "Kubernetes' roles omit it": "podtemplates",
 }  # fmt: skip

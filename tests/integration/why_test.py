@@ -19,7 +19,7 @@ NOT_READY = 3  # the exit code
 # Kinds whose objects only hold data or rules, so that nothing can block them. Admission keeps the
 # versions of a StateMachineAlias from being deleted.
 DATA = """
-Activator ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
+Activator AddressPool ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
 NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
 PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision

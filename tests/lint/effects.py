@@ -134,11 +134,7 @@ SATISFIED = {
     "ClusterRoleBinding.roleRef.apiGroup": "validation allows only one value",
     "DNSRecordSet.spec.type": "the DNS library handles every type",
     "EndpointSlice.addressType": "only IPv4 is routed; the rest is for clients",
-    "Service.spec.allocateLoadBalancerNodePorts": "only false needs an action",
-    "Service.spec.externalTrafficPolicy": "only Local needs an action",
-    "Service.spec.internalTrafficPolicy": "only Local needs an action",
     "Service.spec.ipFamilyPolicy": "only RequireDualStack needs an action",
-    "Service.spec.sessionAffinityConfig": "affinity lasts as long as the endpoints",
     "fieldRef.apiVersion": "there is one version of a pod's fields",
 }
 # Fields that have a warning although the code reads them, or reads another field of the same name.

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "model/kinds/core/service_address.h"
+#include "model/kinds/network/service_address.h"
 #include "model/kinds/core/service_range.h"
 #include "model/object/condition.h"
 
@@ -71,7 +71,7 @@ static void read_balancer(struct service *service, yyjson_val *object)
     struct tt_str reason =
         tt_json_get_str(tt_condition_find(object, TT_BALANCER_CONDITION), "reason");
     size_t index, count;
-    if (tt_str_eq_c(reason, TT_BALANCER_FROM_NODES)) {
+    if (reason.len > 0) { /* ports in another controller's status are not ports of the nodes */
         read_granted_ports(&service->ports, yyjson_obj_get(yyjson_arr_get_first(ingress), "ports"));
     }
     yyjson_arr_foreach(ingress, index, count, entry)

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "model/kinds/core/service_address.h"
+#include "model/kinds/network/service_address.h"
 
 enum {
     ORIGINAL_DESTINATION = 80, /* SO_ORIGINAL_DST, whose header conflicts with netinet/in.h */
@@ -92,8 +92,8 @@ int health_server_open(struct health_server *server, struct tt_loop *loop,
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
         setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &wait_s, sizeof wait_s) != 0 ||
         bind(fd, (const struct sockaddr *)&at, sizeof at) != 0 || listen(fd, BACKLOG) != 0) {
-        int r = TT_FAIL_ERRNO(err, errno, "listen for health checks on port %d",
-                              TT_HEALTH_CHECK_PORT);
+        int r =
+            TT_FAIL_ERRNO(err, errno, "listen for health checks on port %d", TT_HEALTH_CHECK_PORT);
         if (fd >= 0) {
             (void)close(fd); /* unused */
         }

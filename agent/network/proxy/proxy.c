@@ -7,7 +7,7 @@
 #include "agent/network/proxy/flows.h"
 #include "agent/network/proxy/health.h"
 #include "base/log.h"
-#include "model/kinds/core/service_address.h"
+#include "model/kinds/network/service_address.h"
 #include "model/object/condition.h"
 
 enum {
@@ -15,7 +15,7 @@ enum {
     SWEEP_PAUSE_MS = 250 /* so that a changing Service cannot keep the thread listing flows */
 };
 
-struct proxy {
+struct service_proxy {
     struct tt_loop *loop;      /* borrowed */
     struct services *services; /* borrowed */
     struct tt_map *candidates; /* owned; the keys are the name hashes of eligible nodes */
@@ -23,12 +23,12 @@ struct proxy {
     struct health_server health;
     struct tt_timer sweep_pause;
     bool is_pausing;
-    bool has_rules; /* proxy_sync has been called */
+    bool has_rules; /* service_proxy_sync has been called */
 };
 
 /* ---- UDP flows ---- */
 
-static void sweep_flows(struct proxy *proxy)
+static void sweep_flows(struct service_proxy *proxy)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -47,7 +47,7 @@ static void sweep_flows(struct proxy *proxy)
 
 static void pause_ended(struct tt_timer *timer)
 {
-    struct proxy *proxy = TT_CONTAINER_OF(timer, struct proxy, sweep_pause);
+    struct service_proxy *proxy = TT_CONTAINER_OF(timer, struct service_proxy, sweep_pause);
     proxy->is_pausing = false;
     sweep_flows(proxy);
 }
@@ -67,7 +67,7 @@ static uint64_t score_of(uint64_t node, uint32_t address)
 
 /* Reports whether this node announces the Service's address. With externalTrafficPolicy: Local,
  * only a node with an endpoint can, and a ready endpoint outranks a terminating one. */
-static bool is_announcer(const struct proxy *proxy, const struct service *service)
+static bool is_announcer(const struct service_proxy *proxy, const struct service *service)
 {
     struct endpoint_cursor endpoints = {.service = service};
     const struct endpoint *endpoint;
@@ -95,7 +95,7 @@ static bool is_announcer(const struct proxy *proxy, const struct service *servic
     return best != 0 && winner == proxy->services->node;
 }
 
-void proxy_sync(struct proxy *proxy)
+void service_proxy_sync(struct service_proxy *proxy)
 {
     struct tt_map *addresses = tt_map_new(ANNOUNCER_ADDRESSES_MAX, tt_free);
     bool has_health_checks = false;
@@ -120,13 +120,13 @@ void proxy_sync(struct proxy *proxy)
     sweep_flows(proxy);
 }
 
-void proxy_sync_pod(struct proxy *proxy, const struct attachment *pod)
+void service_proxy_sync_pod(struct service_proxy *proxy, const struct attachment *pod)
 {
     flows_mark_pod(proxy->services, pod);
     sweep_flows(proxy);
 }
 
-void proxy_set_node(struct proxy *proxy, struct tt_str name, yyjson_val *object)
+void service_proxy_set_node(struct service_proxy *proxy, struct tt_str name, yyjson_val *object)
 {
     const uint64_t node = tt_str_hash(name);
     bool is_candidate =
@@ -136,29 +136,30 @@ void proxy_set_node(struct proxy *proxy, struct tt_str name, yyjson_val *object)
         return;
     }
     if (is_candidate) {
-        TT_IGNORE(tt_map_set(proxy->candidates, key_of(&node), proxy, NULL)); /* no cluster is full */
+        TT_IGNORE(
+            tt_map_set(proxy->candidates, key_of(&node), proxy, NULL)); /* no cluster is full */
     } else {
         (void)tt_map_remove(proxy->candidates, key_of(&node)); /* present */
     }
     if (proxy->has_rules) {
-        proxy_sync(proxy);
+        service_proxy_sync(proxy);
     }
 }
 
-void proxy_tick(struct proxy *proxy)
+void service_proxy_tick(struct service_proxy *proxy)
 {
     if (proxy->has_rules) {
         announcer_tick(&proxy->announcer);
-        proxy_sync(proxy);
+        service_proxy_sync(proxy);
         services_probe_ports(proxy->services);
     }
 }
 
 /* ---- lifecycle ---- */
 
-struct proxy *proxy_new(struct tt_loop *loop, struct services *services)
+struct service_proxy *service_proxy_new(struct tt_loop *loop, struct services *services)
 {
-    struct proxy *proxy = TT_NEW(struct proxy);
+    struct service_proxy *proxy = TT_NEW(struct service_proxy);
     proxy->loop = proxy->announcer.loop = loop;
     proxy->services = services;
     proxy->candidates = tt_map_new(NODES_MAX, NULL);
@@ -166,7 +167,7 @@ struct proxy *proxy_new(struct tt_loop *loop, struct services *services)
     return proxy;
 }
 
-void proxy_close(struct proxy *proxy)
+void service_proxy_close(struct service_proxy *proxy)
 {
     proxy->has_rules = false;
     proxy->is_pausing = true;
@@ -175,7 +176,7 @@ void proxy_close(struct proxy *proxy)
     health_server_close(&proxy->health);
 }
 
-void proxy_free(struct proxy *proxy)
+void service_proxy_free(struct service_proxy *proxy)
 {
     if (proxy != NULL) {
         tt_map_free(proxy->candidates);

@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "agent/network/packets.h"
-#include "model/kinds/core/service_address.h"
+#include "model/kinds/network/service_address.h"
 
 enum {
     HOLDS_PER_S = 5000, /* logged for each port, so that one Service cannot flood the agent */

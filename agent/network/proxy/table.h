@@ -78,11 +78,11 @@ struct services {
     struct tt_map *usage;  /* owned; namespace -> size_t, the sum of its rules_size */
     /* Owned; struct udp_frontend -> key of its Service. Their flows may be stale (flows.h). */
     struct tt_map *udp_frontends;
-    uint64_t node;            /* tt_str_hash of this node's name */
-    uint32_t address;         /* of this node; 0 = unknown */
-    uint32_t gateway;         /* of this node's pods */
-    size_t rules_size;        /* of all Services */
-    bool is_dirty;            /* at least one Service has changed */
+    uint64_t node;     /* tt_str_hash of this node's name */
+    uint32_t address;  /* of this node; 0 = unknown */
+    uint32_t gateway;  /* of this node's pods */
+    size_t rules_size; /* of all Services */
+    bool is_dirty;     /* at least one Service has changed */
 };
 
 /* Iterates over a Service's endpoints. Initialize `service` and, optionally, `port`. */

@@ -20,6 +20,7 @@ enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
     PORT_DIGITS = 5,
+    SHARED_PORTS_MAX = 64, /* only the first ports of a Service can share node ports */
     /* Every agent caches all of these, also those without an address, in tables of a fixed size. */
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 100000,
@@ -43,7 +44,15 @@ static void set(uint8_t *bits, uint32_t at)
 
 /* ---- existing allocations ---- */
 
-/* Reads only spec.clusterIP and spec.ports, without building a document, so that a thousand
+static void mark_port(const struct allocated *allocated, struct tt_str digits)
+{
+    uint64_t port;
+    if (tt_str_to_u64(digits, &port) && port >= TT_NODE_PORT_FIRST && port <= TT_NODE_PORT_LAST) {
+        set(allocated->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
+    }
+}
+
+/* Reads only the cluster IP and the node ports, without building a document, so that a thousand
  * Services take about a millisecond. Within the ports, the schema defines every key. */
 static void mark_allocated(const struct allocated *allocated, struct tt_str json)
 {
@@ -58,13 +67,10 @@ static void mark_allocated(const struct allocated *allocated, struct tt_str json
     struct tt_str rest = tt_json_find_value(spec, TT_STR("ports"));
     ptrdiff_t at;
     while ((at = tt_str_find_str(rest, member)) >= 0) {
-        uint64_t port;
         rest = tt_str_skip(rest, (size_t)at + member.len);
-        if (tt_str_to_u64(tt_str_head(rest, PORT_DIGITS), &port) && port >= TT_NODE_PORT_FIRST &&
-            port <= TT_NODE_PORT_LAST) {
-            set(allocated->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
-        }
+        mark_port(allocated, tt_str_head(rest, PORT_DIGITS));
     }
+    mark_port(allocated, tt_json_find_value(spec, TT_STR("healthCheckNodePort")));
 }
 
 /* State of one scan over all Services. */
@@ -201,30 +207,102 @@ static int set_families(struct tt_object *object, struct tt_err *err)
 
 /* ---- node ports ---- */
 
+/* Allocates the node port of `port`, or the healthCheckNodePort if `port` is the spec. */
 static int allocate_port(const struct allocated *allocated, struct tt_object *object,
                          yyjson_mut_val *port, uint64_t start, struct tt_err *err)
 {
-    int64_t requested = tt_json_mut_get_i64(port, "nodePort", 0);
+    bool is_health_check = port == tt_json_mut_get(object->root, "spec");
+    const char *field = is_health_check ? "healthCheckNodePort" : "nodePort";
+    const char *parent = is_health_check ? "spec" : "spec.ports[0]";
+    int64_t requested = tt_json_mut_get_i64(port, field, 0);
     uint32_t slot = 0;
     if (requested != 0 && (requested < TT_NODE_PORT_FIRST || requested > TT_NODE_PORT_LAST)) {
         return TT_FAIL(err, TT_EINVALID,
-                       "spec.ports[0].nodePort: Invalid value: %lld: provided port is not in the "
+                       "%s.%s: Invalid value: %lld: provided port is not in the "
                        "valid range. The range of valid ports is %d-%d",
-                       (long long)requested, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
+                       parent, field, (long long)requested, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
     }
     if (requested != 0) {
         slot = (uint32_t)(requested - TT_NODE_PORT_FIRST);
         if (is_set(allocated->ports, slot)) {
             return TT_FAIL(err, TT_EINVALID,
-                           "spec.ports[0].nodePort: Invalid value: %lld: provided port is already "
+                           "%s.%s: Invalid value: %lld: provided port is already "
                            "allocated",
-                           (long long)requested);
+                           parent, field, (long long)requested);
         }
     } else if (find_free(allocated->ports, PORTS, 0, start, &slot) != TT_OK) {
         return TT_FAIL(err, TT_EBUSY, "all node ports are allocated");
     }
     set(allocated->ports, slot);
-    return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), TT_NODE_PORT_FIRST + slot)
+    return tt_json_put_i64(object->doc, port, tt_str_c(field), TT_NODE_PORT_FIRST + slot)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+static bool is_balancer(const struct tt_object *service)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(service->root, "spec.type"), "LoadBalancer");
+}
+
+static bool needs_health_check(const struct tt_object *service)
+{
+    return is_balancer(service) &&
+           tt_str_eq_c(tt_json_mut_get_str(service->root, "spec.externalTrafficPolicy"), "Local");
+}
+
+/* Reports whether the Service receives only the node ports that it specifies. */
+static bool is_on_request(const struct tt_object *service)
+{
+    return is_balancer(service) && yyjson_mut_is_false(tt_json_mut_get(
+                                       service->root, "spec.allocateLoadBalancerNodePorts"));
+}
+
+/* Returns the node port that `port` shares with an earlier port of another protocol, or 0. Unless
+ * it requests one, it shares that of a port with the same number. */
+static int64_t shared_node_port(yyjson_mut_val *ports, yyjson_mut_val *port)
+{
+    int64_t shared = tt_json_mut_get_i64(port, "nodePort", 0);
+    bool is_shared = false;
+    size_t index, count;
+    yyjson_mut_val *other;
+    yyjson_mut_arr_foreach(ports, index, count, other)
+    {
+        if (other == port || index == SHARED_PORTS_MAX) {
+            break;
+        }
+        if (shared == 0 &&
+            tt_json_mut_get_i64(other, "port", 0) == tt_json_mut_get_i64(port, "port", 0)) {
+            shared = tt_json_mut_get_i64(other, "nodePort", 0);
+        }
+    }
+    yyjson_mut_arr_foreach(ports, index, count, other)
+    {
+        if (other == port || index == SHARED_PORTS_MAX) {
+            return other == port && is_shared ? shared : 0;
+        }
+        if (tt_json_mut_get_i64(other, "nodePort", 0) == shared) {
+            if (tt_str_eq(tt_json_mut_get_str(other, "protocol"),
+                          tt_json_mut_get_str(port, "protocol"))) {
+                return 0;
+            }
+            is_shared = true;
+        }
+    }
+    return 0;
+}
+
+/* Gives an entry of spec.ports its node port. */
+static int assign_port(const struct allocated *allocated, struct tt_object *object,
+                       yyjson_mut_val *port, uint64_t start, struct tt_err *err)
+{
+    if (is_on_request(object) && tt_json_mut_get_i64(port, "nodePort", 0) == 0) {
+        return TT_OK;
+    }
+    int64_t shared = shared_node_port(tt_json_mut_get(object->root, "spec.ports"), port);
+    if (shared == 0) {
+        return allocate_port(allocated, object, port, start, err);
+    }
+    return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), shared)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
@@ -243,8 +321,13 @@ static int allocate_ports(const struct allocated *allocated, struct tt_object *o
         if (!needs_ports) {
             (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
         } else if (r == TT_OK) {
-            r = allocate_port(allocated, object, port, start + index, err);
+            r = assign_port(allocated, object, port, start + index, err);
         }
+    }
+    if (!needs_health_check(object)) {
+        (void)tt_json_remove_path(object->root, "spec.healthCheckNodePort"); /* usually absent */
+    } else if (r == TT_OK) {
+        r = allocate_port(allocated, object, tt_json_mut_get(object->root, "spec"), start, err);
     }
     return r;
 }
@@ -286,6 +369,26 @@ static bool keep_ports(struct tt_object *object, yyjson_mut_val *old_ports)
     return ok;
 }
 
+/* Removes the unchanged fields that only the Service's previous type has, as Kubernetes does. */
+static void drop_fields_of_old_type(struct tt_object *object, const struct tt_object *old)
+{
+    static const char *const paths[] = {"spec.allocateLoadBalancerNodePorts",
+                                        "spec.loadBalancerClass", "spec.externalTrafficPolicy"};
+    bool is_internal = !is_balancer(object) &&
+                       !tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "NodePort") &&
+                       yyjson_mut_arr_size(tt_json_mut_get(object->root, "spec.externalIPs")) == 0;
+    size_t count = is_internal ? 3 : is_balancer(object) ? 0 : 2;
+    for (size_t i = 0; i < count; i++) {
+        yyjson_mut_val *value = tt_json_mut_get(object->root, paths[i]);
+        if (value != NULL && tt_json_equal(value, tt_json_mut_get(old->root, paths[i]))) {
+            (void)tt_json_remove_path(object->root, paths[i]); /* present */
+        }
+    }
+    if (is_balancer(old) && !is_balancer(object)) {
+        (void)tt_json_remove_path(object->root, "status.loadBalancer.ingress"); /* may be absent */
+    }
+}
+
 static bool keep_allocations(struct tt_object *object, const struct tt_object *old)
 {
     struct tt_str address = tt_json_mut_get_str(old->root, "spec.clusterIP");
@@ -296,7 +399,14 @@ static bool keep_allocations(struct tt_object *object, const struct tt_object *o
                !tt_json_set_str(object->doc, object->root, "spec.clusterIP", address)) {
         return false;
     }
-    return keep_ports(object, tt_json_mut_get(old->root, "spec.ports"));
+    int64_t health_port = tt_json_mut_get_i64(old->root, "spec.healthCheckNodePort", 0);
+    if (health_port != 0 && needs_health_check(object) &&
+        tt_json_mut_get_i64(object->root, "spec.healthCheckNodePort", 0) == 0 &&
+        !tt_json_put_i64(object->doc, tt_json_mut_get(object->root, "spec"),
+                         TT_STR("healthCheckNodePort"), health_port)) {
+        return false;
+    }
+    return is_on_request(object) || keep_ports(object, tt_json_mut_get(old->root, "spec.ports"));
 }
 
 /* ---- the namespace's share ---- */
@@ -410,7 +520,12 @@ static int serialize_allocations(struct tt_admission *admission, struct tt_err *
 /* Reports whether the fields that determine the allocation are unchanged. */
 static bool is_unchanged(const struct tt_object *object, const struct tt_object *old)
 {
-    static const char *const paths[] = {"spec.type", "spec.clusterIP", "spec.ports"};
+    static const char *const paths[] = {"spec.type",
+                                        "spec.clusterIP",
+                                        "spec.ports",
+                                        "spec.externalTrafficPolicy",
+                                        "spec.healthCheckNodePort",
+                                        "spec.allocateLoadBalancerNodePorts"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (!tt_json_equal(tt_json_mut_get(object->root, paths[i]),
                            tt_json_mut_get(old->root, paths[i]))) {
@@ -471,6 +586,7 @@ static int service_update(struct tt_admission *admission, struct tt_object *serv
     if (is_slice(service)) {
         return TT_OK;
     }
+    drop_fields_of_old_type(service, old);
     if (!keep_allocations(service, old)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }

@@ -3,25 +3,14 @@
 
 #include "model/kinds/core/normalize.h"
 
-#define NO_BALANCER "no load balancer is provisioned: the service is reachable on its node ports"
-
 static const struct tt_field_warning node_warnings[] = {
     {"spec.configSource", NULL, TT_WARN_NO_EFFECT},
     {.path = NULL},
 };
 
 static const struct tt_field_warning service_warnings[] = {
-    {"spec.allocateLoadBalancerNodePorts", "false", TT_WARN_NO_EFFECT},
-    {"spec.externalIPs", NULL, TT_WARN_NO_EFFECT},
-    {"spec.externalTrafficPolicy", "Local", TT_WARN_NO_EFFECT},
-    {"spec.healthCheckNodePort", NULL, TT_WARN_NO_EFFECT},
-    {"spec.internalTrafficPolicy", "Local", TT_WARN_NO_EFFECT},
     {"spec.ipFamilyPolicy", "RequireDualStack", TT_WARN_NO_EFFECT},
-    {"spec.loadBalancerClass", NULL, TT_WARN_NO_EFFECT},
-    {"spec.loadBalancerIP", NULL, TT_WARN_NO_EFFECT},
-    {"spec.loadBalancerSourceRanges", NULL, TT_WARN_NO_EFFECT},
     {"spec.trafficDistribution", NULL, TT_WARN_NO_EFFECT},
-    {"spec.type", "LoadBalancer", NO_BALANCER},
     {.path = NULL},
 };
 

@@ -223,8 +223,16 @@ static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt
         ret->nano = is_load_balancer ? TT_QUANTITY_ONE : 0;
     } else if (tt_str_eq_c(name, "services.nodeports") &&
                (is_load_balancer || tt_str_eq_c(type, "NodePort"))) {
-        size_t count = yyjson_arr_size(tt_json_get(service, "spec.ports"));
-        ret->nano = (tt_i128)count * TT_QUANTITY_ONE;
+        bool is_on_request =
+            is_load_balancer &&
+            yyjson_is_false(tt_json_get(service, "spec.allocateLoadBalancerNodePorts"));
+        size_t index, count, used = 0;
+        yyjson_val *port;
+        yyjson_arr_foreach(tt_json_get(service, "spec.ports"), index, count, port)
+        {
+            used += !is_on_request || tt_json_get_i64(port, "nodePort", 0) != 0 ? 1 : 0;
+        }
+        ret->nano = (tt_i128)used * TT_QUANTITY_ONE;
     }
 }
 

@@ -6,6 +6,7 @@
 #include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/network/service_address.h"
 #include "model/object/secret.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
@@ -164,20 +165,65 @@ static bool default_namespace(struct rule_default *ctx, yyjson_mut_val *val)
     return tt_json_put_str(ctx->doc, labels, TT_STR("kubernetes.io/metadata.name"), name);
 }
 
+static bool is_externally_accessible(yyjson_mut_val *spec)
+{
+    return is_str(spec, "type", "NodePort") || is_str(spec, "type", "LoadBalancer") ||
+           (!is_str(spec, "type", "ExternalName") &&
+            yyjson_mut_arr_size(yyjson_mut_obj_get(spec, "externalIPs")) > 0);
+}
+
 static bool default_service_spec(struct rule_default *ctx, yyjson_mut_val *val)
 {
     bool external = is_str(val, "type", "ExternalName");
     if (!external && !add_str(ctx->doc, val, "internalTrafficPolicy", "Cluster")) {
         return false;
     }
-    if ((is_str(val, "type", "NodePort") || is_str(val, "type", "LoadBalancer")) &&
+    if (is_externally_accessible(val) &&
         !add_str(ctx->doc, val, "externalTrafficPolicy", "Cluster")) {
+        return false;
+    }
+    if (is_str(val, "type", "LoadBalancer") &&
+        yyjson_mut_obj_get(val, "allocateLoadBalancerNodePorts") == NULL &&
+        !tt_json_put(ctx->doc, val, TT_STR("allocateLoadBalancerNodePorts"),
+                     yyjson_mut_true(ctx->doc))) {
         return false;
     }
     return !is_str(val, "sessionAffinity", "ClientIP") ||
            yyjson_mut_obj_get(val, "sessionAffinityConfig") != NULL ||
            tt_json_set(ctx->doc, val, "sessionAffinityConfig.clientIP.timeoutSeconds",
                        yyjson_mut_sint(ctx->doc, CLIENT_IP_TIMEOUT_S));
+}
+
+static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, const char *name,
+                                   const struct tt_field_path *path);
+
+static void check_external_addresses(struct rule_check *ctx, yyjson_mut_val *spec,
+                                     const struct tt_field_path *path)
+{
+    struct tt_field_path list = {.parent = path, .name = TT_STR("externalIPs")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *addresses = yyjson_mut_obj_get(spec, "externalIPs"), *item;
+    size_t count;
+    if (yyjson_mut_arr_size(addresses) > TT_EXTERNAL_IPS_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_LONG, path, "externalIPs",
+                   "Too long: may not have more than %d items", (int)TT_EXTERNAL_IPS_MAX);
+    }
+    yyjson_mut_arr_foreach(addresses, here.index, count, item)
+    {
+        check_endpoint_address(ctx, tt_json_mut_str_of(item), "", &here);
+    }
+    list.name = TT_STR("loadBalancerSourceRanges");
+    yyjson_mut_arr_foreach(tt_json_member(spec, list.name), here.index, count, item)
+    {
+        struct tt_str text = tt_str_trim(tt_json_mut_str_of(item));
+        struct tt_cidr range;
+        if (tt_str_find(text, ':') < 0 && !tt_cidr_parse_network(text, &range)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
+                       "Invalid value: %s: must be a valid CIDR value, (e.g. 10.9.8.0/24 or "
+                       "2001:db8::/64)",
+                       rule_format_value(ctx, item));
+        }
+    }
 }
 
 static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
@@ -192,6 +238,7 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
     if (!external && !headless && yyjson_mut_arr_size(ports) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "ports", "Required value");
     }
+    check_external_addresses(ctx, val, path);
     struct tt_field_path list = {.parent = path, .name = TT_STR("ports")};
     struct tt_field_path here = {.parent = &list};
     struct name_set names, numbers;

@@ -1,8 +1,10 @@
-/* Defaulting and validation of NetworkPolicies, their peers and their ports. Source: Kubernetes
- * 1.32. */
+/* Defaulting and validation of NetworkPolicies, their peers and their ports (source: Kubernetes
+ * 1.32), and of AddressPools. */
 #include <arpa/inet.h>
 
 #include "base/cidr.h"
+#include "model/kinds/network/service_address.h"
+#include "model/kinds/core/service_range.h"
 #include "model/kinds/network/hooks.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
@@ -165,7 +167,37 @@ static void validate_ip_block(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* ---- address pools ---- */
+
+static void validate_pool(struct rule_check *ctx, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    const struct tt_cidr services = tt_service_range();
+    struct tt_field_path list = {.parent = path, .name = TT_STR("addresses")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *item;
+    size_t count;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "addresses"), here.index, count, item)
+    {
+        uint32_t first, last;
+        const char *why = NULL;
+        if (!tt_address_range_parse(tt_json_mut_str_of(item), &first, &last)) {
+            why = "must be an IPv4 address, a range such as 192.0.2.10-192.0.2.19, or a CIDR block";
+        } else if (first >> 24 != last >> 24 || first >> 24 == 0 || first >> 24 == 127 ||
+                   first >> 24 >= 224) {
+            why = "must contain only unicast addresses of one network";
+        } else if (last >= services.first && first < services.first + tt_cidr_count(services)) {
+            why = "must not overlap the Service range " TT_SERVICE_RANGE_TEXT;
+        }
+        if (why != NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "", "Invalid value: %s: %s",
+                       rule_format_value(ctx, item), why);
+        }
+    }
+}
+
 const struct tt_rule kinds_validate_network[] = {
+    {"addressPool", NULL, validate_pool, NULL},
     {"networkPolicy", default_policy, validate_policy, NULL},
     {"networkPolicyPort", NULL, validate_port, NULL},
     {"networkPolicyPeer", NULL, validate_peer, NULL},

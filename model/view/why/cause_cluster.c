@@ -1,5 +1,7 @@
 /* Finds causes in the kinds for networking, storage, nodes, access control and API extension. Most
  * have no Ready condition, so each finder checks whether anything serves the object. */
+#include "model/kinds/network/service_address.h"
+#include "model/object/condition.h"
 #include "model/view/why/finders.h"
 
 #include "model/kinds/storage/volume.h"
@@ -95,8 +97,13 @@ static void find_in_service(yyjson_val *service, const struct cause_lookup *look
     }
     if (tt_str_eq_c(type, "LoadBalancer") && !has_address(service)) {
         tt_buf_c(&cause->text, cause->text.len > 0 ? "; it also " : "");
-        tt_buf_c(&cause->text, "has no external address, because tutti provisions no load "
-                               "balancers: use its node ports, or install a controller for them");
+        struct tt_str why =
+            tt_json_get_str(tt_condition_find(service, TT_BALANCER_CONDITION), "message");
+        if (tt_json_get(service, "spec.loadBalancerClass") != NULL) {
+            why = TT_STR("the controller of its loadBalancerClass has not assigned one");
+        }
+        tt_buf_printf(&cause->text, "has no external address%s%.*s", why.len > 0 ? ": " : " yet",
+                      TT_STR_ARG(why));
     }
 }
 

@@ -118,6 +118,11 @@ static void srv_and_ptr_records_resolve(void **state)
                   "0 web.shop.svc.cluster.local.");
     assert_record(fixture, LDNS_RR_TYPE_PTR, "9.1.96.10.in-addr.arpa.", "3");
     assert_record(fixture, LDNS_RR_TYPE_PTR, "1.2.0.192.in-addr.arpa.", "foreign");
+    assert_record(fixture, LDNS_RR_TYPE_PTR, "2.0.244.10.in-addr.arpa.",
+                  "0 db-0.db.shop.svc.cluster.local.");
+    assert_record(fixture, LDNS_RR_TYPE_SRV, "db.shop.svc.cluster.local.",
+                  "0 db-0.db.shop.svc.cluster.local. db-1.db.shop.svc.cluster.local.");
+    assert_record(fixture, LDNS_RR_TYPE_TXT, "dns-version.cluster.local.", "0 \"1.1.0\"");
 }
 
 static void service_and_pod_names_resolve(void **state)

@@ -229,6 +229,7 @@ static const struct resource_row resource_rows[] = {
     {"infra.tutti.dev/terraformstates/lock", "", "", "", "", ""},
     {"network.tutti.dev/activators", "", "glw", "glw", "glw", "glw"},
     {"network.tutti.dev/activators/status", "", "glw", "glw", "p", "p"},
+    {"network.tutti.dev/addresspools", "", "glw", "glw", "", ""},
     {"network.tutti.dev/networkisolations", "", "glw", "glw", "glw", "glw"},
     {"networking.k8s.io/ingressclasses", "", "glw", "glw", "", ""},
     {"networking.k8s.io/ingresses", "", "glw", "glw", "", ""},

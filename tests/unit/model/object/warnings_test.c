@@ -106,28 +106,12 @@ static void unenforced_limits_warn(void **state)
                   "this limit is not enforced\n");
 }
 
-static void load_balancer_service_warns(void **state)
-{
-    (void)state;
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, 1 << 16);
-    collect_warnings(
-        "v1", "Service",
-        "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"
-        "\"port\":80}]}}",
-        &text);
-    assert_string_equal(
-        text.ptr,
-        "spec.type: no load balancer is provisioned: the service is reachable on its node ports\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ordinary_pod_has_no_warnings),
         cmocka_unit_test(each_field_without_effect_is_named),
         cmocka_unit_test(unenforced_limits_warn),
-        cmocka_unit_test(load_balancer_service_warns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,10 +4,10 @@
  * Ownership: borrows.
  * Thread: any.
  * Errors: none. */
-#ifndef MODEL_KINDS_CORE_SERVICE_ADDRESS_H
-#define MODEL_KINDS_CORE_SERVICE_ADDRESS_H
+#ifndef MODEL_KINDS_NETWORK_SERVICE_ADDRESS_H
+#define MODEL_KINDS_NETWORK_SERVICE_ADDRESS_H
 
-#include "base/str.h"
+#include "base/cidr.h"
 
 /* Lists, separated by commas, the claims of the Service that admission has authorized. A claim is
  * an external IP, or TT_NODE_CLAIM_PREFIX followed by a privileged port of the nodes. */
@@ -23,6 +23,7 @@
 enum {
     TT_PRIVILEGED_PORT_LAST = 1023,
     TT_EXTERNAL_IPS_MAX = 64,    /* of one Service */
+    TT_BALANCER_PORTS_MAX = 64,  /* of one Service; agents route no more */
     TT_HEALTH_CHECK_PORT = 10256 /* behind every healthCheckNodePort; kube-proxy's number */
 };
 
@@ -36,6 +37,22 @@ static inline bool tt_claims_have(struct tt_str claims, struct tt_str claim)
         }
     }
     return false;
+}
+
+/* Parses an entry of an AddressPool: an address, FIRST-LAST or a CIDR block. Returns false if it is
+ * malformed. */
+static inline bool tt_address_range_parse(struct tt_str text, uint32_t *ret_first,
+                                          uint32_t *ret_last)
+{
+    struct tt_cidr block;
+    struct tt_str first;
+    if (tt_cidr_parse(text, &block)) {
+        *ret_first = block.first;
+        *ret_last = block.first + (uint32_t)(tt_cidr_count(block) - 1);
+        return true;
+    }
+    return tt_str_cut(&text, '-', &first) && tt_ipv4_parse(first, ret_first) &&
+           tt_ipv4_parse(text.ptr != NULL ? text : first, ret_last) && *ret_first <= *ret_last;
 }
 
 #endif

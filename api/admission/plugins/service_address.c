@@ -1,0 +1,122 @@
+/* Authorizes the addresses that a Service claims outside the cluster, because a Service receives
+ * the traffic for them (CVE-2020-8554). See ADR 0442.
+ *
+ *   external IP                   → requires `use` on externalips, or the write fails with 403
+ *   load balancer port below 1024 → requires `use` on hostports, or the nodes do not serve it
+ *
+ * The plugin records the authorized claims in TT_CLAIMS_ANNOTATION, and nothing else takes effect.
+ * A writer authorizes only what they add, or list in the annotation, so that an administrator's
+ * unrelated update does not approve a tenant's claim. */
+#include "model/kinds/network/service_address.h"
+
+#include "api/admission/deputy.h"
+#include "api/admission/plugin.h"
+
+enum { CLAIMS_SIZE_MAX = 8 << 10 };
+
+/* Initializes `out` with the claims of `service`, which may be NULL, each followed by a comma. */
+static void list_claims(const struct tt_object *service, struct tt_buf *out)
+{
+    yyjson_mut_val *spec = service != NULL ? tt_json_mut_get(service->root, "spec") : NULL, *item;
+    size_t index, count;
+    tt_buf_init(out, CLAIMS_SIZE_MAX);
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "externalIPs"), index, count, item)
+    {
+        uint32_t address;
+        if (index < TT_EXTERNAL_IPS_MAX && tt_ipv4_parse(tt_json_mut_str_of(item), &address)) {
+            tt_buf_printf(out, "%.*s,", TT_STR_ARG(tt_json_mut_str_of(item)));
+        }
+    }
+    if (!tt_str_eq_c(tt_json_mut_get_str(spec, "type"), "LoadBalancer") ||
+        yyjson_mut_obj_get(spec, "loadBalancerClass") != NULL) {
+        return;
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "ports"), index, count, item)
+    {
+        int64_t port = tt_json_mut_get_i64(item, "port", 0);
+        if (index < TT_BALANCER_PORTS_MAX && port > 0 && port <= TT_PRIVILEGED_PORT_LAST) {
+            tt_buf_printf(out, TT_NODE_CLAIM_PREFIX "%d,", (int)port);
+        }
+    }
+}
+
+static struct tt_str annotation_of(const struct tt_object *service)
+{
+    yyjson_mut_val *all =
+        service != NULL ? tt_json_mut_get(service->root, "metadata.annotations") : NULL;
+    return tt_json_mut_str_of(yyjson_mut_obj_get(all, TT_CLAIMS_ANNOTATION));
+}
+
+static int set_annotation(struct tt_object *service, struct tt_str claims, struct tt_err *err)
+{
+    yyjson_mut_val *all = tt_json_mut_get(service->root, "metadata.annotations");
+    if (claims.len == 0) {
+        if (all != NULL && tt_json_remove(all, TT_STR(TT_CLAIMS_ANNOTATION)) &&
+            yyjson_mut_obj_size(all) == 0) {
+            (void)tt_json_remove_path(service->root, "metadata.annotations"); /* present */
+        }
+        return TT_OK;
+    }
+    if (!yyjson_mut_is_obj(all)) {
+        all = yyjson_mut_obj(service->doc);
+        all = tt_json_set(service->doc, service->root, "metadata.annotations", all) ? all : NULL;
+    }
+    return all != NULL && tt_json_put_str(service->doc, all, TT_STR(TT_CLAIMS_ANNOTATION), claims)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+/* Reports whether the writer may make the claim. The check is cluster-wide, because a wildcard
+ * rule in one namespace must not grant it. */
+static bool may_claim(struct tt_admission *admission, struct tt_str claim, bool is_port)
+{
+    const struct tt_object_ref ref = {
+        .group = TT_STR("network.tutti.dev"),
+        .resource = is_port ? TT_STR("hostports") : TT_STR("externalips"),
+        .name = is_port ? tt_str_skip(claim, sizeof TT_NODE_CLAIM_PREFIX - 1) : claim};
+    return admission_writer_may(admission, "use", &ref);
+}
+
+static int authorize_claims(struct tt_admission *admission, struct tt_object *service,
+                            const struct tt_object *old, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf claims;
+    TT_AUTO_BUF struct tt_buf old_claims;
+    TT_AUTO_BUF struct tt_buf granted;
+    list_claims(service, &claims);
+    list_claims(old, &old_claims);
+    tt_buf_init(&granted, CLAIMS_SIZE_MAX);
+    struct tt_str rest = tt_buf_view(&claims), claim;
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &claim)) {
+        bool is_port = tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX));
+        bool is_new = !tt_claims_have(tt_buf_view(&old_claims), claim);
+        bool is_requested = is_new || tt_claims_have(annotation_of(service), claim);
+        if (tt_claims_have(tt_buf_view(&granted), claim)) {
+            continue;
+        }
+        if ((!is_new && tt_claims_have(annotation_of(old), claim)) ||
+            (is_requested && may_claim(admission, claim, is_port))) {
+            tt_buf_printf(&granted, "%s%.*s", granted.len > 0 ? "," : "", TT_STR_ARG(claim));
+        } else if (is_new && !is_port) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "spec.externalIPs: a Service receives all traffic for an external IP, "
+                           "so this requires the cluster-wide permission to use "
+                           "externalips.network.tutti.dev \"%.*s\"",
+                           TT_STR_ARG(claim));
+        }
+    }
+    return set_annotation(service, tt_buf_view(&granted), err);
+}
+
+static int address_create(struct tt_admission *admission, struct tt_object *service,
+                          struct tt_err *err)
+{
+    return authorize_claims(admission, service, NULL, err);
+}
+
+const struct tt_admission_plugin admission_service_address_plugin = {
+    .name = "ServiceExternalAddresses",
+    .resources = {ADMISSION_RESOURCE("", "services")},
+    .on_create = address_create,
+    .on_update = authorize_claims,
+};

@@ -1,0 +1,553 @@
+/* Gives each Service of type LoadBalancer without a class its external addresses: one address of an
+ * AddressPool if its namespace has a pool, or else its ports on the addresses of the nodes.
+ *
+ * The statuses of the Services are the only record of what is assigned. A pass reads all of them,
+ * then writes those that change, together with a row that serializes the passes. A Service keeps
+ * what it has for as long as that is valid. Failure: the condition TT_BALANCER_CONDITION is false.
+ * See ADR 0442. */
+#include <stdio.h>
+
+#include "base/map.h"
+#include "lib/json/build.h"
+#include "model/kinds/network/service_address.h"
+#include "model/kinds/core/service_range.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/engine/condition.h"
+
+enum {
+    POOLS_MAX = 64,
+    NODES_SHOWN_MAX = 32,
+    HELD_MAX = 1 << 20,
+    CLAIM_SIZE = 32,
+    MESSAGE_SIZE = 256,
+    BATCH_MS = 100,
+    SCRATCH_MAX = 16 << 20
+};
+
+struct balancer_controller {
+    struct tt_controller base; /* first member */
+    bool needs_nodes;          /* the last pass saw a load balancer */
+    bool needs_endpoints;      /* it saw one on the nodes with externalTrafficPolicy: Local */
+};
+struct pool {
+    yyjson_val *spec;
+    size_t range;  /* where the search for a free address continues */
+    uint64_t next; /* likewise */
+};
+struct balancer_pass {
+    struct balancer_controller *self;
+    struct tt_pass *pass;
+    struct pool pools[POOLS_MAX];
+    size_t pool_count;
+    struct tt_map *held;   /* an address or "PORT/PROTOCOL" -> the stored Service or Node */
+    struct tt_map *names;  /* the name of a node that can receive traffic -> its address */
+    yyjson_mut_val *nodes; /* their addresses, ordered by name */
+    yyjson_mut_doc *doc;   /* holds `nodes` */
+};
+/* The desired status of one Service. */
+struct assignment {
+    yyjson_mut_doc *doc;        /* in a scratch arena, which a Service's limits cannot exhaust */
+    yyjson_mut_val *ingress;    /* status.loadBalancer.ingress */
+    const char *reason;         /* of the condition; NULL = remove it */
+    char message[MESSAGE_SIZE]; /* "" = the condition is true */
+};
+
+static yyjson_val *ingress_of(const struct tt_view *service)
+{
+    return tt_json_get(service->root, "status.loadBalancer.ingress");
+}
+
+static yyjson_val *granted_ports(const struct tt_view *service)
+{
+    return yyjson_obj_get(yyjson_arr_get_first(ingress_of(service)), "ports");
+}
+
+static struct tt_str port_key(yyjson_val *port, char out[CLAIM_SIZE])
+{
+    (void)snprintf(out, CLAIM_SIZE, "%d/%.*s", (int)tt_json_get_i64(port, "port", 0),
+                   TT_STR_ARG(tt_json_get_str(port, "protocol")));
+    return tt_str_c(out);
+}
+
+static bool is_free(const struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
+{
+    const struct tt_item *holder = tt_map_get(rec->held, key);
+    return holder == NULL || holder == user->item;
+}
+
+/* Records that `user` holds `key`, unless another object does. Returns whether it holds it. */
+static bool hold(struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
+{
+    return tt_map_get(rec->held, key) != NULL
+               ? is_free(rec, key, user)
+               : tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
+}
+
+/* ---- what exists ---- */
+
+static int read_pool(void *ctx, const struct tt_view *pool, struct tt_err *err)
+{
+    struct balancer_pass *rec = ctx;
+    struct tt_view kept;
+    if (rec->pool_count == POOLS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "assign load balancers: more than %d AddressPools exist",
+                       POOLS_MAX);
+    }
+    int r = tt_pass_view(rec->pass, pool->item, &kept, err);
+    if (r == TT_OK) {
+        rec->pools[rec->pool_count++].spec = yyjson_obj_get(kept.root, "spec");
+    }
+    return r;
+}
+
+static int read_node(void *ctx, const struct tt_view *node, struct tt_err *err)
+{
+    struct balancer_pass *rec = ctx;
+    bool is_wanted = tt_view_condition_true(node, "Ready", NULL) &&
+                     yyjson_obj_get(tt_json_get(node->root, "metadata.labels"),
+                                    TT_EXCLUDE_BALANCERS_LABEL) == NULL;
+    size_t index, count;
+    yyjson_val *entry;
+    yyjson_arr_foreach(tt_json_get(node->root, "status.addresses"), index, count, entry)
+    {
+        struct tt_str text = tt_json_get_str(entry, "address");
+        uint32_t address;
+        if (!tt_str_eq_c(tt_json_get_str(entry, "type"), "InternalIP") ||
+            !tt_ipv4_parse(text, &address)) {
+            continue;
+        }
+        (void)hold(rec, text, node); /* keeps a pool from assigning it */
+        if (!is_wanted) {
+            return TT_OK;
+        }
+        yyjson_mut_val *copy = yyjson_mut_strncpy(rec->doc, text.ptr, text.len);
+        return yyjson_mut_arr_append(rec->nodes, copy)
+                   ? tt_map_set(rec->names, tt_view_str(node, "metadata.name"), copy, err)
+                   : TT_FAIL(err, TT_ETOOLARGE, "list the nodes: memory limit exceeded");
+    }
+    return TT_OK;
+}
+
+static int read_holdings(void *ctx, const struct tt_view *service, struct tt_err *err)
+{
+    struct balancer_pass *rec = ctx;
+    yyjson_val *ports = granted_ports(service), *port;
+    struct tt_str address = tt_json_get_str(yyjson_arr_get_first(ingress_of(service)), "ip");
+    size_t index, count;
+    (void)err; /* cannot fail */
+    rec->self->needs_nodes = true;
+    if (ports == NULL && address.len > 0) {
+        (void)hold(rec, address, service); /* a second holder is assigned another */
+    }
+    ports = tt_view_condition(service, TT_BALANCER_CONDITION) != NULL ? ports : NULL;
+    yyjson_arr_foreach(ports, index, count, port)
+    {
+        char key[CLAIM_SIZE];
+        (void)hold(rec, port_key(port, key), service); /* a second holder loses it */
+    }
+    return TT_OK;
+}
+
+/* ---- pools ---- */
+
+static bool pool_serves(const struct pool *pool, const struct tt_view *service)
+{
+    yyjson_val *namespaces = yyjson_obj_get(pool->spec, "namespaces"), *ns;
+    size_t index, count;
+    yyjson_arr_foreach(namespaces, index, count, ns)
+    {
+        if (tt_str_eq(tt_json_str_of(ns), service->ref.ns)) {
+            return true;
+        }
+    }
+    return yyjson_arr_size(namespaces) == 0;
+}
+
+static bool is_assignable(uint32_t address)
+{
+    return (address & 255) != 0 && (address & 255) != 255;
+}
+
+/* Reports whether `text` is an address of a pool that the Service can use. */
+static bool is_in_pool(const struct balancer_pass *rec, const struct tt_view *service,
+                       struct tt_str text)
+{
+    uint32_t address, first, last;
+    if (!tt_ipv4_parse(text, &address) || !is_assignable(address)) {
+        return false;
+    }
+    for (size_t i = 0; i < rec->pool_count; i++) {
+        size_t index, count;
+        yyjson_val *range;
+        yyjson_arr_foreach(yyjson_obj_get(rec->pools[i].spec, "addresses"), index, count, range)
+        {
+            if (tt_address_range_parse(tt_json_str_of(range), &first, &last) && address >= first &&
+                address <= last && pool_serves(&rec->pools[i], service)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Writes the pool's lowest free address to `out`. Returns false if it has none. */
+static bool find_free(const struct balancer_pass *rec, struct pool *pool,
+                      char out[TT_IPV4_TEXT_SIZE])
+{
+    yyjson_val *ranges = yyjson_obj_get(pool->spec, "addresses");
+    for (; pool->range < yyjson_arr_size(ranges); pool->range++, pool->next = 0) {
+        uint32_t first, last;
+        if (!tt_address_range_parse(tt_json_str_of(yyjson_arr_get(ranges, pool->range)), &first,
+                                    &last)) {
+            continue;
+        }
+        for (pool->next = pool->next > first ? pool->next : first; pool->next <= last;
+             pool->next++) {
+            tt_ipv4_format((uint32_t)pool->next, out);
+            if (is_assignable((uint32_t)pool->next) &&
+                tt_map_get(rec->held, tt_str_c(out)) == NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *service,
+                             struct assignment *out)
+{
+    char found[TT_IPV4_TEXT_SIZE];
+    struct tt_str requested = tt_view_str(service, "spec.loadBalancerIP");
+    struct tt_str address = requested.len > 0
+                                ? requested
+                                : tt_json_get_str(yyjson_arr_get_first(ingress_of(service)), "ip");
+    bool has_address = is_in_pool(rec, service, address) && hold(rec, address, service);
+    for (size_t i = 0; !has_address && requested.len == 0 && i < rec->pool_count; i++) {
+        if (pool_serves(&rec->pools[i], service) && find_free(rec, &rec->pools[i], found)) {
+            address = tt_str_c(found);
+            has_address = hold(rec, address, service);
+        }
+    }
+    if (has_address) {
+        out->reason = TT_BALANCER_FROM_POOL;
+        (void)yyjson_mut_arr_append(out->ingress, TT_JSON_BUILD(out->doc, "{ip: %, ipMode: %}",
+                                                                TT_IN(address), TT_IN("VIP")));
+        return;
+    }
+    out->reason = requested.len > 0 ? "AddressUnavailable" : "PoolExhausted";
+    (void)snprintf(out->message, sizeof out->message, "%s",
+                   requested.len > 0
+                       ? "spec.loadBalancerIP is not a free address of an AddressPool that this "
+                         "namespace can use; choose another address or omit the field"
+                       : "all addresses of this namespace's AddressPools are assigned; add "
+                         "addresses or delete another load balancer");
+}
+
+/* ---- nodes ---- */
+
+/* Reports whether the Service may have `port` on the nodes, and records in `out` why not. */
+static bool check_port(const struct balancer_pass *rec, const struct tt_view *service,
+                       yyjson_val *port, struct assignment *out)
+{
+    char key[CLAIM_SIZE], claim[CLAIM_SIZE];
+    int number = (int)tt_json_get_i64(port, "port", 0);
+    struct tt_str claims = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(service->root, "metadata.annotations"), TT_CLAIMS_ANNOTATION));
+    (void)snprintf(claim, sizeof claim, TT_NODE_CLAIM_PREFIX "%d", number);
+    if (number <= TT_PRIVILEGED_PORT_LAST && !tt_claims_have(claims, tt_str_c(claim))) {
+        out->reason = "PortNotAuthorized";
+        (void)snprintf(out->message, sizeof out->message,
+                       "port %d of the nodes requires the permission to use "
+                       "hostports.network.tutti.dev; choose a port above 1023, or ask an "
+                       "administrator for an AddressPool",
+                       number);
+        return false;
+    }
+    if ((number >= TT_NODE_PORT_FIRST && number <= TT_NODE_PORT_LAST) ||
+        !is_free(rec, port_key(port, key), service)) {
+        out->reason = "PortUnavailable";
+        (void)snprintf(out->message, sizeof out->message,
+                       "port %d of the nodes belongs to another load balancer or to the node port "
+                       "range; choose another port, or ask an administrator for an AddressPool",
+                       number);
+        return false;
+    }
+    return true;
+}
+
+/* Adds a node's address, once. The mode Proxy keeps other nodes from intercepting traffic to it. */
+static void add_node(struct assignment *out, yyjson_mut_val *address)
+{
+    size_t index, count;
+    yyjson_mut_val *entry;
+    if (address == NULL || yyjson_mut_arr_size(out->ingress) == NODES_SHOWN_MAX) {
+        return;
+    }
+    yyjson_mut_arr_foreach(out->ingress, index, count, entry)
+    {
+        if (tt_json_equal(yyjson_mut_obj_get(entry, "ip"), address)) {
+            return;
+        }
+    }
+    (void)yyjson_mut_arr_append(out->ingress,
+                                TT_JSON_BUILD(out->doc, "{ip: %, ipMode: %}",
+                                              TT_IN(tt_json_mut_str_of(address)), TT_IN("Proxy")));
+}
+
+/* Adds the nodes that have a ready endpoint of the Service. */
+static int add_endpoint_nodes(struct balancer_pass *rec, const struct tt_view *service,
+                              struct assignment *out, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("endpoints"), .ns = service->ref.ns, .name = service->ref.name};
+    struct tt_view endpoints;
+    size_t i, j, subset_count, count;
+    yyjson_val *subset, *address;
+    rec->self->needs_endpoints = true;
+    int r = tt_pass_get(rec->pass, &ref, &endpoints, err);
+    if (r != TT_OK || endpoints.item == NULL) {
+        return r;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(endpoints.root, "subsets"), i, subset_count, subset)
+    {
+        yyjson_arr_foreach(yyjson_obj_get(subset, "addresses"), j, count, address)
+        {
+            add_node(out, tt_map_get(rec->names, tt_json_get_str(address, "nodeName")));
+        }
+    }
+    return TT_OK;
+}
+
+/* Returns the ports that the Service receives, or NULL if there are none. A Service that is already
+ * served keeps its other ports if one is refused. */
+static yyjson_mut_val *grant_ports(struct balancer_pass *rec, const struct tt_view *service,
+                                   struct assignment *out)
+{
+    yyjson_mut_val *ports = yyjson_mut_arr(out->doc), *granted;
+    yyjson_val *port;
+    size_t index, count;
+    yyjson_arr_foreach(tt_json_get(service->root, "spec.ports"), index, count, port)
+    {
+        if (index < TT_BALANCER_PORTS_MAX && check_port(rec, service, port, out)) {
+            (void)yyjson_mut_arr_append(ports,
+                                        TT_JSON_BUILD(out->doc, "{port: %, protocol: %}",
+                                                      TT_IN(yyjson_obj_get(port, "port")),
+                                                      TT_IN(yyjson_obj_get(port, "protocol"))));
+        }
+    }
+    if (out->message[0] != '\0' && granted_ports(service) == NULL) {
+        return NULL;
+    }
+    yyjson_mut_arr_foreach(ports, index, count, granted)
+    {
+        char key[CLAIM_SIZE];
+        (void)snprintf(key, sizeof key, "%d/%.*s", (int)tt_json_mut_get_i64(granted, "port", 0),
+                       TT_STR_ARG(tt_json_mut_get_str(granted, "protocol")));
+        (void)hold(rec, tt_str_c(key), service); /* it is free */
+    }
+    return yyjson_mut_arr_size(ports) > 0 ? ports : NULL;
+}
+
+static int assign_on_nodes(struct balancer_pass *rec, const struct tt_view *service,
+                           struct assignment *out, struct tt_err *err)
+{
+    size_t index, count;
+    yyjson_mut_val *address;
+    if (yyjson_mut_arr_size(rec->nodes) == 0) {
+        out->reason = "NoNodes";
+        (void)snprintf(out->message, sizeof out->message,
+                       "no ready node can receive the traffic of load balancers");
+        if (granted_ports(service) != NULL) { /* it must not lose its ports meanwhile */
+            out->ingress = yyjson_val_mut_copy(out->doc, ingress_of(service));
+        }
+        return TT_OK;
+    }
+    out->reason = TT_BALANCER_FROM_NODES;
+    yyjson_mut_val *ports = grant_ports(rec, service, out);
+    if (ports == NULL) {
+        return TT_OK;
+    }
+    bool is_local = tt_str_eq_c(tt_view_str(service, "spec.externalTrafficPolicy"), "Local");
+    int r = is_local ? add_endpoint_nodes(rec, service, out, err) : TT_OK;
+    if (yyjson_mut_arr_size(out->ingress) == 0) {
+        yyjson_mut_arr_foreach(rec->nodes, index, count, address)
+        {
+            add_node(out, address);
+        }
+    }
+    (void)yyjson_mut_obj_add_val(out->doc, yyjson_mut_arr_get_first(out->ingress), "ports", ports);
+    return r;
+}
+
+/* ---- one Service ---- */
+
+static bool is_current(const struct tt_view *service, const struct assignment *desired)
+{
+    yyjson_val *condition = tt_view_condition(service, TT_BALANCER_CONDITION);
+    return desired->reason != NULL &&
+           tt_str_eq_c(tt_json_get_str(condition, "reason"), desired->reason) &&
+           tt_str_eq_c(tt_json_get_str(condition, "message"), desired->message) &&
+           (yyjson_arr_size(ingress_of(service)) + yyjson_mut_arr_size(desired->ingress) == 0 ||
+            tt_json_equal(yyjson_val_mut_copy(desired->doc, ingress_of(service)),
+                          desired->ingress));
+}
+
+static void remove_condition(struct tt_object *object)
+{
+    yyjson_mut_val *all = tt_json_mut_get(object->root, "status.conditions"), *entry;
+    yyjson_mut_val *own = tt_object_condition(object, TT_BALANCER_CONDITION);
+    yyjson_mut_arr_iter at = yyjson_mut_arr_iter_with(all);
+    while ((entry = yyjson_mut_arr_iter_next(&at)) != NULL) {
+        if (entry == own) {
+            tt_json_remove_item(&at);
+        }
+    }
+    if (yyjson_mut_arr_size(all) == 0) {
+        (void)tt_json_remove_path(object->root, "status.conditions"); /* present */
+    }
+}
+
+static int write_status(struct tt_pass *pass, const struct tt_item *item,
+                        const struct assignment *desired, struct tt_err *err)
+{
+    const struct tt_condition condition = {TT_BALANCER_CONDITION,
+                                           desired->message[0] == '\0' ? "True" : "False",
+                                           desired->reason, tt_str_c(desired->message)};
+    struct tt_view service;
+    struct tt_object object;
+    int r = tt_pass_view(pass, item, &service, err);
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, &service, &object, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    (void)tt_json_remove_path(object.root, "status.loadBalancer.ingress"); /* may be absent */
+    if (desired->reason == NULL) {
+        remove_condition(&object);
+    } else if (!tt_pass_set_condition(pass, &service, &object, &condition) ||
+               (yyjson_mut_arr_size(desired->ingress) > 0 &&
+                !tt_json_set(object.doc, object.root, "status.loadBalancer.ingress",
+                             yyjson_mut_val_mut_copy(object.doc, desired->ingress)))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "write a load balancer's status: memory limit exceeded");
+    }
+    return tt_pass_update(pass, &service, &object, TT_PART_STATUS, err);
+}
+
+static bool uses_pool(const struct balancer_pass *rec, const struct tt_view *service)
+{
+    bool has_pool = false;
+    for (size_t i = 0; i < rec->pool_count; i++) {
+        has_pool |= pool_serves(&rec->pools[i], service);
+    }
+    return tt_view_str(service, "spec.loadBalancerIP").len > 0 ||
+           (has_pool && granted_ports(service) == NULL);
+}
+
+static int reconcile_service(void *ctx, const struct tt_view *service, struct tt_err *err)
+{
+    struct balancer_pass *rec = ctx;
+    bool is_balancer = tt_str_eq_c(tt_view_str(service, "spec.type"), "LoadBalancer") &&
+                       tt_json_get(service->root, "spec.loadBalancerClass") == NULL;
+    if (tt_view_condition(service, TT_BALANCER_CONDITION) == NULL &&
+        (!is_balancer || yyjson_arr_size(ingress_of(service)) > 0)) {
+        return TT_OK; /* another controller may have assigned it */
+    }
+    if (tt_pass_is_full(rec->pass) || rec->pass->write_count == TT_PASS_WRITES_MAX / 2) {
+        return TT_FAIL(err, TT_EBUSY, "more load balancers will be assigned in the next pass");
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, SCRATCH_MAX);
+    struct assignment desired = {.doc = tt_json_new(scratch)};
+    int r = TT_OK;
+    desired.ingress = yyjson_mut_arr(desired.doc);
+    if (is_balancer && uses_pool(rec, service)) {
+        assign_from_pool(rec, service, &desired);
+    } else if (is_balancer) {
+        r = assign_on_nodes(rec, service, &desired, err);
+    }
+    if (r != TT_OK || is_current(service, &desired)) {
+        return r;
+    }
+    if (rec->pass->write_count == 0) {
+        TT_AUTO_BUF struct tt_buf row;
+        tt_buf_init(&row, CLAIM_SIZE);
+        tt_buf_printf(&row, "{\"time\":%llu}", (unsigned long long)rec->pass->now_ms);
+        r = tt_pass_put_row(rec->pass, TT_STR("network"), TT_STR("load-balancers"), &row, err);
+    }
+    return r != TT_OK ? r : write_status(rec->pass, service->item, &desired, err);
+}
+
+/* ---- the controller ---- */
+
+static int assign_all(struct balancer_pass *rec, struct tt_err *err)
+{
+    const struct tt_object_ref services = {.resource = TT_STR("services")};
+    const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
+    const struct tt_object_ref pools = {.group = TT_STR("network.tutti.dev"),
+                                        .resource = TT_STR("addresspools")};
+    struct tt_pass_search search = {&services, TT_STR("LoadBalancer"), read_holdings, rec};
+    int r = tt_pass_search(rec->pass, &search, err);
+    if (r != TT_OK || !rec->self->needs_nodes) {
+        return r;
+    }
+    r = tt_pass_each(rec->pass, &nodes, read_node, rec, err);
+    if (r == TT_OK) {
+        r = tt_pass_each(rec->pass, &pools, read_pool, rec, err);
+    }
+    search.each = reconcile_service;
+    return r != TT_OK ? r : tt_pass_search(rec->pass, &search, err);
+}
+
+static int reconcile_balancers(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                               struct tt_err *err)
+{
+    struct balancer_pass rec = {.self = TT_CONTAINER_OF(base, struct balancer_controller, base),
+                                .pass = pass,
+                                .held = tt_map_new(HELD_MAX, NULL),
+                                .names = tt_map_new(HELD_MAX, NULL),
+                                .doc = tt_json_new(pass->arena)};
+    (void)key; /* there is only one key */
+    rec.nodes = yyjson_mut_arr(rec.doc);
+    rec.self->needs_nodes = rec.self->needs_endpoints = false;
+    int r = assign_all(&rec, err);
+    tt_map_free(rec.held);
+    tt_map_free(rec.names);
+    return r;
+}
+
+static void observe(struct tt_controller *base, const struct tt_change *change,
+                    const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct balancer_controller *self =
+        TT_CONTAINER_OF(base, struct balancer_controller, base);
+    if (ref->group.len > 0) {
+        return;
+    }
+    if ((self->needs_nodes && tt_str_eq(ref->resource, TT_STR("nodes"))) ||
+        (self->needs_endpoints && tt_str_eq(ref->resource, TT_STR("endpoints")))) {
+        tt_observe_add(observer, TT_STR("all"), BATCH_MS);
+    } else if (tt_str_eq(ref->resource, TT_STR("services")) &&
+               (tt_observe_contains(observer, change->item, "LoadBalancer") ||
+                tt_observe_contains(observer, change->prev, "LoadBalancer"))) {
+        tt_observe_add(observer, TT_STR("all"), BATCH_MS);
+    }
+}
+
+static const struct tt_controller declaration = {
+    .name = "service-balancer",
+    .component = "service-controller",
+    .watches = {{.group = "network.tutti.dev",
+                 .plural = "addresspools",
+                 .enqueue = TT_ENQUEUE_KEY,
+                 .key = "all"}},
+    .observe = observe,
+    .reconcile = reconcile_balancers,
+    .needs_all_objects = true,
+};
+
+struct tt_controller *tt_service_balancer_controller_new(void)
+{
+    struct balancer_controller *self = TT_NEW(struct balancer_controller);
+    tt_controller_init(&self->base, &declaration);
+    return &self->base;
+}

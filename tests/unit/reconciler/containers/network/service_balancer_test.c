@@ -1,0 +1,147 @@
+/* Tests the assignment of external addresses to Services of type LoadBalancer. */
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/settle.h"
+
+static void set_node_status(struct tt_object *node, const char *ready)
+{
+    assert_true(tt_json_set(
+        node->doc, node->root, "status",
+        TT_JSON_BUILD(node->doc,
+                      "{conditions: [{type: %, status: %}], addresses: [{type: %, address: %}]}",
+                      TT_IN("Ready"), TT_IN(ready), TT_IN("InternalIP"), TT_IN("192.0.2.1"))));
+}
+
+static void start_node(struct tt_object *node)
+{
+    set_node_status(node, "True");
+}
+
+static void fail_node(struct tt_object *node)
+{
+    set_node_status(node, "Unknown");
+}
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_service_balancer_controller_new());
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
+    world_edit(world, world_ref("", "nodes", "", "n"), start_node);
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void add_service(struct world *world, const char *ns, const char *name, const char *more)
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"type\":\"LoadBalancer\","
+                     "\"ports\":[{\"port\":8080}]%s}}",
+                     name, more);
+    world_create(world, "v1", "Service", ns, json);
+}
+
+static void add_pool(struct world *world)
+{
+    world_create(world, "network.tutti.dev/v1", "AddressPool", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"namespaces\":[\"a\"],"
+                 "\"addresses\":[\"192.0.2.0/30\",\"198.51.100.1-198.51.101.9\"]}}");
+}
+
+/* Settles the world, and asserts the Service's reason and first address, separated by a space. */
+static void expect(struct world *world, const char *ns, const char *name, const char *expected)
+{
+    const struct tt_object_ref ref = world_ref("", "services", ns, name);
+    struct tt_view view;
+    world_observe(world);
+    world->now_ms += 1000; /* changes are batched */
+    world_settle(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    yyjson_val *condition = yyjson_arr_get_first(tt_json_get(view.root, "status.conditions"));
+    yyjson_val *entry = yyjson_arr_get_first(tt_json_get(view.root, "status.loadBalancer.ingress"));
+    TT_AUTO_FREE char *actual =
+        tt_xasprintf("%.*s %.*s", TT_STR_ARG(tt_json_get_str(condition, "reason")),
+                     TT_STR_ARG(tt_json_get_str(entry, "ip")));
+    assert_string_equal(actual, expected);
+}
+
+static void port_stays_with_its_service_while_no_node_is_ready(void **state)
+{
+    struct world *world = *state;
+    add_service(world, "b", "old", "");
+    expect(world, "b", "old", "NodeAddresses 192.0.2.1");
+    world_edit(world, world_ref("", "nodes", "", "n"), fail_node);
+    add_service(world, "a", "new", "");
+    expect(world, "a", "new", "NoNodes ");
+    world_edit(world, world_ref("", "nodes", "", "n"), start_node);
+    expect(world, "a", "new", "PortUnavailable ");
+    world_delete(world, world_ref("", "services", "b", "old"));
+    expect(world, "a", "new", "NodeAddresses 192.0.2.1");
+}
+
+static void pool_serves_only_its_namespaces(void **state)
+{
+    struct world *world = *state;
+    add_pool(world);
+    add_service(world, "a", "z", "");
+    expect(world, "a", "z", "AddressPool 192.0.2.2"); /* .0 is skipped, and .1 is the node */
+    add_service(world, "a", "same", ",\"loadBalancerIP\":\"192.0.2.2\"");
+    add_service(world, "a", "free", ",\"loadBalancerIP\":\"198.51.100.9\"");
+    add_service(world, "b", "foreign", ",\"loadBalancerIP\":\"192.0.2.3\"");
+    add_service(world, "a", "classed", ",\"loadBalancerClass\":\"example.com/other\"");
+    expect(world, "a", "same", "AddressUnavailable ");
+    expect(world, "a", "free", "AddressPool 198.51.100.9");
+    expect(world, "b", "foreign", "AddressUnavailable ");
+    expect(world, "a", "classed", " ");
+    world_delete(world, world_ref("network.tutti.dev", "addresspools", "", "p"));
+    expect(world, "a", "z", "NodeAddresses 192.0.2.1");
+}
+
+static void many_services_are_assigned_in_several_passes(void **state)
+{
+    struct world *world = *state;
+    char name[16];
+    add_pool(world);
+    for (int i = 0; i < 260; i++) {
+        (void)snprintf(name, sizeof name, "s%03d", i);
+        add_service(world, "a", name, "");
+    }
+    expect(world, "a", "s259", "AddressPool 198.51.101.4");
+}
+
+static void assign_elsewhere(struct tt_object *service)
+{
+    assert_true(tt_json_set(service->doc, service->root, "status.loadBalancer.ingress",
+                            TT_JSON_BUILD(service->doc, "[{ip: %}]", TT_IN("192.0.2.2"))));
+}
+
+static void address_of_another_controller_is_kept(void **state)
+{
+    struct world *world = *state;
+    add_pool(world);
+    add_service(world, "a", "other", "");
+    world_edit(world, world_ref("", "services", "a", "other"), assign_elsewhere);
+    add_service(world, "a", "own", "");
+    expect(world, "a", "other", " 192.0.2.2");
+    expect(world, "a", "own", "AddressPool 192.0.2.3");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(port_stays_with_its_service_while_no_node_is_ready),
+        TEST(pool_serves_only_its_namespaces),
+        TEST(many_services_are_assigned_in_several_passes),
+        TEST(address_of_another_controller_is_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
