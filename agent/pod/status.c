@@ -356,7 +356,8 @@ static void write_other_conditions(struct writer *w)
     }
 }
 
-/* Writes Ready: the same as ContainersReady, unless a gate fails or the pod is being deleted. */
+/* Writes Ready: the same as ContainersReady, unless a gate fails. A terminating pod stays ready for
+ * as long as it serves, so that Services can fall back to it. */
 static void write_ready(struct writer *w, bool ready, const char *reason, const char *message)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -366,9 +367,7 @@ static void write_ready(struct writer *w, bool ready, const char *reason, const 
                         tt_buf_ok(&text) ? text.ptr : NULL);
         return;
     }
-    bool is_terminating = w->in->pod->is_deleting;
-    write_condition(w, "Ready", ready && !is_terminating,
-                    reason == NULL && is_terminating ? "PodIsTerminating" : reason, message);
+    write_condition(w, "Ready", ready, reason, message);
 }
 
 static void write_resize_conditions(struct writer *w)

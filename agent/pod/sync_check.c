@@ -305,7 +305,8 @@ static void check_container(struct sync_pod *sp, size_t index)
         enum sync_check_kind kind = (enum sync_check_kind)i;
         struct sync_check *check = &slot->checks[kind];
         bool waits = kind == SYNC_CHECK_STARTUP ? slot->started : !slot->started;
-        if (spec_of(sp->pod, index, kind) == NULL || check->running || waits ||
+        bool is_over = sp->pod->is_deleting && kind != SYNC_CHECK_READINESS;
+        if (spec_of(sp->pod, index, kind) == NULL || check->running || waits || is_over ||
             slot->unhealthy_id[0] != '\0') {
             continue;
         }
@@ -340,12 +341,10 @@ void sync_check_pod(struct sync_pod *sp)
         if (strcmp(newest->id, sp->containers[i].instance) != 0) {
             begin_instance(sp, i, newest);
         }
-        if (!sp->pod->is_deleting) {
-            if (lacks_hook(sp, i)) {
-                sync_resume_hook(sp, i, newest->id);
-            }
-            check_container(sp, i);
+        if (!sp->pod->is_deleting && lacks_hook(sp, i)) {
+            sync_resume_hook(sp, i, newest->id);
         }
+        check_container(sp, i);
     }
 }
 

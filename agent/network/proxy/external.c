@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "model/kinds/network/service_address.h"
 #include "model/kinds/core/service_range.h"
+#include "model/kinds/network/service_address.h"
 #include "model/object/condition.h"
 
 enum { SOURCES_MAX = 256 }; /* clients in further ranges are denied */

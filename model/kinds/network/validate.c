@@ -3,9 +3,9 @@
 #include <arpa/inet.h>
 
 #include "base/cidr.h"
-#include "model/kinds/network/service_address.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/hooks.h"
+#include "model/kinds/network/service_address.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 

@@ -9,8 +9,8 @@
 
 #include "base/map.h"
 #include "lib/json/build.h"
-#include "model/kinds/network/service_address.h"
 #include "model/kinds/core/service_range.h"
+#include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/engine/condition.h"
 

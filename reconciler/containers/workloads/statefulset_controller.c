@@ -445,8 +445,8 @@ static void count(const struct member *pods, size_t size, struct tt_str old, str
         const struct member *pod = &pods[i];
         if (pod->item != NULL && !pod->is_finished) {
             counts->all++;
-            counts->ready += pod->is_ready;
-            counts->available += pod->is_available;
+            counts->ready += pod->is_ready && !pod->is_deleting;
+            counts->available += pod->is_available && !pod->is_deleting;
             counts->old += !pod->is_deleting && tt_str_eq(pod->revision, old);
             counts->updated += !pod->is_deleting && tt_str_eq(pod->revision, newest);
         }
