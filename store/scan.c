@@ -3,6 +3,8 @@
  * these from the changes in its range, sorts them by key once, and merges them with the tree: an
  * overlaid key hides the tree's item and yields its `prev`, if any. The cost is bounded by the
  * retained history. */
+#include "store/scan.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -126,6 +128,24 @@ const struct tt_item *tt_scan_next(struct tt_scan *scan)
         step_tree(scan);
     }
     return item;
+}
+
+const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key)
+{
+    if (!in_range(key, TT_STR(""), tt_str(scan->to, scan->to_size))) {
+        return NULL;
+    }
+    for (; scan->overlay_next < scan->overlay_count; scan->overlay_next++) {
+        const struct overlay *over = &scan->overlays[scan->overlay_next];
+        int order = store_key_cmp(over->key, key);
+        if (order == 0) {
+            return over->prev;
+        }
+        if (order > 0) {
+            break;
+        }
+    }
+    return tt_version_get(scan->version, key);
 }
 
 void tt_scan_free(struct tt_scan *scan)

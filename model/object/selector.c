@@ -4,6 +4,7 @@
 #include "model/object/selector.h"
 
 #include "base/intmath.h"
+#include "model/object/selector_terms.h"
 #include "model/schema/format.h"
 
 enum { LINEAR_TERMS_MAX = 16 };
@@ -300,6 +301,19 @@ int tt_label_selector_ifrom(struct tt_arena *arena, yyjson_val *value,
 bool tt_label_selector_empty(const struct tt_label_selector *selector)
 {
     return selector->count == 0 && !selector->nothing;
+}
+
+bool tt_label_selector_next_term(const struct tt_label_selector *selector, size_t *cursor,
+                                 struct tt_label_term *ret_term)
+{
+    while (*cursor < selector->count) {
+        const struct requirement *item = &selector->items[(*cursor)++];
+        if (item->op == OP_IN || item->op == OP_EXISTS) {
+            *ret_term = (struct tt_label_term){item->key, item->values, item->value_count};
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Reports whether a label value satisfies a requirement. value.ptr is NULL if the label is

@@ -9,11 +9,14 @@
  * With newestFirst=true, objects are ordered by creation (newest.h) and always paginated. The next
  * page holds older objects regardless of later writes, so its token never expires.
  *
+ * With a selector, the scan reads only the candidates of an index (list_index.h), if there is one.
+ *
  * The scan pauses at an object that needs its conversion webhook, and converts a batch from there.
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
  * the current revision. */
 #include "api/routes/features.h"
+#include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
 #include "api/serve/convert.h"
@@ -34,6 +37,12 @@ enum {
 };
 #define BY_AGE "/newest" /* placeholder key in newestFirst tokens; not a valid key */
 
+/* The feature's state in one worker. */
+struct lister {
+    struct tt_api_worker *worker; /* borrowed */
+    struct api_indexes *indexes;  /* owned */
+};
+
 struct list_op {
     struct api_range whole;        /* range of the whole collection */
     struct tt_str from, to;        /* remaining range; in the arena */
@@ -49,6 +58,7 @@ struct list_op {
     struct tt_scan *scan;          /* owned; pins its version; NULL when not scanning */
     struct tt_version *version;    /* borrowed from the scan */
     struct api_newest *newest;     /* owned; newestFirst order; NULL for key order */
+    struct api_candidates *found;  /* owned; NULL: the scan reads every object */
     const struct tt_item *pending; /* borrowed from the scan; waits for its conversion */
     uint64_t until;                /* newestFirst: highest create revision; 0 for any */
     struct tt_buf chunk;           /* encoded but not yet accepted by the stream */
@@ -61,6 +71,7 @@ static void list_cleanup(struct api_request *rq)
     struct list_op *op = rq->op;
     api_newest_free(op->newest);
     op->newest = NULL;
+    api_candidates_free(TT_TAKE(op->found));
     tt_scan_free(op->scan);
     op->scan = NULL;
     tt_buf_fini(&op->chunk);
@@ -254,6 +265,9 @@ static const struct tt_item *next_item(struct list_op *op)
 {
     if (op->pending != NULL) {
         return TT_TAKE(op->pending);
+    }
+    if (op->found != NULL) {
+        return api_candidates_next(op->found, op->scan);
     }
     return op->newest != NULL ? api_newest_next(op->newest) : tt_scan_next(op->scan);
 }
@@ -497,6 +511,27 @@ static int expired(struct api_request *rq, struct list_op *op, struct tt_err *er
                    "continue token in this response to go on with an inconsistent one.");
 }
 
+/* Returns the objects that the selectors can match, or NULL if all must be read. A conversion
+ * webhook can change labels, and a list of one name reads one object anyway. */
+static struct api_candidates *find_candidates(struct api_request *rq, const struct list_op *op)
+{
+    if (rq->kind->conversion != NULL || !tt_str_eq(op->to, op->whole.to)) {
+        return NULL;
+    }
+    const struct lister *lister = api_state(rq->worker, &api_list_feature);
+    bool is_built_in = rq->kind->schema == NULL;
+    struct api_index_query query = {.version = op->version,
+                                    .revision = op->revision,
+                                    .from = op->whole.from,
+                                    .to = op->whole.to,
+                                    .start = op->from,
+                                    .labels = rq->labels,
+                                    .node = is_built_in ? api_selectors_exact(rq, "spec.nodeName")
+                                                        : TT_STR(""),
+                                    .now_ms = api_now_ms(rq->worker)};
+    return api_indexes_find(lister->indexes, &query);
+}
+
 static int list_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct list_op *op = rq->op;
@@ -522,6 +557,8 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
     if (rq->query.newest_first) {
         uint64_t count = tt_version_count_range(version, op->from, op->to);
         op->newest = api_newest_new(op->scan, count, op->until);
+    } else if (!api_selectors_all(rq)) {
+        op->found = find_candidates(rq, op);
     }
     return first_chunk(rq, op, err);
 }
@@ -596,5 +633,34 @@ static int handle_list(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+static int lister_open(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    (void)err;
+    struct lister *lister = TT_NEW(struct lister);
+    lister->worker = worker;
+    lister->indexes =
+        api_indexes_new(worker->api->config.sealer, worker->scratch, API_INDEX_SIZE_MAX);
+    *ret_state = lister;
+    return TT_OK;
+}
+
+static void lister_tick(void *state, struct tt_version *version)
+{
+    struct lister *lister = state;
+    (void)version;
+    api_indexes_expire(lister->indexes, api_now_ms(lister->worker));
+}
+
+static void lister_free(void *state)
+{
+    struct lister *lister = state;
+    api_indexes_free(lister->indexes);
+    tt_free(lister);
+}
+
 static const struct api_operation operations[] = {{TT_VERB_LIST, NULL, NULL, handle_list}};
-const struct api_feature api_list_feature = {.name = "list", API_OPERATIONS(operations)};
+const struct api_feature api_list_feature = {.name = "list",
+                                             API_OPERATIONS(operations),
+                                             .open = lister_open,
+                                             .tick = lister_tick,
+                                             .free = lister_free};
