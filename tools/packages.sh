@@ -85,6 +85,10 @@ packages_of() {
     dns)
         echo bind9 bind9-dnsutils
         ;;
+    conformance)
+        echo python3 bind9-dnsutils netcat-openbsd conntrack
+        command -v kubectl >/dev/null || echo kubectl
+        ;;
     bench)
         echo etcd-server etcd-client time
         ;;

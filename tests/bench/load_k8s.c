@@ -8,7 +8,8 @@ enum {
     /* Bytes that the server adds to an object: uid and creationTimestamp, including the field
      * names. */
     SERVER_ADDS = 91,
-    LIST_LIMIT = 100
+    LIST_LIMIT = 100,
+    SHARD_PODS = 50, /* pods with the same value of the label "shard" */
 };
 
 static void resource_path(const struct load *load, struct load_op *op, const char *resource)
@@ -73,8 +74,9 @@ void load_k8s_pod(struct load *load, struct load_op *op)
     tt_buf_c(body, load->options.prefix);
     tt_buf_char(body, '-');
     load_number(body, op->sequence);
-    tt_buf_str(body, TT_STR("\",\"labels\":{\"app\":\"web\",\"tier\":\"front\"},"
-                            "\"annotations\":{\"due\":\""));
+    tt_buf_str(body, TT_STR("\",\"labels\":{\"app\":\"web\",\"tier\":\"front\",\"shard\":\""));
+    tt_buf_u64(body, op->sequence / SHARD_PODS);
+    tt_buf_str(body, TT_STR("\"},\"annotations\":{\"due\":\""));
     load_mark(body, op->start_ns);
     op->end = TT_STR("\"}},\"spec\":{\"containers\":[{\"name\":\"web\","
                      "\"image\":\"registry.example/web:1.4.2\",\"args\":[\"--port\",\"8080\"],"
