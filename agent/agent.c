@@ -12,6 +12,7 @@
 
 #include "agent/events.h"
 #include "agent/identity.h"
+#include "agent/ingress/ingress.h"
 #include "agent/metrics/sampler.h"
 #include "agent/network/network.h"
 #include "agent/node.h"
@@ -50,6 +51,7 @@ struct agent {
     struct tokens *tokens;             /* owned; freed after the loop exits */
     struct claims *claims;             /* owned; freed after the loop exits */
     struct network *network;           /* freed after the loop; NULL = runtime's network */
+    struct ingress *ingress;           /* freed after the loop; NULL = runtime's network */
     struct events *events;             /* closed after the driver */
     struct sync *sync;                 /* closed after the node, with the driver */
     struct node *node;                 /* closed after the log server */
@@ -362,7 +364,8 @@ static int open_network(struct agent *agent, struct tt_err *err)
         return TT_OK;
     }
     agent->driver->name_server = TT_SERVICE_DNS_TEXT;
-    return network_new(&config, &agent->network, err);
+    int r = network_new(&config, &agent->network, err);
+    return r == TT_OK ? ingress_new(o, agent->client_tls, &agent->ingress, err) : r;
 }
 
 /* Creates the sources of what pods reference: ConfigMaps, Secrets, tokens and claims. */
@@ -653,6 +656,7 @@ void agent_free(struct agent *agent)
     sampler_free(agent->sampler);
     tokens_free(agent->tokens);
     claims_free(agent->claims);
+    ingress_free(agent->ingress);
     network_free(agent->network);
     tt_loop_free(agent->loop);
     tt_tls_context_unref(agent->client_tls);

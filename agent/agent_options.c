@@ -5,11 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/cidr.h"
 #include "base/file.h"
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 18,
+    OPTION_COUNT = 19,
     PIDS_DEFAULT = 4096,
     PIDS_MAX = 4194304,
     COMMAND_ONLY = 2,
@@ -49,6 +50,9 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
         {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
          "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
          "(default: tutti)"},
+        {"ingress-listen", 0, TT_OPTION_STRING, &o->ingress_listen, "ADDRESS",
+         "IPv4 address on which to serve Ingresses at ports 80 and 443, or none (default: "
+         "0.0.0.0)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
          "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
@@ -171,6 +175,11 @@ static int check(struct agent_options *o, struct tt_err *err)
     if (strcmp(o->pod_network, "tutti") != 0 && strcmp(o->pod_network, "runtime") != 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--pod-network must be tutti or runtime");
     }
+    uint32_t ip;
+    if (strcmp(o->ingress_listen, "none") != 0 &&
+        !tt_ipv4_parse(tt_str_c(o->ingress_listen), &ip)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--ingress-listen must be an IPv4 address or none");
+    }
     if (o->pids_limit > PIDS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--container-pids-limit must be at most %d", PIDS_MAX);
     }
@@ -194,6 +203,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
     *o = (struct agent_options){.listen = "127.0.0.1:10250",
                                 .runtime_endpoint = "unix:///run/containerd/containerd.sock",
                                 .pod_network = "tutti",
+                                .ingress_listen = "0.0.0.0",
                                 .pids_limit = PIDS_DEFAULT,
                                 .log_level = "info"};
     struct tt_option table[OPTION_COUNT];

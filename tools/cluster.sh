@@ -390,6 +390,7 @@ cluster_stop() {
         stopping+=($!)
     done
     [ ${#stopping[@]} -eq 0 ] || { wait "${stopping[@]}" && containerd_clear_host; } || true
+    ingress_stop "$DIR"
     network_stop "$DIR"
     # Pod Secrets are separate mounts, which outlive the agent.
     containerd_unmount "$DIR"

@@ -134,6 +134,14 @@ containerd_shims() {
         awk -v socket=" $1/c.sock " 'index($0 " ", socket) {print $1}' || true
 }
 
+# ingress_stop DIR: stops the HAProxy processes of the agents below DIR, which outlive their agents.
+ingress_stop() {
+    local pid
+    for pid in $(pgrep -a haproxy | awk -v start=" -f $1/" 'index($0, start) {print $1}'); do
+        signal KILL "$pid" || true
+    done
+}
+
 # Treats a zombie as exited, because init may be slow to reap it.
 containerd_wait_gone() {
     local pid=$1 i state

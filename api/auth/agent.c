@@ -9,6 +9,7 @@
 
 #include "api/auth/pod_node.h"
 #include "lib/json/json.h"
+#include "model/kinds/network/virtual_host.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/keys.h"
 #include "model/object/strategy.h"
@@ -112,6 +113,47 @@ static bool pod_allowed(struct tt_str node, const struct tt_auth_request *reques
     }
 }
 
+/* Reports whether the node serves a VirtualHost whose validated certificate is in the Secret. */
+static bool serves_certificate(struct tt_version *version, struct tt_str node_name,
+                               struct tt_str ns, struct tt_str name)
+{
+    const struct tt_object_ref own = {.resource = TT_STR("nodes"), .name = node_name};
+    const struct tt_object_ref hosts = {.group = TT_STR("network.tutti.dev"),
+                                        .resource = TT_STR("virtualhosts")};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    TT_AUTO(tt_arena) node_arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);
+    yyjson_val *node = stored(node_arena, version, &own);
+    struct tt_scan *scan = NULL;
+    if (node == NULL || tt_key_list_prefix(&from, &hosts, NULL) != TT_OK) {
+        return false;
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    if (tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL) != TT_OK) {
+        return false;
+    }
+    bool found = false;
+    for (const struct tt_item *item; !found && (item = tt_scan_next(scan)) != NULL;) {
+        yyjson_doc *doc = NULL;
+        tt_arena_reset(arena);
+        if (tt_str_find_str(item->value.bytes, name) < 0 ||
+            tt_str_find_str(item->value.bytes, ns) < 0 ||
+            tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
+            continue;
+        }
+        yyjson_val *spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
+        found = tt_str_eq(tt_json_get_str(spec, "namespace"), ns) &&
+                tt_str_eq(tt_json_get_str(spec, "secretName"), name) &&
+                tt_json_get_i64(spec, "secretRevision", 0) > 0 &&
+                tt_virtual_host_is_on_node(spec, node);
+    }
+    tt_scan_free(scan);
+    return found;
+}
+
 static bool referenced_allowed(struct tt_str node, const struct tt_auth_request *request,
                                struct tt_version *version)
 {
@@ -123,7 +165,9 @@ static bool referenced_allowed(struct tt_str node, const struct tt_auth_request 
         return false;
     }
     return tt_auth_node_references(version, node, request->resource, request->ns,
-                                   requested_name(request));
+                                   requested_name(request)) ||
+           (request->verb == TT_VERB_GET && tt_str_eq_c(request->resource, "secrets") &&
+            serves_certificate(version, node, request->ns, request->name));
 }
 
 /* Reports whether the stored Event was reported by this node. */

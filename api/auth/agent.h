@@ -1,5 +1,6 @@
 /* The node authorizer. A node agent may access its own Node and Lease, the pods bound to its node,
  * the status of the volumes on it, and only the Secrets and ConfigMaps that those pods reference.
+ * It may get the TLS Secrets of the VirtualHosts that it serves.
  * It may also read all Nodes and PersistentVolumes, and write Events and request tokens for its
  * pods. The strategy of each kind (its `agents` member) selects the rule.
  *

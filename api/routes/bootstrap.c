@@ -21,6 +21,7 @@
 #include "base/rng.h"
 #include "model/kinds/core/pod_account.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/network/virtual_host.h"
 #include "model/kinds/storage/volume.h"
 
 static const char *const namespaces[] = {"default", "kube-system", "kube-public",
@@ -357,6 +358,19 @@ static int add_storage_class(struct bootstrap *b, struct tt_err *err)
     return add(b, kind, "local", json, err);
 }
 
+/* Only a new cluster gets the class, so that an administrator can delete it and an upgrade takes
+ * neither Ingresses nor ports from another controller. */
+static int add_ingress_class(struct bootstrap *b, struct tt_err *err)
+{
+    static const char json[] = "{\"metadata\":{\"name\":\"tutti\",\"annotations\":{"
+                               "\"ingressclass.kubernetes.io/is-default-class\":\"true\"}},"
+                               "\"spec\":{\"controller\":\"" TT_INGRESS_CONTROLLER "\"}}";
+    const struct tt_kind *kind = tt_kinds_resource(b->kinds, TT_STR("networking.k8s.io"),
+                                                   TT_STR("v1"), TT_STR("ingressclasses"));
+    TT_ASSERT(kind != NULL);
+    return add(b, kind, "tutti", json, err);
+}
+
 static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
 {
     static const struct {
@@ -458,6 +472,9 @@ int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *versio
     r = r ? r : add_priority_classes(&b, err);
     if (r == TT_OK && is_new) {
         r = add_baseline(&b, err);
+    }
+    if (r == TT_OK && is_new) {
+        r = add_ingress_class(&b, err);
     }
     *ret_command = NULL;
     r = r ? r : add_token_keys(&b, err);

@@ -43,6 +43,8 @@ struct tt_controller *tt_endpoint_controller_new(void);
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
 /* Creates the controller that assigns external addresses to Services of type LoadBalancer. */
 struct tt_controller *tt_service_balancer_controller_new(void);
+/* Creates the controller that resolves Ingresses to VirtualHosts and sets their addresses. */
+struct tt_controller *tt_ingress_controller_new(void);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
 /* Creates the controller that wakes a workload when a client connects to its Service. */

@@ -75,6 +75,7 @@ class Control:
 
         shared = {
             "ansible_user": "root", "ansible_become": True, "ansible_become_exe": BECOME,
+            "tutti_haproxy": False,  # the machines have no package mirror
             "tutti_cluster": CLUSTER, **self.variables,
         }  # fmt: skip
         content = {

@@ -30,6 +30,7 @@ for dir in "$2"/*/containerd; do
     containerd_stop "$dir" "$(basename "$(dirname "$dir")")" &
 done
 wait
+ingress_stop "$2"
 containerd_unmount "$2"
 case $word in
 keep) ;;

@@ -20,7 +20,8 @@ PIPELINE = "system:serviceaccount:ci:pipeline"
 NOT_CREATED = {
     "it decides who can sign in": "oidcissuers",
     "a controller writes it": "approvals controllerrevisions csistoragecapacities deliveries "
-                              "endpoints endpointslices networkisolations activators tasks",
+                              "endpoints endpointslices networkisolations activators tasks "
+                              "virtualhosts",
     "a server writes it when it crashes": "quarantines",
     "it limits the users of a namespace": "limitranges resourcequotas",
     "it sets or lifts the rules of all namespaces": "planpolicies policyexceptions",

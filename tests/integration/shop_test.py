@@ -9,6 +9,7 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(1, os.path.join(sys.path[0], "../../docs/examples/shop"))
 
+import ingress  # noqa: E402
 import lan  # noqa: E402
 from cluster import SKIP, run_tests, wait_for  # noqa: E402
 from nodes import skip_reason  # noqa: E402
@@ -136,7 +137,7 @@ class ShopTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = skip_reason() or lan.skip_reason()
+    reason = skip_reason() or lan.skip_reason() or ingress.skip_reason()
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

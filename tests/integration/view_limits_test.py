@@ -61,7 +61,8 @@ class ViewLimits(unittest.TestCase):
         backends = [{"service": {"name": f"s{i}", "port": {"number": 1}}} for i in range(11000)]
         paths = [{"path": "/", "pathType": "Prefix", "backend": one} for one in backends]
         ingresses = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
-        self.create(ingresses, "wide", spec={"rules": [{"http": {"paths": paths}}]})
+        self.create(ingresses, "wide",
+                    spec={"ingressClassName": "other", "rules": [{"http": {"paths": paths}}]})
         graph = self.cheap("GET", f"{ingresses}/wide/graph", user=self.user("slow")).json
         self.assertEqual(graph["truncated"], len(graph["nodes"]) <= len(paths))
 

@@ -23,6 +23,7 @@ Activator AddressPool ClusterRole ConfigMap ControllerRevision Event IngressClas
 NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
 PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
+VirtualHost
 """.split()
 
 
@@ -164,7 +165,8 @@ CASES = [
     Case("Service", "manual", "is ready", spec(ports=[{"port": 80}]), code=0),
     Case("Ingress", "edge", "no ingress controller", spec(defaultBackend=BACKEND)),
     Case("Ingress", "tls", NO_SECRET,
-         spec(defaultBackend=BACKEND, tls=[{"secretName": "absent"}]), ADMITTED),
+         spec(ingressClassName="other", defaultBackend=BACKEND, tls=[{"secretName": "absent"}]),
+         ADMITTED),
     # Storage
     Case("StorageClass", "ebs", "external provisioner ebs", {"provisioner": "ebs.csi.aws.com"}),
     Case("PersistentVolumeClaim", "data", "external provisioner ebs",

@@ -9,6 +9,7 @@ As a script, it runs the demo that docs/examples/shop/run describes. shop_test.p
 checks.
 """
 import contextlib
+import http.client
 import os
 import signal
 import sys
@@ -16,6 +17,7 @@ import threading
 import time
 import urllib.request
 
+import ingress
 import lan
 from cluster import ROOT, Cluster, wait_for
 from ctl_test import Ctl
@@ -24,6 +26,7 @@ from nodes import Nodes, skip_reason
 MANIFEST = f"{ROOT}/docs/examples/shop/shop.yaml"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
+HOST = "shop.example.com"
 PORT = 30080
 MERGE = {"Content-Type": "application/merge-patch+json"}
 
@@ -35,7 +38,7 @@ def is_ready(pod):
 
 
 class Visitor(threading.Thread):
-    """Requests the page from each node in turn, with a new connection for every request."""
+    """Requests the page from each node in turn, through the Ingress and through the node port."""
 
     def __init__(self, shop):
         super().__init__()
@@ -49,8 +52,9 @@ class Visitor(threading.Thread):
             for name in self.shop.nodes:
                 try:
                     self.shop.page(name)
-                    self.succeeded += 1
-                except OSError as error:  # refused, reset, timed out, or status not 200
+                    self.shop.page_from_node_port(name)
+                    self.succeeded += 2
+                except (OSError, http.client.HTTPException) as error:
                     self.failed.append(f"{time.monotonic():.2f} {name}: {error}")
 
     def __enter__(self):
@@ -67,7 +71,7 @@ class Shop:
 
     def __init__(self):
         self.stack = contextlib.ExitStack()
-        self.cluster = self.nodes = self.ctl = None
+        self.cluster = self.nodes = self.ctl = self.certificate = None
 
     def __enter__(self):
         with self.stack:
@@ -80,6 +84,9 @@ class Shop:
                          "docker.io/library/busybox:1.36")  # fmt: skip
                 self.ctl.ok("wait", f"node/{name}", "--for=create", "--timeout=30s")
                 self.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", "--timeout=30s")
+            self.certificate = ingress.Certificate(self.cluster.dir, HOST)
+            self.cluster.call("POST", "/api/v1/namespaces/default/secrets",
+                              self.certificate.secret("shop-tls"), codes=(201,))  # fmt: skip
             self.ctl.ok("apply", "-f", MANIFEST)
             self.stack = self.stack.pop_all()
         return self
@@ -88,8 +95,17 @@ class Shop:
         return self.stack.__exit__(*error)
 
     def fetch(self, path, node="n1", body=None):
-        url = f"http://{self.nodes[node].address}:{PORT}{path}"
-        with urllib.request.urlopen(url, body, timeout=20) as response:
+        """Returns the response to an HTTPS request. Raises OSError unless its status is 200."""
+        with ingress.connect(self.nodes[node].address, HOST, [self.certificate]) as connection:
+            connection.request("POST" if body else "GET", path, body)
+            response = connection.getresponse()
+            if response.status != 200:
+                raise OSError(f"status {response.status}")
+            return response.read().decode()
+
+    def page_from_node_port(self, node):
+        url = f"http://{self.nodes[node].address}:{PORT}/"
+        with urllib.request.urlopen(url, timeout=20) as response:
             return response.read().decode()
 
     def page(self, node="n1"):
@@ -132,10 +148,11 @@ def print_step(text):
 def main():
     print_step("starting three servers and two nodes, and applying the manifests")
     with Shop() as shop:
-        wait_for("the pages", lambda: shop.shows("The shop"), 60)
+        wait_for("the pages", lambda: all(shop.shows("The shop", n) for n in shop.nodes), 60)
         shop.fetch("/cgi-bin/order", body=b"a pot of tea")
-        print_step("ordered a pot of tea on n1; this is the page on n2")
+        print_step(f"ordered a pot of tea on n1; this is https://{HOST}/ on n2")
         print(shop.page("n2"))
+        print(shop.ctl.ok("get", "ingresses"))
         print(shop.ctl.ok("get", "pods", "-o", "wide"))
         print_step("replacing the web pods and killing the leader")
         old = set(shop.pods("web"))
@@ -157,7 +174,7 @@ def main():
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    reason = skip_reason() or lan.skip_reason()
+    reason = skip_reason() or lan.skip_reason() or ingress.skip_reason()
     if reason:
         sys.exit(reason)
     lan.enter()

@@ -1,9 +1,12 @@
 # A three-tier shop for any Kubernetes: a frontend, an API, and a database with a persistent volume.
 # Each tier finds the next by name, and the API waits for the database.
 #
+#   openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt \
+#       -subj /CN=shop.example.com -addext subjectAltName=DNS:shop.example.com
+#   kubectl create secret tls shop-tls --cert tls.crt --key tls.key
 #   kubectl apply -f shop.yaml
-#   curl http://NODE:30080/                                  on any node
-#   curl -d tea http://NODE:30080/cgi-bin/order
+#   curl --cacert tls.crt --resolve shop.example.com:443:NODE https://shop.example.com/
+#   curl -d tea http://NODE:30080/cgi-bin/order              without the Ingress
 #
 # All three are BusyBox's web server with a few lines of shell.
 apiVersion: v1
@@ -149,3 +152,16 @@ spec:
       volumes:
       - name: programs
         configMap: {name: web, defaultMode: 0555}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: shop}
+spec:
+  tls: [{hosts: [shop.example.com], secretName: shop-tls}]
+  rules:
+  - host: shop.example.com
+    http:
+      paths:
+      - path: /
+        pathType: Prefix
+        backend: {service: {name: web, port: {number: 80}}}

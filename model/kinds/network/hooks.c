@@ -8,6 +8,8 @@ static const struct tt_kind_hooks kinds[] = {
      .strategy.agents = TT_AGENT_READER, .readiness.has_no_condition = true},
     {TT_KIND("network.tutti.dev", "AddressPool", "addresspools"),
      .readiness.has_no_condition = true},
+    {TT_KIND("network.tutti.dev", "VirtualHost", "virtualhosts"),
+     .strategy.agents = TT_AGENT_READER, .readiness.has_no_condition = true},
     {TT_KIND("network.tutti.dev", "Activator", "activators"), .strategy.agents = TT_AGENT_REPORTER,
      .readiness.has_no_condition = true},
 };

@@ -1,6 +1,7 @@
 /* Finds causes in the kinds for networking, storage, nodes, access control and API extension. Most
  * have no Ready condition, so each finder checks whether anything serves the object. */
 #include "model/kinds/network/service_address.h"
+#include "model/kinds/network/virtual_host.h"
 #include "model/object/condition.h"
 #include "model/view/why/finders.h"
 
@@ -149,8 +150,9 @@ static void find_in_ingress(yyjson_val *ingress, const struct cause_lookup *look
     size_t i, n, j, m;
     if (!has_address(ingress)) {
         struct tt_str class = tt_json_get_str(ingress, "spec.ingressClassName");
-        tt_buf_c(&cause->text, "has no address: no ingress controller has admitted it, and tutti "
-                               "does not include one");
+        tt_buf_c(&cause->text,
+                 "has no address: no ingress controller serves it; see its Events and "
+                 "the annotation ingress.tutti.dev/state of the Nodes");
         (void)finder_blocked_by(
             lookup, finder_global("networking.k8s.io/v1", "IngressClass", class), cause);
         return;
@@ -179,9 +181,10 @@ static void find_in_ingress(yyjson_val *ingress, const struct cause_lookup *look
 static void find_in_ingress_class(yyjson_val *class, const struct cause_lookup *lookup,
                                   struct tt_cause *cause)
 {
-    (void)class;
     (void)lookup;
-    cause->state = "exists, but has an effect only if its controller is installed";
+    if (!tt_str_eq_c(tt_json_get_str(class, "spec.controller"), TT_INGRESS_CONTROLLER)) {
+        cause->state = "exists, but has an effect only if its controller is installed";
+    }
 }
 
 /* ---- storage ---- */

@@ -14,6 +14,16 @@
     DEBIAN_FRONTEND: noninteractive
   when: tutti_containerd | bool
 
+- name: Install HAProxy for Ingresses
+  ansible.builtin.shell: # noqa command-instead-of-module
+    cmd: |
+      apt-get -q update
+      apt-get -o DPkg::Lock::Timeout=300 install --yes --no-install-recommends haproxy
+    creates: /usr/sbin/haproxy
+  environment:
+    DEBIAN_FRONTEND: noninteractive
+  when: tutti_haproxy | bool
+
 - name: Get the node certificate
   when:
     - "'certificate' in tutti_todo"

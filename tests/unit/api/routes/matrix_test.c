@@ -231,6 +231,7 @@ static const struct resource_row resource_rows[] = {
     {"network.tutti.dev/activators/status", "", "glw", "glw", "p", "p"},
     {"network.tutti.dev/addresspools", "", "glw", "glw", "", ""},
     {"network.tutti.dev/networkisolations", "", "glw", "glw", "glw", "glw"},
+    {"network.tutti.dev/virtualhosts", "", "glw", "glw", "glw", "glw"},
     {"networking.k8s.io/ingressclasses", "", "glw", "glw", "", ""},
     {"networking.k8s.io/ingresses", "", "glw", "glw", "", ""},
     {"networking.k8s.io/ingresses/status", "", "glw", "glw", "", ""},

@@ -1,0 +1,39 @@
+/* Generates the configuration of HAProxy from VirtualHosts (ADR 0439).
+ *
+ * The configuration file is constant apart from the listen address. Values from users appear only
+ * in map files and in the certificate list, and are validated again here.
+ *
+ * Ownership: arguments are borrowed; release the buffers with ingress_config_fini.
+ * Thread: any.
+ * Errors: invalid hosts and routes are omitted; check the buffers with tt_buf_ok. */
+#ifndef AGENT_INGRESS_CONFIG_H
+#define AGENT_INGRESS_CONFIG_H
+
+#include "lib/json/json.h"
+
+#define INGRESS_DEFAULT_CERTIFICATE "default.pem"
+
+enum ingress_file {
+    INGRESS_HOSTS,        /* every host of the cluster */
+    INGRESS_EXACT,        /* "HOST|PATH" to "ADDRESS:PORT:REDIRECT" */
+    INGRESS_PREFIX,       /* likewise, for "HOST|PATH/" and for the default route "HOST|" */
+    INGRESS_CERTIFICATES, /* files and the server names that select them */
+    INGRESS_MAIN,
+    INGRESS_FILE_COUNT
+};
+struct ingress_config {
+    struct tt_buf files[INGRESS_FILE_COUNT];
+};
+extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
+
+/* Initializes a configuration without hosts that listens on the IPv4 address `listen`. Clients that
+ * request an unknown server name receive the file `default_certificate`. */
+void ingress_config_init(struct ingress_config *config, const char *listen,
+                         const char *default_certificate);
+/* Adds the VirtualHost with this `spec`. Unless `is_served` is set, its requests receive 404, so
+ * that they do not reach a wildcard. `certificate` is a file name, or NULL. */
+void ingress_config_add(struct ingress_config *config, yyjson_val *spec, bool is_served,
+                        const char *certificate);
+void ingress_config_fini(struct ingress_config *config);
+
+#endif

@@ -1,0 +1,35 @@
+/* Manages the files and processes of the node's HAProxy (ADR 0439).
+ *
+ * HAProxy runs as a daemon and outlives the agent, so all state is in its directory `dir`. A reload
+ * starts a process that takes over the listening sockets, while the previous one drains.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: one; all functions block.
+ * Errors: TT_EINVALID if HAProxy rejects its input, with HAProxy's message. */
+#ifndef AGENT_INGRESS_HAPROXY_H
+#define AGENT_INGRESS_HAPROXY_H
+
+#include "base/buf.h"
+
+enum { HAPROXY_PATH_SIZE = 512 };
+
+/* Writes the path of a file in the directory to `out`, and returns `out`. */
+const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PATH_SIZE]);
+/* Creates the directory and a self-signed default certificate, unless they exist. */
+int haproxy_prepare(const char *dir, struct tt_err *err) TT_MUST_USE;
+/* Replaces a file unless it has this content. The next reload applies the change. */
+int haproxy_put_file(const char *dir, const char *name, struct tt_str text,
+                     struct tt_err *err) TT_MUST_USE;
+/* Does the same for a certificate with its key, after checking that HAProxy can load it. */
+int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
+                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether HAProxy has a configuration but is not running, or has not loaded the current
+ * files. The latter counts only if `is_complete` states that all of them were written. */
+bool haproxy_needs_reload(const char *dir, bool is_complete);
+/* Starts or reloads HAProxy, and stores the number of draining processes. After a failure, the
+ * running process continues with its configuration. */
+int haproxy_reload(const char *dir, size_t *ret_draining, struct tt_err *err) TT_MUST_USE;
+/* Makes HAProxy release its ports and drain, and removes the directory. */
+int haproxy_remove(const char *dir, struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,64 @@
+/* What the files of the ingress controller share.
+ *
+ * Ownership: results live in the pass's arena or borrow from the arguments.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
+#ifndef RECONCILER_CONTAINERS_INGRESS_INGRESS_H
+#define RECONCILER_CONTAINERS_INGRESS_INGRESS_H
+
+#include "model/kinds/network/virtual_host.h"
+#include "reconciler/engine/pass.h"
+
+#define INGRESS_GROUP      "networking.k8s.io"
+#define VIRTUAL_HOST_GROUP "network.tutti.dev"
+
+enum { INGRESS_HOSTS_MAX = 100 };
+
+/* An IngressClass that tutti implements. */
+struct ingress_class {
+    const struct ingress_class *next;
+    struct tt_str name;
+    struct tt_str node_selector;
+    bool is_default;
+};
+/* Lists the IngressClasses that tutti implements; *ret_first is NULL if there is none. */
+int ingress_read_classes(struct tt_pass *pass, const struct ingress_class **ret_first,
+                         struct tt_err *err) TT_MUST_USE;
+/* Returns the class of an Ingress, or NULL if it is not in the list. */
+const struct ingress_class *ingress_class_of(const struct ingress_class *first,
+                                             yyjson_val *ingress);
+/* Returns the host of a rule, which is "*" if the rule has none or is NULL. */
+struct tt_str ingress_rule_host(yyjson_val *rule);
+/* Stores the distinct hosts of an Ingress, up to the limit, and returns their count. */
+size_t ingress_hosts(yyjson_val *ingress, struct tt_str out[INGRESS_HOSTS_MAX]);
+/* Writes the wildcard that covers `host`. Returns "" if `host` is a wildcard or a single label. */
+struct tt_str ingress_wildcard_of(struct tt_str host, char out[TT_VIRTUAL_HOST_NAME_SIZE]);
+/* Returns the Secret that the Ingress names for the host, or "". An entry that lists the host takes
+ * precedence over one with a wildcard or without hosts. */
+struct tt_str ingress_secret_of(yyjson_val *ingress, struct tt_str host);
+/* Reads the VirtualHost of `host`; ret_view->item is NULL if it is absent or `host` is invalid. */
+int ingress_get_virtual_host(struct tt_pass *pass, struct tt_str host, struct tt_view *ret_view,
+                             struct tt_err *err) TT_MUST_USE;
+
+/* The spec of a VirtualHost while it is being resolved. Set the first four members. */
+struct ingress_routes {
+    struct tt_pass *pass;
+    struct tt_str host;
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *routes;    /* an array in `doc` */
+    struct tt_str secret_name; /* "": no TLS */
+    int64_t secret_revision;   /* 0: the Secret is missing or invalid */
+    bool is_full;              /* a route was omitted at the limit */
+};
+/* Adds the routes and the certificate that an Ingress has for the host, unless earlier ones take
+ * precedence. Records an Event for each part that cannot be served. */
+int ingress_add_routes(struct ingress_routes *routes, const struct tt_view *ingress,
+                       struct tt_err *err) TT_MUST_USE;
+
+/* Sets the addresses in the status of the Ingress with the key "NAMESPACE/NAME". */
+int ingress_reconcile_status(struct tt_pass *pass, struct tt_str key,
+                             struct tt_err *err) TT_MUST_USE;
+/* Returns the address at which a Node serves Ingresses, or "" if it does not or is not ready. */
+struct tt_str ingress_node_address(yyjson_val *node);
+
+#endif

@@ -1,0 +1,404 @@
+/* Resolves Ingresses into one VirtualHost for each host name (ADR 0438). A key is either a host,
+ * or "NAMESPACE/NAME" for the status of an Ingress (status.c).
+ *
+ * The namespace in an existing VirtualHost keeps the host for as long as one of its Ingresses has
+ * it. Age decides only among claims to a free host, because a user can add a host to an old
+ * Ingress. A VirtualHost is deleted before it changes its namespace, so that nodes discard its
+ * certificate.
+ *
+ * The index maps these terms to claims, which have the form "NAMESPACE/NAME HOST":
+ *   all                  every claim
+ *   host/HOST            the claims to a host
+ *   below/WILDCARD       the claims to the hosts that a wildcard covers
+ *   uses/NAMESPACE/NAME  the claims that depend on a Service or Secret of this name
+ * It also maps owns/NAMESPACE to the names of VirtualHosts. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+#include "reconciler/containers/ingress/ingress.h"
+#include "reconciler/containers/network/derived.h"
+#include "reconciler/engine/fanout/fanout.h"
+#include "reconciler/engine/index.h"
+
+enum {
+    INDEX_MAX = 1 << 22,
+    TEXT_SIZE = 640, /* a namespace and two names */
+    NAMESPACE_HOSTS_MAX = 1000,
+    LIMIT_RETRY_MS = 60000
+};
+
+struct ingress_controller {
+    struct tt_controller base; /* first member */
+    struct tt_index *claims;   /* owned */
+};
+struct claim {
+    struct tt_str key; /* borrowed from the index */
+    const struct tt_item *item;
+    struct tt_str ns;
+    const struct ingress_class *class; /* NULL: the claim is for another controller */
+    char created[32];
+    int rank; /* 2: has the host's namespace and class; 1: has its namespace; 0: neither */
+};
+struct host_pass {
+    struct ingress_controller *self;
+    struct tt_pass *pass;
+    struct tt_str host;
+    struct tt_view present;       /* the VirtualHost */
+    struct tt_str wildcard_owner; /* namespace that owns the covering wildcard; "": none */
+    struct claim *claims;         /* in order of precedence after read_claims */
+    size_t count;
+};
+
+static struct tt_str term_of(char out[TEXT_SIZE], const char *type, struct tt_str value)
+{
+    (void)snprintf(out, TEXT_SIZE, "%s/%.*s", type, TT_STR_ARG(value)); /* valid names fit */
+    return tt_str_c(out);
+}
+
+static struct tt_str uses_term(char out[TEXT_SIZE], struct tt_str ns, struct tt_str name)
+{
+    (void)snprintf(out, TEXT_SIZE, "uses/%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    return tt_str_c(out);
+}
+
+/* ---- hosts ---- */
+
+static void collect_claim(void *ctx, struct tt_str key)
+{
+    struct host_pass *rec = ctx;
+    rec->claims[rec->count++] = (struct claim){.key = key};
+}
+
+static int compare_claims(const void *left, const void *right)
+{
+    const struct claim *a = left, *b = right;
+    int order = a->rank != b->rank ? b->rank - a->rank : strcmp(a->created, b->created);
+    return order != 0 ? order : tt_str_cmp(a->key, b->key);
+}
+
+/* Reads a claim in constant memory, so that other namespaces cannot make the pass fail. */
+static int read_claim(struct host_pass *rec, const struct ingress_class *classes,
+                      struct claim *claim, struct tt_err *err)
+{
+    struct tt_object_ref ref = {.group = TT_STR(INGRESS_GROUP), .resource = TT_STR("ingresses")};
+    TT_AUTO_BUF struct tt_buf key;
+    struct tt_view view;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    (void)tt_object_key_split(tt_str_head(claim->key, claim->key.len - rec->host.len - 1), &ref.ns,
+                              &ref.name); /* every claim has a slash */
+    int r = tt_key_object(&key, &ref, err);
+    claim->item = r == TT_OK ? tt_version_get(rec->pass->version, tt_buf_view(&key)) : NULL;
+    if (claim->item == NULL) {
+        return r;
+    }
+    r = tt_pass_peek(rec->pass, claim->item, &view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *spec = rec->present.item != NULL ? tt_json_get(rec->present.root, "spec") : NULL;
+    claim->ns = ref.ns;
+    claim->class = ingress_class_of(classes, view.root);
+    (void)snprintf(claim->created, sizeof claim->created, "%.*s",
+                   TT_STR_ARG(tt_view_str(&view, "metadata.creationTimestamp")));
+    if (claim->class != NULL && tt_str_eq(tt_json_get_str(spec, "namespace"), ref.ns)) {
+        claim->rank = tt_str_eq(tt_json_get_str(spec, "className"), claim->class->name) ? 2 : 1;
+    }
+    return TT_OK;
+}
+
+static int read_claims(struct host_pass *rec, struct tt_err *err)
+{
+    const struct ingress_class *classes;
+    char text[TT_VIRTUAL_HOST_NAME_SIZE];
+    struct tt_view wildcard;
+    int r = ingress_read_classes(rec->pass, &classes, err);
+    if (r == TT_OK) {
+        r = ingress_get_virtual_host(rec->pass, rec->host, &rec->present, err);
+    }
+    if (r == TT_OK) {
+        r = ingress_get_virtual_host(rec->pass, ingress_wildcard_of(rec->host, text), &wildcard,
+                                     err);
+    }
+    if (r == TT_OK && wildcard.item != NULL) {
+        rec->wildcard_owner = tt_view_str(&wildcard, "spec.namespace");
+    }
+    for (size_t i = 0; r == TT_OK && i < rec->count; i++) {
+        r = read_claim(rec, classes, &rec->claims[i], err);
+    }
+    qsort(rec->claims, rec->count, sizeof *rec->claims, compare_claims);
+    return r;
+}
+
+/* Returns why a claim is refused, or NULL. `owner` is the first accepted claim, or NULL. */
+static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
+                              const struct claim *owner)
+{
+    char term[TEXT_SIZE];
+    if (owner != NULL) {
+        return !tt_str_eq(claim->ns, owner->ns) ? "another namespace owns it"
+               : claim->class != owner->class   ? "an Ingress of another class has it"
+                                                : NULL;
+    }
+    if (claim->rank > 0) {
+        return NULL;
+    }
+    if (rec->wildcard_owner.len > 0 && !tt_str_eq(rec->wildcard_owner, claim->ns)) {
+        return "another namespace owns a wildcard that covers it";
+    }
+    if (tt_index_count(rec->self->claims, term_of(term, "owns", claim->ns)) >=
+        NAMESPACE_HOSTS_MAX) {
+        tt_pass_requeue_after(rec->pass, LIMIT_RETRY_MS);
+        return "the namespace has reached its limit of 1000 hosts";
+    }
+    return NULL;
+}
+
+static int write_virtual_host(struct host_pass *rec, const struct claim *owner,
+                              const struct ingress_routes *routes, struct tt_err *err)
+{
+    static const char *const members[2] = {"spec", NULL};
+    char name[TT_VIRTUAL_HOST_NAME_SIZE];
+    if (rec->present.item != NULL && (owner == NULL || owner->rank == 0)) {
+        return tt_pass_delete(rec->pass, &rec->present, -1, err); /* enqueues the host again */
+    }
+    if (owner == NULL || !tt_virtual_host_name(rec->host, name)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = {TT_STR(VIRTUAL_HOST_GROUP), TT_STR("virtualhosts"),
+                                      TT_STR(""), tt_str_c(name)};
+    yyjson_mut_val *root = TT_JSON_BUILD(
+        routes->doc,
+        "{metadata: {name: %}, spec: {host: %, namespace: %, className: %, nodeSelector: %,"
+        " secretName: %, secretRevision: %, routes: %}}",
+        TT_IN(ref.name), TT_IN(rec->host), TT_IN(owner->ns), TT_IN(owner->class->name),
+        TT_IN(owner->class->node_selector), TT_IN(routes->secret_name),
+        TT_IN(routes->secret_revision), TT_IN(routes->routes));
+    return write_derived(rec->pass, &ref, root, members, err);
+}
+
+static int resolve_host(struct host_pass *rec, struct tt_err *err)
+{
+    struct ingress_routes routes = {rec->pass, rec->host, tt_json_new(rec->pass->arena),
+                                    .secret_name = TT_STR("")};
+    const struct claim *owner = NULL;
+    routes.routes = yyjson_mut_arr(routes.doc);
+    for (size_t i = 0; i < rec->count; i++) {
+        const struct claim *claim = &rec->claims[i];
+        struct tt_view view;
+        if (claim->class == NULL) {
+            continue;
+        }
+        const char *refusal = refusal_of(rec, claim, owner);
+        int r = refusal != NULL ? tt_pass_peek(rec->pass, claim->item, &view, err)
+                                : tt_pass_view(rec->pass, claim->item, &view, err);
+        if (r == TT_OK && refusal != NULL) {
+            tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "HostRefused",
+                          "Host %.*s is not served: %s", TT_STR_ARG(rec->host), refusal);
+        } else if (r == TT_OK) {
+            owner = owner != NULL ? owner : claim;
+            r = ingress_add_routes(&routes, &view, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return write_virtual_host(rec, owner, &routes, err);
+}
+
+static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
+    char text[TEXT_SIZE];
+    if (tt_str_find(key, '/') >= 0) {
+        return ingress_reconcile_status(pass, key, err);
+    }
+    if (!tt_index_is_complete(self->claims)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the cluster has too many Ingress rules");
+    }
+    struct tt_str term = term_of(text, "host", key);
+    TT_AUTO_FREE struct claim *claims =
+        tt_xcalloc(tt_index_count(self->claims, term) + 1, sizeof *claims);
+    struct host_pass rec = {.self = self, .pass = pass, .host = key, .claims = claims};
+    tt_index_each(self->claims, term, collect_claim, &rec);
+    int r = read_claims(&rec, err);
+    return r != TT_OK ? r : resolve_host(&rec, err);
+}
+
+/* ---- observing ---- */
+
+struct indexer {
+    struct tt_index *index;
+    void (*apply)(struct tt_index *index, struct tt_str term, struct tt_str key);
+    struct tt_str ns, claim;
+};
+
+static void index_use(const struct indexer *indexer, yyjson_val *from, const char *path)
+{
+    char term[TEXT_SIZE];
+    struct tt_str name = tt_json_get_str(from, path);
+    if (name.len > 0) {
+        indexer->apply(indexer->index, uses_term(term, indexer->ns, name), indexer->claim);
+    }
+}
+
+static void index_claim(const struct indexer *indexer, yyjson_val *ingress, struct tt_str host)
+{
+    char term[TEXT_SIZE], wildcard[TT_VIRTUAL_HOST_NAME_SIZE];
+    indexer->apply(indexer->index, TT_STR("all"), indexer->claim);
+    indexer->apply(indexer->index, term_of(term, "host", host), indexer->claim);
+    indexer->apply(indexer->index, term_of(term, "below", ingress_wildcard_of(host, wildcard)),
+                   indexer->claim);
+    indexer->apply(indexer->index, uses_term(term, indexer->ns, ingress_secret_of(ingress, host)),
+                   indexer->claim);
+    index_use(indexer, ingress, "spec.defaultBackend.service.name");
+    yyjson_arr_iter rules = yyjson_arr_iter_with(tt_json_get(ingress, "spec.rules"));
+    for (yyjson_val *rule; (rule = yyjson_arr_iter_next(&rules)) != NULL;) {
+        yyjson_arr_iter paths = yyjson_arr_iter_with(
+            tt_str_eq(ingress_rule_host(rule), host) ? tt_json_get(rule, "http.paths") : NULL);
+        for (yyjson_val *path; (path = yyjson_arr_iter_next(&paths)) != NULL;) {
+            index_use(indexer, path, "backend.service.name");
+        }
+    }
+}
+
+static void index_ingress(struct indexer *indexer, const struct tt_item *item,
+                          struct tt_observer *observer)
+{
+    struct tt_str hosts[INGRESS_HOSTS_MAX];
+    char claim[TEXT_SIZE], name[TT_VIRTUAL_HOST_NAME_SIZE];
+    struct tt_view view;
+    size_t count = tt_observe_view(observer, item, &view) ? ingress_hosts(view.root, hosts) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (tt_virtual_host_name(hosts[i], name)) {
+            (void)snprintf(claim, sizeof claim, "%.*s/%.*s %.*s", TT_STR_ARG(view.ref.ns),
+                           TT_STR_ARG(view.ref.name), TT_STR_ARG(hosts[i])); /* valid names fit */
+            indexer->claim = tt_str_c(claim);
+            index_claim(indexer, view.root, hosts[i]);
+            tt_observe_add(observer, hosts[i], 0);
+        }
+    }
+}
+
+static void observe_ingress(struct ingress_controller *self, const struct tt_change *change,
+                            const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct indexer indexer = {self->claims, tt_index_remove, ref->ns, TT_STR("")};
+    struct tt_view before, after;
+    tt_observe_object(observer, ref->ns, ref->name);
+    if (tt_observe_view(observer, change->prev, &before) &&
+        tt_observe_view(observer, change->item, &after) &&
+        tt_view_has_same(&before, &after, "spec") &&
+        tt_view_has_same(&before, &after, "metadata.annotations")) {
+        return;
+    }
+    index_ingress(&indexer, change->prev, observer);
+    indexer.apply = tt_index_add;
+    index_ingress(&indexer, change->item, observer);
+}
+
+static void enqueue_ingress(void *ctx, struct tt_str claim)
+{
+    tt_observe_add(ctx, tt_str_head(claim, (size_t)tt_str_find(claim, ' ')), 0);
+}
+
+static void enqueue_host(void *ctx, struct tt_str claim)
+{
+    tt_observe_add(ctx, tt_str_skip(claim, (size_t)tt_str_find(claim, ' ') + 1), 0);
+}
+
+static void observe_virtual_host(struct ingress_controller *self, const struct tt_change *change,
+                                 struct tt_observer *observer)
+{
+    const struct tt_item *items[2] = {change->prev, change->item};
+    char term[TEXT_SIZE], name[TT_VIRTUAL_HOST_NAME_SIZE];
+    struct tt_view view;
+    for (size_t i = 0; i < 2; i++) {
+        if (!tt_observe_view(observer, items[i], &view) ||
+            !tt_virtual_host_name(tt_view_str(&view, "spec.host"), name)) {
+            continue;
+        }
+        struct tt_str host = tt_view_str(&view, "spec.host");
+        (i == 0 ? tt_index_remove : tt_index_add)(
+            self->claims, term_of(term, "owns", tt_view_str(&view, "spec.namespace")), host);
+        tt_observe_add(observer, host, 0);
+        tt_index_each(self->claims, term_of(term, "host", host), enqueue_ingress, observer);
+        if (change->item == NULL) {
+            tt_index_each(self->claims, term_of(term, "below", host), enqueue_host, observer);
+        }
+    }
+}
+
+static bool changes_addresses(const struct tt_change *change, struct tt_observer *observer)
+{
+    struct tt_view before, after;
+    if (!tt_observe_contains(observer, change->prev, TT_INGRESS_STATE_ANNOTATION) &&
+        !tt_observe_contains(observer, change->item, TT_INGRESS_STATE_ANNOTATION)) {
+        return false;
+    }
+    return !tt_observe_view(observer, change->prev, &before) ||
+           !tt_observe_view(observer, change->item, &after) ||
+           !tt_view_has_same(&before, &after, "metadata.labels") ||
+           !tt_str_eq(ingress_node_address(before.root), ingress_node_address(after.root));
+}
+
+static bool is_resource(const struct tt_object_ref *ref, const char *group, const char *resource)
+{
+    return tt_str_eq_c(ref->resource, resource) && tt_str_eq_c(ref->group, group);
+}
+
+static void observe(struct tt_controller *base, const struct tt_change *change,
+                    const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
+    char term[TEXT_SIZE];
+    if (is_resource(ref, INGRESS_GROUP, "ingresses")) {
+        observe_ingress(self, change, ref, observer);
+    } else if (is_resource(ref, VIRTUAL_HOST_GROUP, "virtualhosts")) {
+        observe_virtual_host(self, change, observer);
+    } else if (tt_index_empty(self->claims)) {
+        return;
+    } else if (is_resource(ref, "", "services") || is_resource(ref, "", "secrets")) {
+        tt_index_each(self->claims, uses_term(term, ref->ns, ref->name), enqueue_host, observer);
+    } else if (is_resource(ref, INGRESS_GROUP, "ingressclasses")) {
+        tt_index_each(self->claims, TT_STR("all"), enqueue_host, observer);
+        tt_index_each(self->claims, TT_STR("all"), enqueue_ingress, observer);
+    } else if (is_resource(ref, "", "nodes") && changes_addresses(change, observer)) {
+        tt_index_each(self->claims, TT_STR("all"), enqueue_ingress, observer);
+    }
+}
+
+static void reset(struct tt_controller *base)
+{
+    struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
+    tt_index_free(self->claims);
+    self->claims = tt_index_new("ingress rules", INDEX_MAX);
+}
+
+static void free_controller(struct tt_controller *base)
+{
+    struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
+    tt_index_free(self->claims);
+    tt_free(self);
+}
+
+static const struct tt_controller declaration = {
+    .name = "ingress",
+    .component = "ingress-controller",
+    .observe = observe,
+    .reconcile = reconcile,
+    .needs_all_objects = true,
+    .skips_webhooks = true,
+    .reset = reset,
+    .free = free_controller,
+};
+
+struct tt_controller *tt_ingress_controller_new(void)
+{
+    struct ingress_controller *self = TT_NEW(struct ingress_controller);
+    tt_controller_init(&self->base, &declaration);
+    reset(&self->base);
+    return &self->base;
+}

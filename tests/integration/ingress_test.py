@@ -1,0 +1,306 @@
+"""Tests Ingress on one node with a real HAProxy. The backends run outside the node, behind Services
+without selectors; shop_test.py covers pods. The tests run in numeric order.
+"""
+import base64
+import http.client
+import json
+import os
+import signal
+import socket
+import ssl
+import sys
+import threading
+import unittest
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+
+import ingress  # noqa: E402
+import lan  # noqa: E402
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from nodes import Nodes, processes_below, skip_reason  # noqa: E402
+
+NETWORKING = "/apis/networking.k8s.io/v1"
+APPLY = {"Content-Type": "application/apply-patch+yaml"}
+MERGE = {"Content-Type": "application/merge-patch+json"}
+SITE = "site.example.com"
+
+
+class Echo(BaseHTTPRequestHandler):
+    """Responds with the backend's name and the request, or echoes a line after an upgrade."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        if "Upgrade" in self.headers:
+            self.wfile.write(b"HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: echo\r\n\r\n")
+            self.wfile.write(self.rfile.readline())
+            return
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        headers = {key.lower(): self.headers.get_all(key) for key in self.headers}
+        text = json.dumps({"name": self.server.name, "path": self.path, **headers}).encode()
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(text), text))
+
+    do_POST = do_GET
+
+    def log_message(self, *_):
+        """Suppresses request logging."""
+
+
+def backend(service):
+    return {"service": {"name": service, "port": {"name": "http"}}}
+
+
+def rule(host, *paths):
+    """Returns a rule. Each path is a tuple of the path type, the path and the Service."""
+    return {"host": host, "http": {"paths": [
+        {"pathType": kind, "path": path, "backend": backend(service)}
+        for kind, path, service in paths]}}  # fmt: skip
+
+
+class Load(threading.Thread):
+    """Sends POST requests, which no one retries, and reuses each connection `reuse` times."""
+
+    def __init__(self, address, trusted, reuse):
+        super().__init__(daemon=True)
+        self.address, self.trusted, self.reuse = address, trusted, reuse
+        self.results = []
+        self.stopping = threading.Event()
+
+    def run(self):
+        while not self.stopping.is_set():
+            try:
+                with ingress.connect(self.address, SITE, self.trusted) as connection:
+                    for _ in range(self.reuse):
+                        connection.request("POST", "/", b"order")
+                        response = connection.getresponse()
+                        response.read()
+                        self.results.append(response.status)
+                        if self.stopping.wait(0.02) or response.will_close:
+                            break
+            except (OSError, http.client.HTTPException) as error:
+                self.results.append(repr(error))
+                self.stopping.wait(0.02)
+
+
+class IngressTest(unittest.TestCase):
+    """All tests share one cluster."""
+
+    @classmethod
+    def setUpClass(cls):
+        net = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
+        cls.node = cls.enterClassContext(Nodes(cls.cluster, 1, net))["n1"]
+        cls.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "evil"}}, codes=(201,))
+        for name, namespace in (("a", "default"), ("b", "default"), ("evil", "evil")):
+            cls.add_service(name, namespace)
+        cls.certificate = ingress.Certificate(cls.cluster.dir, SITE)
+
+    def run(self, result=None):
+        failed = len(result.failures) + len(result.errors)
+        super().run(result)
+        if len(result.failures) + len(result.errors) > failed:
+            self.cluster.keep = True  # prints the log tails
+
+    @classmethod
+    def apply(cls, plural, item, namespace="default"):
+        root = "/api/v1" if item["apiVersion"] == "v1" else f"/apis/{item['apiVersion']}"
+        path = f"{root}/namespaces/{namespace}/{plural}/{item['metadata']['name']}"
+        cls.cluster.call("PATCH", f"{path}?fieldManager=test", item, APPLY, (200, 201))
+
+    @classmethod
+    def add_service(cls, name, namespace):
+        server = ThreadingHTTPServer((lan.HUB, 0), Echo)
+        server.name = name
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        cls.addClassCleanup(server.server_close)
+        cls.addClassCleanup(server.shutdown)
+        cls.apply("services", {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
+                               "spec": {"ports": [{"name": "http", "port": 80}]}}, namespace)
+        cls.apply("endpointslices", {
+            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+            "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
+            "endpoints": [{"addresses": [lan.HUB]}],
+            "ports": [{"name": "http", "port": server.server_port}]}, namespace)  # fmt: skip
+
+    def put(self, name, *rules, namespace="default", annotations=None, **spec):
+        self.apply("ingresses", {
+            "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+            "metadata": {"name": name, "annotations": annotations or {}},
+            "spec": {"rules": list(rules), **spec}}, namespace)  # fmt: skip
+
+    def addresses(self, name, namespace="default"):
+        found = self.cluster.call("GET", f"{NETWORKING}/namespaces/{namespace}/ingresses/{name}")
+        return [i["ip"] for i in found.get("status", {}).get("loadBalancer", {}).get("ingress", [])]
+
+    def state(self):
+        node = self.cluster.call("GET", "/api/v1/nodes/n1", codes=(200, 404))
+        return node["metadata"].get("annotations", {}).get("ingress.tutti.dev/state", "")
+
+    def request(self, host, path="/", trusted=(), headers=None):
+        """Returns what the backend received, or {"name": STATUS_OR_ERROR}."""
+        try:
+            with ingress.connect(self.node.address, host, trusted) as connection:
+                connection.request("GET", path, headers=headers or {})
+                response = connection.getresponse()
+                return json.load(response) if response.status == 200 else {"name": response.status}
+        except ssl.SSLCertVerificationError:
+            return {"name": "untrusted"}
+        except (ConnectionError, ssl.SSLError):
+            return {"name": "refused"}
+
+    def wait_served(self, expected, host, path="/", trusted=()):
+        wait_for(f"{host}{path} gives {expected}",
+                 lambda: self.request(host, path, trusted)["name"] == expected, HANG_S, 0.1)
+
+    def wait_event(self, namespace, name, reason):
+        path = f"/api/v1/namespaces/{namespace}/events"
+        wait_for(f"{name} has the Event {reason}", lambda: any(
+            (event["involvedObject"]["name"], event["reason"]) == (name, reason)
+            for event in self.cluster.call("GET", path)["items"]), HANG_S, 0.1)  # fmt: skip
+
+    def node_reads(self, path):
+        with self.cluster.client(user="n1") as client:
+            return client.call("GET", f"/api/v1/namespaces/{path}").code
+
+    def processes(self):
+        return [int(line.partition(":")[0]) for line in processes_below(self.node.data_dir)
+                if line.split()[1] == "haproxy" and "-D" in line.split()]  # fmt: skip
+
+    def test_1_occupied_port_is_reported_and_retried(self):
+        with self.node.place.inside():
+            other = socket.create_server(("", 80), reuse_port=True)
+        with other:
+            self.put("site", rule(SITE, ("Prefix", "/", "a")),
+                     tls=[{"hosts": [SITE], "secretName": "site"}])  # fmt: skip
+            wait_for("the Node reports it", lambda: "cannot bind" in self.state(), HANG_S, 0.1)
+            self.assertEqual(self.addresses("site"), [])
+        wait_for("an address", lambda: self.addresses("site") == [self.node.address], HANG_S, 0.1)
+        self.wait_served("a", SITE)
+
+    def test_2_secret_that_is_created_later_is_used(self):
+        self.wait_event("default", "site", "InvalidCertificate")
+        self.assertEqual(self.request(SITE, "/", [self.certificate])["name"], "untrusted")
+        self.apply("secrets", self.certificate.secret("site"))
+        self.wait_served("a", SITE, "/", [self.certificate])
+        seen = self.request(SITE, "/x?y", [self.certificate], {"X-Forwarded-For": "192.0.2.9"})
+        self.assertEqual([seen[key] for key in ("path", "host", "x-forwarded-for")],
+                         ["/x?y", [SITE], [lan.HUB]])  # fmt: skip
+        self.assertEqual(seen["x-forwarded-proto"], ["https"])
+
+    def test_3_hosts_and_paths(self):
+        self.put("other-class", rule("other.test", ("Prefix", "/", "a")), ingressClassName="other")
+        self.put("secure", rule("secure.test", ("Exact", "/", "a")),
+                 annotations={"ingress.tutti.dev/ssl-redirect": "true"})  # fmt: skip
+        self.put("fallback", rule("fall.test", ("Exact", "/a", "a")), defaultBackend=backend("b"))
+        self.put("paths", rule("*.wild.test", ("Prefix", "/", "b")), rule(
+            "paths.test", ("Prefix", "/v1", "a"), ("Exact", "/v1", "b"), ("Exact", "/dir/", "a"),
+            ("Prefix", "/v1/deep/", "b"), ("Prefix", "/v1/gone", "missing")))  # fmt: skip
+        for url, expected in {
+            "paths.test/v1": "b", "x.wild.test/": "b", "secure.test/": 308, "fall.test/a": "a",
+            "fall.test/a/": "b", "paths.test/v1/": "a", "paths.test/v1/deeper": "a",
+            "paths.test/v1/deep": "b", "paths.test/v1/deep/x": "b", "paths.test/v1x": 404,
+            "paths.test/V1": 404, "paths.test/dir": 404, "paths.test/dir/": "a",
+            "paths.test/v1/gone": 503, "PATHS.test.:80/v1?q": "b", "x.y.wild.test/": 404,
+            "wild.test/": 404, "other.test/": 404,
+        }.items():  # fmt: skip
+            host, _, path = url.partition("/")
+            self.wait_served(expected, host, f"/{path}")
+        self.assertEqual(self.addresses("other-class"), [])
+
+    def test_4_tenant_cannot_take_over_or_break_other_hosts(self):
+        forged = ingress.Certificate(self.cluster.dir, SITE, "evil.test")
+        weak = ingress.Certificate(self.cluster.dir, "weak.test", key=["rsa:1024"])
+        mismatched = forged.secret("mismatched")
+        mismatched["data"]["tls.key"] = self.certificate.secret("")["data"]["tls.key"]
+        for secret in (forged.secret("forged"), weak.secret("weak"), mismatched):
+            self.apply("secrets", secret, "evil")
+        for name, host, path, secret, reason in (
+            ("thief", SITE, "/login", "forged", "HostRefused"),
+            ("below", "x.wild.test", "/", "forged", "HostRefused"),
+            ("inject", "inject.test", f"/ x\n{SITE}|/login/ none:0:serve", "forged", "PathIgnored"),
+            ("weak", "weak.test", "/", "weak", "InvalidCertificate"),
+            ("mismatched", "mismatched.test", "/", "mismatched", "InvalidCertificate"),
+        ):
+            self.put(name, rule(host, ("Prefix", path, "evil")), namespace="evil",
+                     tls=[{"hosts": [host], "secretName": secret}])  # fmt: skip
+            self.wait_event("evil", name, reason)
+        self.put("all", namespace="evil", defaultBackend=backend("evil"))
+        self.put("own", rule("evil.test", ("Prefix", "/", "evil")), namespace="evil",
+                 tls=[{"hosts": ["evil.test", SITE], "secretName": "forged"}])  # fmt: skip
+        self.wait_served("evil", "evil.test", "/", [forged])
+        self.wait_served("evil", "unknown.test")
+        self.assertEqual(self.request(SITE, "/login", [self.certificate])["name"], "a")
+        self.assertEqual(self.request("x.wild.test")["name"], "b")
+        self.assertEqual(self.request("paths.test", "/unmatched")["name"], 404)
+        self.assertEqual(self.addresses("thief", "evil"), [])
+        self.cluster.call("DELETE", f"{NETWORKING}/namespaces/default/ingresses/paths")
+        wait_for("the wildcard releases the host", lambda: self.addresses("below", "evil"), HANG_S)
+
+    def test_5_node_reads_only_the_certificates_that_it_serves(self):
+        self.apply("secrets", self.certificate.secret("unused"))
+        self.apply("secrets", self.certificate.secret("site"), "evil")
+        self.assertEqual(self.node_reads("default/secrets/site"), 200)
+        for path in ("default/secrets/unused", "default/secrets", "evil/secrets/site",
+                     "evil/secrets/weak"):  # fmt: skip
+            self.assertEqual(self.node_reads(path), 403, path)
+
+    def test_6_replacing_certificates_and_the_agent_drops_no_request(self):
+        renewed = [ingress.Certificate(self.cluster.dir, SITE, key=[key])
+                   for key in ("rsa:2048", "ed25519")]  # fmt: skip
+        loads = [Load(self.node.address, [self.certificate, *renewed], n) for n in (1, 1000)]
+        tunnel = self.enterContext(socket.create_connection((self.node.address, 80), HANG_S))
+        tunnel.sendall(f"GET / HTTP/1.1\r\nHost: {SITE}\r\nConnection: upgrade\r\n"
+                       "Upgrade: echo\r\n\r\n".encode())  # fmt: skip
+        self.assertIn(b" 101 ", tunnel.recv(4096))
+        for load in loads:
+            load.start()
+            self.addCleanup(load.stopping.set)
+        for certificate, stop in zip(renewed, (self.node.agent.kill, self.node.agent.stop)):
+            stop()
+            self.apply("secrets", certificate.secret("site"))
+            self.assertEqual(self.request(SITE)["name"], "a")
+            self.node.agent.start()
+            self.wait_served("a", SITE, "/", [certificate])
+        broken = renewed[1].secret("site")
+        broken["data"]["tls.crt"] = base64.b64encode(b"garbage").decode()
+        self.apply("secrets", broken)
+        self.put("later", rule("later.test", ("Prefix", "/", "b")))
+        self.wait_served("b", "later.test")
+        self.assertEqual(self.request(SITE, "/", renewed[1:])["name"], "a")
+        for load in loads:
+            load.stopping.set()
+            load.join()
+            self.assertEqual(set(load.results), {200})
+        print(f"{sum(len(load.results) for load in loads)} requests succeeded", flush=True)
+        tunnel.sendall(b"still open\n")
+        self.assertEqual(tunnel.recv(4096), b"still open\n")
+        self.apply("secrets", self.certificate.secret("site"))
+        self.wait_served("a", SITE, "/", [self.certificate])
+
+    def test_7_killed_haproxy_is_restarted(self):
+        wait_for("the old processes have drained", lambda: len(self.processes()) == 1, HANG_S, 0.1)
+        os.kill(self.processes()[0], signal.SIGKILL)
+        self.wait_served("a", SITE, "/", [self.certificate])
+
+    def test_8_deselected_node_releases_its_ports_and_keys(self):
+        selector = {"metadata": {"annotations": {"ingress.tutti.dev/node-selector": "role=edge"}}}
+        self.cluster.call("PATCH", f"{NETWORKING}/ingressclasses/tutti", selector, MERGE)
+        self.wait_served("refused", SITE)
+        wait_for("nothing is left", lambda: not (
+            self.addresses("site") or self.state() or self.processes()
+            or os.path.exists(f"{self.node.data_dir}/ingress")), HANG_S, 0.1)  # fmt: skip
+        self.assertEqual(self.node_reads("default/secrets/site"), 403)
+        self.cluster.call("PATCH", "/api/v1/nodes/n1", {"metadata": {"labels": {"role": "edge"}}},
+                          MERGE)  # fmt: skip
+        self.wait_served("a", SITE, "/", [self.certificate])
+
+
+if __name__ == "__main__":
+    why = skip_reason() or lan.skip_reason() or ingress.skip_reason()
+    if why:
+        print(f"skipped: {why}", flush=True)
+        sys.exit(SKIP)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    lan.enter()
+    run_tests(__doc__)

@@ -1,0 +1,49 @@
+/* Tests that a node validates VirtualHosts itself before it writes them to HAProxy's files. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/ingress/config.h"
+
+static void add(struct ingress_config *config, const char *json, bool is_served)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(arena, tt_str_c(json), &doc, NULL), 0);
+    ingress_config_add(config, yyjson_doc_get_root(doc), is_served, "1.crt");
+}
+
+static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
+{
+    struct ingress_config config;
+    (void)state;
+    ingress_config_init(&config, "0.0.0.0", INGRESS_DEFAULT_CERTIFICATE);
+    add(&config, "{\"host\":\"a.test b.test\",\"routes\":[{\"match\":\"Default\"}]}", true);
+    add(&config, "{\"host\":\"elsewhere.test\",\"routes\":[{\"match\":\"Default\"}]}", false);
+    add(&config,
+        "{\"host\":\"*.a.test\",\"routes\":["
+        "{\"match\":\"Prefix\",\"path\":\"/x\\nb.test|\",\"address\":\"10.96.0.20\",\"port\":80},"
+        "{\"match\":\"Prefix\",\"path\":\"/x\",\"address\":\"169.254.169.254\",\"port\":80},"
+        "{\"match\":\"Default\",\"address\":\"10.96.0.20\",\"port\":80},"
+        "{\"match\":\"Exact\",\"path\":\"/\",\"address\":\"10.96.0.21\",\"port\":81,"
+        "\"sslRedirect\":true}]}",
+        true);
+    assert_string_equal(config.files[INGRESS_HOSTS].ptr,
+                        "elsewhere.test elsewhere.test\n*.a.test *.a.test\n");
+    assert_string_equal(config.files[INGRESS_EXACT].ptr, "*.a.test|/ 10.96.0.21:81:redirect\n");
+    assert_string_equal(config.files[INGRESS_PREFIX].ptr,
+                        "*.a.test|/x/ none:80:serve\n*.a.test| 10.96.0.20:80:serve\n");
+    assert_string_equal(config.files[INGRESS_CERTIFICATES].ptr, "default.pem !*\n1.crt *.a.test\n");
+    ingress_config_fini(&config);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_valid_hosts_paths_and_cluster_ips_are_written),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
