@@ -17,7 +17,7 @@ enum {
 enum step_kind {
     STEP_SET,    /* consumes a character and continues with the next step */
     STEP_SPLIT,  /* continues at both a and b, preferring a */
-    STEP_JUMP,   /* continues at a */
+    STEP_JUMP,   /* continues at a; a nonzero b is a group boundary plus one */
     STEP_ASSERT, /* continues with the next step if the assertion holds */
     STEP_MATCH,
 };
@@ -31,6 +31,7 @@ struct tt_regex {
     struct step *steps; /* in the arena; starts at index 0 and ends with MATCH */
     uint32_t count;
     uint32_t visits; /* tree nodes visited while compiling */
+    uint32_t group_count;
 };
 
 struct writer {
@@ -88,6 +89,14 @@ static void write_alternation(struct writer *w, const struct regex_node *node)
     w->steps[jump].a = (uint16_t)w->count;
 }
 
+/* Writes the start (an even `boundary`) or the end of the group boundary / 2. */
+static void write_boundary(struct writer *w, int boundary)
+{
+    struct step *step = &w->steps[write_step(w, STEP_JUMP)];
+    step->a = (uint16_t)w->count;
+    step->b = (uint16_t)(boundary + 1);
+}
+
 /* The recursion is bounded by the tree depth, which the parser limits. */
 static void write_node(struct writer *w, const struct regex_node *node)
 {
@@ -114,17 +123,23 @@ static void write_node(struct writer *w, const struct regex_node *node)
     case REGEX_REPEAT:
         write_repeat(w, node);
         break;
+    case REGEX_GROUP:
+        write_boundary(w, 2 * node->min);
+        write_node(w, node->left);
+        write_boundary(w, 2 * node->min + 1);
+        break;
     }
 }
 
-int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
-                 struct tt_err *err)
+static int compile(struct tt_arena *arena, struct tt_str text, bool captures,
+                   struct tt_regex **ret_pattern, struct tt_err *err)
 {
+    uint32_t group_count = 0;
     const struct regex_node *root = NULL;
     if (text.len > TEXT_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pattern exceeds %d bytes", TEXT_SIZE_MAX);
     }
-    int r = regex_parse(arena, text, &root, err);
+    int r = regex_parse(arena, text, &root, captures ? &group_count : NULL, err);
     if (r != TT_OK) {
         return r;
     }
@@ -141,9 +156,27 @@ int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **r
     pattern->steps = (struct step *)(void *)(pattern + 1);
     pattern->count = w.count;
     pattern->visits = w.visits;
+    pattern->group_count = group_count;
     memcpy(pattern->steps, steps, w.count * sizeof *steps);
     *ret_pattern = pattern;
     return TT_OK;
+}
+
+int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
+                 struct tt_err *err)
+{
+    return compile(arena, text, false, ret_pattern, err);
+}
+
+int tt_regex_new_capturing(struct tt_arena *arena, struct tt_str text,
+                           struct tt_regex **ret_pattern, struct tt_err *err)
+{
+    return compile(arena, text, true, ret_pattern, err);
+}
+
+size_t tt_regex_group_count(const struct tt_regex *pattern)
+{
+    return pattern->group_count;
 }
 
 uint64_t tt_regex_cost(const struct tt_regex *pattern)
@@ -385,4 +418,97 @@ bool tt_regex_find(const struct tt_regex *pattern, struct tt_str text, size_t fr
              (!match.is_found || here.set.count > 0));
     *work = match.work;
     return match.is_found && match.work > 0;
+}
+
+/* ---- capturing ---- */
+
+/* A depth-first search for the preferred path through a known match. It tries each step at each
+ * position at most once. */
+struct trail {
+    struct match match;
+    struct tt_str text;
+    size_t start, end; /* offsets of the match */
+    uint8_t *visited;  /* a bit for each position and step */
+    struct visit {
+        uint32_t at; /* offset from `start` */
+        uint16_t step;
+        uint16_t tried; /* successors */
+    } * path;
+    size_t count, capacity; /* of `path` */
+};
+
+static void trail_push(struct trail *t, size_t step, size_t at)
+{
+    size_t bit = (at - t->start) * t->match.pattern->count + step;
+    if (at > t->end || t->visited[bit / 8] >> bit % 8 & 1) {
+        return;
+    }
+    t->visited[bit / 8] |= (uint8_t)(1 << bit % 8);
+    if (t->count == t->capacity) {
+        t->capacity = 2 * t->capacity + 64;
+        t->path = tt_xrealloc(t->path, t->capacity * sizeof *t->path);
+    }
+    t->path[t->count++] = (struct visit){(uint32_t)(at - t->start), (uint16_t)step, 0};
+}
+
+/* Extends the path by the next successor of its last step, or removes that step. */
+static void trail_advance(struct trail *t)
+{
+    struct visit *last = &t->path[t->count - 1];
+    const struct step *step = &t->match.pattern->steps[last->step];
+    size_t at = t->start + last->at, next = at;
+    unsigned tried = last->tried++;
+    t->match.before = at > 0 ? (uint8_t)t->text.ptr[at - 1] : NO_CHARACTER;
+    t->match.after = next_character(t->text, &next);
+    if (tried > (step->kind == STEP_SPLIT)) {
+        t->count--;
+    } else if (step->kind == STEP_SPLIT || step->kind == STEP_JUMP) {
+        trail_push(t, tried == 0 ? step->a : step->b, at);
+    } else if (step->kind == STEP_ASSERT && assertion_holds(&t->match, step->assertion)) {
+        trail_push(t, last->step + 1u, at);
+    } else if (step->kind == STEP_SET && next > at) {
+        t->match.work -= t->match.work > step->set.count ? step->set.count : 0;
+        if (set_has(&step->set, (uint32_t)t->match.after)) {
+            trail_push(t, last->step + 1u, next);
+        }
+    }
+    t->match.is_found = step->kind == STEP_MATCH && at == t->end;
+}
+
+bool tt_regex_capture(const struct tt_regex *pattern, struct tt_str text, size_t from,
+                      uint64_t *work, struct tt_str *ret_groups)
+{
+    memset(ret_groups, 0, (pattern->group_count + 1) * sizeof *ret_groups);
+    bool is_found = tt_regex_find(pattern, text, from, work, ret_groups);
+    if (!is_found || pattern->group_count == 0) {
+        return is_found;
+    }
+    size_t size = (ret_groups->len + 1) * pattern->count / 8 + 1;
+    size_t start = (size_t)(ret_groups->ptr - text.ptr);
+    if (size / 4 >= *work) {
+        *work = 0;
+        return false;
+    }
+    struct trail t = {.match = {.pattern = pattern, .work = *work - size / 4},
+                      .text = text,
+                      .start = start,
+                      .end = start + ret_groups->len,
+                      .visited = tt_xcalloc(size, 1)};
+    trail_push(&t, 0, start);
+    for (; t.count > 0 && !t.match.is_found && t.match.work > 0; t.match.work--) {
+        trail_advance(&t);
+    }
+    for (size_t i = 0; t.match.is_found && i < t.count; i++) {
+        const struct step *step = &pattern->steps[t.path[i].step];
+        const char *here = text.ptr + start + t.path[i].at;
+        if (step->kind == STEP_JUMP && step->b > 0) {
+            struct tt_str *group = &ret_groups[(step->b - 1) / 2];
+            group->ptr = step->b % 2 == 1 ? here : group->ptr;
+            group->len = (size_t)(here - group->ptr);
+        }
+    }
+    tt_free(t.visited);
+    tt_free(t.path);
+    *work = t.match.work;
+    return t.match.is_found && *work > 0;
 }

@@ -19,6 +19,7 @@ struct reader {
     struct tt_str rest;     /* unparsed remainder */
     struct flags flags;     /* currently active */
     unsigned depth;         /* group nesting */
+    uint32_t *group_count;  /* capturing groups so far; NULL: groups do not capture */
     struct tt_err *err;     /* borrowed */
 };
 /* A set under construction. */
@@ -364,10 +365,21 @@ static int read_flags(struct reader *r, bool *ret_is_group)
     return reject(r, "missing closing )");
 }
 
+static int read_capture(struct reader *r, const struct regex_node **ret)
+{
+    struct regex_node *node = node_new(r, REGEX_GROUP);
+    if (node == NULL) {
+        return fail_memory(r);
+    }
+    node->min = (int)++*r->group_count;
+    *ret = node;
+    return read_alternation(r, &node->left);
+}
+
 static int read_group(struct reader *r, const struct regex_node **ret)
 {
     struct flags outer = r->flags;
-    bool is_group = true;
+    bool is_group = true, captures = r->group_count != NULL;
     int code = TT_OK;
     if (take(r, "?P<") || take(r, "?<")) {
         ptrdiff_t end = tt_str_find(r->rest, '>');
@@ -376,16 +388,20 @@ static int read_group(struct reader *r, const struct regex_node **ret)
         }
         r->rest = tt_str_skip(r->rest, (size_t)end + 1);
     } else if (take(r, "?")) {
+        captures = false;
         code = read_flags(r, &is_group);
     }
-    if (code == TT_OK && !is_group) {
+    if (code != TT_OK) {
+        return code;
+    }
+    if (!is_group) {
         *ret = node_new(r, REGEX_EMPTY);
         return *ret != NULL ? TT_OK : fail_memory(r);
     }
-    if (code == TT_OK && ++r->depth > DEPTH_MAX) {
+    if (++r->depth > DEPTH_MAX) {
         return reject(r, "groups nest too deeply");
     }
-    code = code == TT_OK ? read_alternation(r, ret) : code;
+    code = captures ? read_capture(r, ret) : read_alternation(r, ret);
     r->depth--;
     r->flags = outer;
     return code != TT_OK || take(r, ")") ? code : reject(r, "missing closing )");
@@ -534,9 +550,9 @@ static int read_alternation(struct reader *r, const struct regex_node **ret)
 }
 
 int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
-                struct tt_err *err)
+                uint32_t *ret_group_count, struct tt_err *err)
 {
-    struct reader r = {.arena = arena, .rest = text, .err = err};
+    struct reader r = {.arena = arena, .rest = text, .group_count = ret_group_count, .err = err};
     int code = read_alternation(&r, ret_root);
     return code == TT_OK && r.rest.len > 0 ? reject(&r, "unexpected )") : code;
 }

@@ -16,6 +16,7 @@ enum regex_kind {
     REGEX_ALTERNATE, /* left or right */
     REGEX_REPEAT,    /* left, min to max times */
     REGEX_ASSERT,    /* a zero-width assertion */
+    REGEX_GROUP,     /* left, captured as group number min */
 };
 enum regex_assertion {
     REGEX_TEXT_BEGIN,
@@ -43,7 +44,8 @@ struct regex_node {
     bool is_lazy;                          /* REPEAT: prefers fewer repetitions */
     enum regex_assertion assertion;        /* ASSERT */
 };
+/* Parses a pattern. If `ret_group_count` is NULL, the tree has no REGEX_GROUP nodes. */
 int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
-                struct tt_err *err) TT_MUST_USE;
+                uint32_t *ret_group_count, struct tt_err *err) TT_MUST_USE;
 
 #endif
