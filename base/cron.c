@@ -168,3 +168,49 @@ int64_t tt_cron_last(const struct tt_cron *cron, int64_t until)
 {
     return seek(cron, until / 60, -1);
 }
+
+/* Searches from the local time that `offset` gives to the UTC time `from`, in the direction `step`.
+ * Returns the first scheduled time that exists in the zone and is not behind `from`, in UTC. */
+static int64_t seek_with_offset(const struct tt_cron *cron, const struct tt_zone *zone,
+                                int64_t from, int64_t offset, int64_t step)
+{
+    int64_t minute = (from + offset) / 60;
+    /* A change of the offset skips or repeats at most a day. */
+    for (int i = 0; i <= MINUTES_PER_DAY; i++) {
+        int64_t local = seek(cron, minute, step);
+        if (local == INT64_MIN) {
+            break;
+        }
+        for (int64_t side = -step, k = 0; k < 2; k++, side = step) { /* the nearer one first */
+            int64_t guess = tt_zone_offset(zone, local + side * MINUTES_PER_DAY * 60);
+            if (tt_zone_offset(zone, local - guess) == guess &&
+                (local - guess - from) * step >= 0) {
+                return local - guess;
+            }
+        }
+        minute = local / 60 + step;
+    }
+    return INT64_MIN;
+}
+
+/* Searches with the offsets before and after a nearby change, because the local clock runs through
+ * a repeated hour twice. */
+static int64_t seek_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t from,
+                       int64_t step)
+{
+    int64_t offset = tt_zone_offset(zone, from);
+    int64_t other = tt_zone_offset(zone, from + step * MINUTES_PER_DAY * 60);
+    int64_t a = seek_with_offset(cron, zone, from, offset, step);
+    int64_t b = other != offset ? seek_with_offset(cron, zone, from, other, step) : a;
+    return a == INT64_MIN || (b != INT64_MIN && (b - a) * step < 0) ? b : a;
+}
+
+int64_t tt_cron_next_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t after)
+{
+    return seek_in(cron, zone, (after / 60 + 1) * 60, 1);
+}
+
+int64_t tt_cron_last_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t until)
+{
+    return seek_in(cron, zone, until, -1);
+}

@@ -11,6 +11,7 @@
 #define BASE_CRON_H
 
 #include "base/str.h"
+#include "base/zone.h"
 
 struct tt_cron {
     uint64_t minutes;                /* bit i: minute i */
@@ -25,5 +26,10 @@ int64_t tt_cron_next(const struct tt_cron *cron, int64_t after);
 /* Returns the schedule's latest time at or before `until`, or INT64_MIN if there is none within
  * eight years and since 1970. Times are seconds since 1970. */
 int64_t tt_cron_last(const struct tt_cron *cron, int64_t until);
+/* Return the schedule's next or latest time like the functions above, for a schedule in the local
+ * time of `zone` (NULL: UTC). Arguments and results are in UTC. As in Kubernetes, a local time that
+ * a change of the offset skips never occurs, and one that it repeats occurs twice. */
+int64_t tt_cron_next_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t after);
+int64_t tt_cron_last_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t until);
 
 #endif

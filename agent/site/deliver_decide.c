@@ -158,7 +158,8 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     r = prepare(input, &desired, err);
     r = r == TT_OK ? merge(input, live, desired, &merged, err) : r;
     if (r == TT_OK) {
-        *ret_action = tt_json_equal(merged, object) ? DELIVER_NOTHING : DELIVER_REPLACE;
+        bool is_same = tt_object_equivalent(input->kind, input->arena, merged, object);
+        *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
         *ret_body = merged;
     }
     return r;

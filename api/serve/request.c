@@ -61,6 +61,7 @@ int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err
                        TT_OBJECT_SIZE_MAX >> 20);
     }
     TT_AUTO(tt_yaml) yaml = tt_yaml_new(rq->worker->scratch, rq->http->body);
+    tt_yaml_use_kubernetes_dialect(yaml, !tt_str_eq_c(rq->query.field_validation, "Strict"));
     int r = tt_yaml_next(yaml, &document, &why);
     if (r) {
         return TT_FAIL(err, r, "error decoding YAML: error converting YAML to JSON: yaml: line %s",

@@ -191,7 +191,12 @@ static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *
     const struct tt_type *type = kind != NULL && kind->has_strategic ? kind->type : NULL;
     int r = tt_applied_merge(type, merged_doc, merged, last, subject->next, err);
     yyjson_mut_doc_set_root(merged_doc, merged);
-    return r == TT_OK ? put(apply, subject, merged_doc, tt_json_equal(merged, live), err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    bool is_same = kind != NULL ? tt_object_equivalent(kind, apply->arena, merged, live)
+                                : tt_json_equal(merged, live);
+    return put(apply, subject, merged_doc, is_same, err);
 }
 
 static int apply_once(struct apply *apply, struct subject *subject, struct tt_err *err)

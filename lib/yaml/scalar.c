@@ -4,6 +4,7 @@
  * as in Kubernetes. */
 #include "lib/yaml/scalar.h"
 
+#include <limits.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -176,4 +177,30 @@ bool yaml_scalar_is_key(struct tt_str text)
         break;
     }
     return false;
+}
+
+bool yaml_scalar_resolve(struct tt_str s, char ret_json[YAML_SCALAR_NUMBER_SIZE])
+{
+    char plain[YAML_SCALAR_NUMBER_SIZE];
+    size_t len = 0;
+    if (yaml_scalar_is_bool_word(s)) {
+        bool is_true = s.ptr[0] == 'y' || s.ptr[0] == 'Y' || is_one_of(s, "on", "On", "ON");
+        return snprintf(ret_json, YAML_SCALAR_NUMBER_SIZE, "%s", is_true ? "true" : "false") > 0;
+    }
+    for (size_t i = 0; i < s.len && s.len < sizeof plain; i++) {
+        plain[len] = s.ptr[i];
+        len += s.ptr[i] != '_';
+    }
+    plain[len] = '\0';
+    struct tt_str digits = without_sign(tt_str(plain, len));
+    int base = tt_str_starts(digits, TT_STR("0b"))   ? 2
+               : tt_str_starts(digits, TT_STR("0o")) ? 8
+                                                     : 0;
+    char *end = NULL;
+    unsigned long long value = strtoull(digits.ptr + (base != 0 ? 2 : 0), &end, base);
+    if (len > 0 && *end == '\0' && value < ULLONG_MAX) {
+        const char *sign = plain[0] == '-' && value > 0 ? "-" : "";
+        return snprintf(ret_json, YAML_SCALAR_NUMBER_SIZE, "%s%llu", sign, value) > 0;
+    }
+    return non_json_number(tt_str(plain, len), ret_json);
 }

@@ -30,5 +30,8 @@ bool yaml_scalar_is_bool_word(struct tt_str text);
  * canonical decimal number. Parsers resolve a key to a value and convert that back to a string,
  * which turns yes into "true" and 010 into "8". */
 bool yaml_scalar_is_key(struct tt_str text);
+/* Resolves a scalar for which yaml_scalar_read returned YAML_SCALAR_AMBIGUOUS as Kubernetes does.
+ * Writes the boolean or number as NUL-terminated JSON to `ret_json`, or returns false for text. */
+bool yaml_scalar_resolve(struct tt_str text, char ret_json[YAML_SCALAR_NUMBER_SIZE]);
 
 #endif

@@ -23,6 +23,8 @@ struct tt_yaml {
     size_t anchor_count; /* in the current document */
     unsigned line;       /* line of the node being copied */
     bool is_too_complex; /* see has_too_many_definitions */
+    bool is_kubernetes;  /* see tt_yaml_use_kubernetes_dialect */
+    bool keeps_duplicates;
 };
 
 /* Creates a sink that collects errors instead of printing them. */
@@ -96,6 +98,12 @@ struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
     return yaml;
 }
 
+void tt_yaml_use_kubernetes_dialect(struct tt_yaml *yaml, bool keeps_duplicates)
+{
+    yaml->is_kubernetes = true;
+    yaml->keeps_duplicates = keeps_duplicates;
+}
+
 void tt_yaml_free(struct tt_yaml *yaml)
 {
     if (yaml != NULL) {
@@ -154,13 +162,28 @@ static int fail_ambiguous(const struct tt_yaml *yaml, struct tt_str s, struct tt
                    yaml_scalar_is_bool_word(s) ? "write true or false" : "write it in decimal");
 }
 
+/* Returns the value that Kubernetes reads for an ambiguous scalar, or NULL if the arena is full. */
+static yyjson_mut_val *resolve_ambiguous(struct tt_yaml *yaml, struct tt_str s)
+{
+    char json[YAML_SCALAR_NUMBER_SIZE];
+    if (!yaml_scalar_resolve(s, json)) {
+        return yyjson_mut_strncpy(yaml->doc, s.ptr, s.len);
+    }
+    return yaml_scalar_is_bool_word(s) ? yyjson_mut_bool(yaml->doc, json[0] == 't')
+                                       : yyjson_mut_rawcpy(yaml->doc, json);
+}
+
 static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **ret,
                         struct tt_err *err)
 {
     char number[YAML_SCALAR_NUMBER_SIZE];
     switch (yaml_scalar_read(s, number)) {
     case YAML_SCALAR_AMBIGUOUS:
-        return fail_ambiguous(yaml, s, err);
+        if (!yaml->is_kubernetes) {
+            return fail_ambiguous(yaml, s, err);
+        }
+        *ret = resolve_ambiguous(yaml, s);
+        break;
     case YAML_SCALAR_NON_FINITE:
         return reject(yaml, err, "infinity and NaN cannot be represented in JSON");
     case YAML_SCALAR_NULL:
@@ -189,16 +212,56 @@ static struct tt_str scalar_text(struct fy_node *node)
     return tt_str(text != NULL ? text : "", text != NULL ? size : 0);
 }
 
-/* Rejects all tags except !!str, !!map and !!seq, because JSON cannot represent them. */
+static bool has_tag(struct fy_node *node, const char *name)
+{
+    const struct tt_str prefix = TT_STR("tag:yaml.org,2002:");
+    size_t size = 0;
+    const char *tag = fy_node_get_tag(node, &size);
+    struct tt_str text = tt_str(tag, tag != NULL ? size : 0);
+    return tt_str_starts(text, prefix) && tt_str_eq_c(tt_str_skip(text, prefix.len), name);
+}
+
+/* Reports whether the tag makes a scalar a number, a boolean or null even if it is quoted. */
+static bool has_typed_tag(struct fy_node *node)
+{
+    return has_tag(node, "int") || has_tag(node, "float") || has_tag(node, "bool") ||
+           has_tag(node, "null");
+}
+
+/* Decodes a !!binary scalar, which Kubernetes reads as the string of its bytes. */
+static int decode_binary(struct tt_yaml *yaml, struct tt_str *text, struct tt_err *err)
+{
+    char *flat = tt_arena_alloc(yaml->arena, 2 * text->len + 4);
+    size_t len = 0;
+    if (flat == NULL) {
+        return arena_full(yaml, err);
+    }
+    for (size_t i = 0; i < text->len; i++) {
+        flat[len] = text->ptr[i];
+        len += text->ptr[i] != '\n' && text->ptr[i] != '\r';
+    }
+    ptrdiff_t size = tt_base64_decode(tt_str(flat, len), flat + len, len + 4);
+    if (size < 0) {
+        return reject(yaml, err, "!!binary value contains invalid base64 data");
+    }
+    *text = tt_str(flat + len, (size_t)size);
+    return TT_OK;
+}
+
+/* Rejects all tags except !!str, !!map and !!seq, because JSON cannot represent them. Kubernetes
+ * instead reads a scalar with an unknown tag as text. */
 static int check_tag(const struct tt_yaml *yaml, struct fy_node *node, bool *ret_is_text,
                      struct tt_err *err)
 {
     size_t size = 0;
     const char *tag = fy_node_get_tag(node, &size);
     struct tt_str text = tt_str(tag, tag != NULL ? size : 0);
-    *ret_is_text = tt_str_eq_c(text, "tag:yaml.org,2002:str");
-    if (text.len == 0 || *ret_is_text || tt_str_eq_c(text, "tag:yaml.org,2002:map") ||
-        tt_str_eq_c(text, "tag:yaml.org,2002:seq")) {
+    if (yaml->is_kubernetes) {
+        *ret_is_text = text.len > 0 && !has_typed_tag(node);
+        return TT_OK;
+    }
+    *ret_is_text = has_tag(node, "str");
+    if (text.len == 0 || *ret_is_text || has_tag(node, "map") || has_tag(node, "seq")) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EBADREQUEST, "%u: the tag %.*s is not supported: remove it", yaml->line,
@@ -210,15 +273,18 @@ static int copy_scalar(struct tt_yaml *yaml, struct fy_node *node, yyjson_mut_va
 {
     bool is_text = false;
     track_line(yaml, fy_node_get_scalar_token(node));
+    struct tt_str text = scalar_text(node);
     int r = check_tag(yaml, node, &is_text, err);
+    if (r == TT_OK && is_text && has_tag(node, "binary")) {
+        r = decode_binary(yaml, &text, err);
+    }
     if (r != TT_OK) {
         return r;
     }
-    struct tt_str text = scalar_text(node);
     if (memchr(text.ptr, '\0', text.len) != NULL || !tt_utf8_valid(text)) {
         return reject(yaml, err, "text must be UTF-8 without NUL");
     }
-    if (!is_text && fy_node_get_style(node) == FYNS_PLAIN) {
+    if (!is_text && (fy_node_get_style(node) == FYNS_PLAIN || has_typed_tag(node))) {
         return plain_scalar(yaml, text, ret, err);
     }
     *ret = yyjson_mut_strncpy(yaml->doc, text.ptr, text.len);
@@ -229,6 +295,24 @@ static int copy_scalar(struct tt_yaml *yaml, struct fy_node *node, yyjson_mut_va
 
 static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
                      yyjson_mut_val **ret, struct tt_err *err);
+
+/* Converts a key as Kubernetes does: to its value, and that back to a string. */
+static int resolve_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **ret,
+                       struct tt_err *err)
+{
+    int r = copy_scalar(yaml, key, ret, err);
+    if (r != TT_OK || yyjson_mut_is_str(*ret)) {
+        return r;
+    }
+    if (yyjson_mut_is_null(*ret)) {
+        return reject(yaml, err, "a key must not be null");
+    }
+    const char *word = yyjson_mut_is_true(*ret) ? "true" : "false";
+    *ret = yyjson_mut_is_raw(*ret)
+               ? yyjson_mut_strncpy(yaml->doc, yyjson_mut_get_raw(*ret), yyjson_mut_get_len(*ret))
+               : yyjson_mut_str(yaml->doc, word);
+    return *ret != NULL ? TT_OK : arena_full(yaml, err);
+}
 
 static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **ret,
                     struct tt_err *err)
@@ -243,6 +327,9 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
         return reject(yaml, err, "merge keys (<<) are not supported: write the fields out");
     }
     if (is_plain && !yaml_scalar_is_key(text)) {
+        if (yaml->is_kubernetes) {
+            return resolve_key(yaml, key, ret, err);
+        }
         return TT_FAIL(err, TT_EBADREQUEST,
                        "%u: other YAML parsers read the key %.*s differently: quote it", yaml->line,
                        TT_STR_ARG(tt_str_head(text, 60)));
@@ -291,7 +378,7 @@ static int copy_member(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned
     int r = copy_key(yaml, fy_node_pair_key(pair), &key, err);
     unsigned line = yaml->line;
     struct tt_str name = tt_json_mut_str_of(key);
-    if (r == TT_OK && is_duplicate(keys, name)) {
+    if (r == TT_OK && is_duplicate(keys, name) && !yaml->keeps_duplicates) {
         return TT_FAIL(err, TT_EBADREQUEST, "%u: key \"%.*s\" already set in map", line,
                        TT_STR_ARG(tt_str_head(name, 60)));
     }
@@ -302,6 +389,51 @@ static int copy_member(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned
     return r ? r : add_mark(yaml, val, line, err);
 }
 
+static bool is_merge(const struct tt_yaml *yaml, struct fy_node_pair *pair)
+{
+    struct fy_node *key = fy_node_pair_key(pair);
+    return yaml->is_kubernetes && key != NULL && fy_node_is_scalar(key) &&
+           fy_node_get_style(key) == FYNS_PLAIN && tt_str_eq_c(scalar_text(key), "<<");
+}
+
+/* Adds the members of `source` that the mapping lacks. */
+static int merge_members(struct tt_yaml *yaml, yyjson_mut_val *source, struct keys *keys,
+                         struct tt_err *err)
+{
+    if (!yyjson_mut_is_obj(source)) {
+        return reject(yaml, err, "map merge requires map or sequence of maps as the value");
+    }
+    for (size_t left = yyjson_mut_obj_size(source); left > 0; left--) {
+        yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(source);
+        yyjson_mut_val *key = yyjson_mut_obj_iter_next(&it);
+        yyjson_mut_val *val = yyjson_mut_obj_iter_remove(&it);
+        if (!is_duplicate(keys, tt_json_mut_str_of(key))) {
+            (void)yyjson_mut_obj_add(keys->obj, key, val); /* does not allocate */
+        }
+    }
+    return TT_OK;
+}
+
+/* Applies a merge key (<<), whose value is a mapping or a sequence of them. The first wins. */
+static int copy_merged(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned depth,
+                       struct keys *keys, struct tt_err *err)
+{
+    yyjson_mut_val *val = NULL, *item;
+    size_t i, n;
+    int r = copy_node(yaml, fy_node_pair_value(pair), depth + 1, &val, err);
+    if (r != TT_OK || !yyjson_mut_is_arr(val)) {
+        return r != TT_OK ? r : merge_members(yaml, val, keys, err);
+    }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        r = merge_members(yaml, item, keys, err);
+        if (r != TT_OK) {
+            break;
+        }
+    }
+    return r;
+}
+
 static int copy_mapping(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
                         yyjson_mut_val **ret, struct tt_err *err)
 {
@@ -310,7 +442,12 @@ static int copy_mapping(struct tt_yaml *yaml, struct fy_node *node, unsigned dep
     struct fy_node_pair *pair;
     int r = keys.obj != NULL ? TT_OK : arena_full(yaml, err);
     while (r == TT_OK && (pair = fy_node_mapping_iterate(node, &cursor)) != NULL) {
-        r = copy_member(yaml, pair, depth, &keys, err);
+        r = is_merge(yaml, pair) ? TT_OK : copy_member(yaml, pair, depth, &keys, err);
+    }
+    cursor = NULL; /* the mapping's own members win over merged ones */
+    while (r == TT_OK && yaml->is_kubernetes &&
+           (pair = fy_node_mapping_iterate(node, &cursor)) != NULL) {
+        r = is_merge(yaml, pair) ? copy_merged(yaml, pair, depth, &keys, err) : TT_OK;
     }
     tt_map_free(keys.seen);
     *ret = keys.obj;

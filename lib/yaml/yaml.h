@@ -28,6 +28,10 @@ struct tt_yaml_document {
 struct tt_yaml;
 /* Creates a reader for the YAML documents in `text`, which is borrowed until tt_yaml_free. */
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text);
+/* Makes the reader resolve the constructs on which parsers disagree as kube-apiserver does, instead
+ * of rejecting them: the booleans and numbers of YAML 1.1, merge keys and the standard tags. With
+ * `keeps_duplicates`, a duplicate key becomes a duplicate member for the caller to handle. */
+void tt_yaml_use_kubernetes_dialect(struct tt_yaml *yaml, bool keeps_duplicates);
 void tt_yaml_free(struct tt_yaml *yaml);
 TT_DEFINE_AUTO(tt_yaml)
 /* Converts the next document into *ret. At the end of the stream, returns TT_OK with a NULL

@@ -386,13 +386,8 @@ bool tt_price_pod(const struct tt_prices *prices, yyjson_val *spec, uint64_t at_
 {
     struct tt_quantity cpu, memory;
     int64_t millicores, memory_bytes;
-    /* In a template, a limit has not yet become the default of its request. */
-    if (!tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu)) {
-        tt_pod_amount(spec, "limits", TT_STR("cpu"), &cpu);
-    }
-    if (!tt_pod_amount(spec, "requests", TT_STR("memory"), &memory)) {
-        tt_pod_amount(spec, "limits", TT_STR("memory"), &memory);
-    }
+    (void)tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu); /* 0 if absent */
+    (void)tt_pod_amount(spec, "requests", TT_STR("memory"), &memory);
     *ret_rate = 0;
     return tt_quantity_milli(&cpu, &millicores) && tt_quantity_value(&memory, &memory_bytes) &&
            tt_price_resources(prices, millicores, memory_bytes, at_ms, ret_rate);

@@ -26,9 +26,14 @@ int kinds_decode(struct decode *ctx, const struct tt_type *type, yyjson_mut_val 
  * writes leave it unchanged. */
 bool kinds_is_spec(struct tt_str member);
 
+/* Reports whether `type` is one of Kubernetes' Go types, whose values are stored without the empty
+ * members that Go omits. */
+bool kinds_has_normal_form(const struct tt_type *type);
+
 /* Sets the unset fields of `root` to their schema defaults and runs each type's defaulting
  * functions, top-down. "" and 0 count as unset unless the field is a pointer field. With is_status,
- * does not descend into spec members (kinds_is_spec). Returns false if the arena is full. */
+ * does not descend into spec members (kinds_is_spec). If `type` has a normal form, also removes
+ * empty members. Returns false if the arena is full. */
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status) TT_MUST_USE;
 

@@ -1,10 +1,61 @@
-/* Defaulting. Each object gets its field defaults, then its type's defaulting functions, and then
- * its members are visited. Types with no defaults at any depth are skipped, so most objects cost
- * nothing here. */
+/* Defaulting and the normal form (ADR 0440). An object of a Kubernetes type first loses the empty
+ * members that Go omits. Each object then gets its field defaults and its type's defaulting
+ * functions, and then its members are visited. In other kinds, types with no defaults at any depth
+ * are skipped. */
 #include "model/object/decode.h"
 #include "model/schema/validation.h"
 
-static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val);
+struct fill {
+    struct rule_default rule;
+    bool normalizes; /* the root is of a Kubernetes type */
+};
+
+static bool fill_value(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val);
+
+bool kinds_has_normal_form(const struct tt_type *type)
+{
+    /* Matches the packages api, apimachinery and apiextensions-apiserver. */
+    return tt_str_starts(type->name, TT_STR("io.k8s.api")) ||
+           tt_str_starts(type->name, TT_STR("io.k8s.kube-aggregator."));
+}
+
+/* Reports whether a value is "", 0, false, [] or {}. It runs for each member of each write. */
+static bool is_empty(yyjson_mut_val *val)
+{
+    switch (unsafe_yyjson_get_type(val)) {
+    case YYJSON_TYPE_BOOL:
+        return unsafe_yyjson_is_false(val);
+    case YYJSON_TYPE_NUM:
+        return val->uni.u64 == 0;
+    case YYJSON_TYPE_RAW:
+        return unsafe_yyjson_get_len(val) == 1 && val->uni.str[0] == '0';
+    default:
+        return unsafe_yyjson_get_len(val) == 0;
+    }
+}
+
+/* Reports whether an empty value of the field means the same as its absence. A required field is
+ * left to validation, and a field with a default is always present. */
+static bool omits_empty(const struct tt_field *field)
+{
+    enum tt_type_kind kind = field->type->kind;
+    bool has_zero = kind == TT_TYPE_STRING || kind == TT_TYPE_BOOL || kind == TT_TYPE_INT32 ||
+                    kind == TT_TYPE_INT64 || kind == TT_TYPE_LIST || kind == TT_TYPE_MAP ||
+                    kind == TT_TYPE_BYTES;
+    return has_zero && !field->pointer && !field->required && field->default_value == NULL;
+}
+
+static void remove_empty(const struct tt_type *type, yyjson_mut_val *val)
+{
+    yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(val);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
+        const struct tt_field *field =
+            is_empty(key->next) ? tt_type_field(type, tt_json_mut_str_of(key)) : NULL;
+        if (field != NULL && omits_empty(field) && kinds_has_normal_form(type)) {
+            (void)yyjson_mut_obj_iter_remove(&it); /* the removed value is not needed */
+        }
+    }
+}
 
 /* Copies a default value into the object's document. */
 static yyjson_mut_val *default_copy(yyjson_mut_doc *doc, yyjson_val *val)
@@ -23,7 +74,8 @@ static bool is_unset(const struct tt_field *field, yyjson_mut_val *val)
            (tt_json_mut_to_i64(val, &number) && number == 0);
 }
 
-static bool fill_object(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val)
+/* Applies the type's own field defaults and defaulting functions. */
+static bool fill_fields(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val)
 {
     for (uint32_t i = 0; i < type->field_count; i++) {
         const struct tt_field *field = &type->fields[i];
@@ -38,6 +90,18 @@ static bool fill_object(struct rule_default *ctx, const struct tt_type *type, yy
             return false;
         }
     }
+    return true;
+}
+
+static bool fill_object(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val)
+{
+    struct rule_default *ctx = &fill->rule;
+    if (fill->normalizes) {
+        remove_empty(type, val);
+    }
+    if (type->has_defaults && !fill_fields(ctx, type, val)) {
+        return false;
+    }
     size_t i, n;
     yyjson_mut_val *key, *item;
     yyjson_mut_obj_foreach(val, i, n, key, item)
@@ -46,7 +110,7 @@ static bool fill_object(struct rule_default *ctx, const struct tt_type *type, yy
         bool is_stored = ctx->is_status && val == ctx->root && kinds_is_spec(name);
         const struct tt_field *field =
             unsafe_yyjson_is_ctn(item) && !is_stored ? tt_type_field(type, name) : NULL;
-        if (field != NULL && !fill_value(ctx, field->type, item)) {
+        if (field != NULL && !fill_value(fill, field->type, item)) {
             return false;
         }
     }
@@ -58,17 +122,18 @@ static bool is_container(const struct tt_type *type)
     return type->kind == TT_TYPE_OBJECT || type->kind == TT_TYPE_LIST || type->kind == TT_TYPE_MAP;
 }
 
-static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val)
+static bool fill_value(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
     if (type->kind == TT_TYPE_OBJECT) {
-        return !type->has_defaults || !yyjson_mut_is_obj(val) || fill_object(ctx, type, val);
+        return !(type->has_defaults || fill->normalizes) || !yyjson_mut_is_obj(val) ||
+               fill_object(fill, type, val);
     }
     if (type->kind == TT_TYPE_LIST && is_container(type->item)) {
         yyjson_mut_arr_foreach(val, i, n, item)
         {
-            if (!fill_value(ctx, type->item, item)) {
+            if (!fill_value(fill, type->item, item)) {
                 return false;
             }
         }
@@ -76,7 +141,7 @@ static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyj
     if (type->kind == TT_TYPE_MAP && is_container(type->item)) {
         yyjson_mut_obj_foreach(val, i, n, key, item)
         {
-            if (!fill_value(ctx, type->item, item)) {
+            if (!fill_value(fill, type->item, item)) {
                 return false;
             }
         }
@@ -93,6 +158,7 @@ bool kinds_is_spec(struct tt_str member)
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status)
 {
-    struct rule_default ctx = {.doc = doc, .root = root, .is_status = is_status};
-    return fill_value(&ctx, type, root);
+    struct fill fill = {.rule = {.doc = doc, .root = root, .is_status = is_status},
+                        .normalizes = kinds_has_normal_form(type)};
+    return fill_value(&fill, type, root);
 }

@@ -419,6 +419,15 @@ static bool is_next_generation(const struct tt_object *object, const struct tt_o
                    is_not_tags));
 }
 
+/* Converts the stored object to the normal form in place, so that comparisons with its update find
+ * only real changes. An earlier version, a controller or an admission plugin may have stored
+ * another form. */
+static bool normalize_stored(const struct tt_object *old, bool is_status)
+{
+    return !kinds_has_normal_form(old->kind->type) ||
+           kinds_fill_defaults(old->doc, old->kind->type, old->root, is_status);
+}
+
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     tt_renames_convert_as(object->kind, object->root); /* a controller's edit is not decoded */
@@ -431,7 +440,8 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
         ok = status == NULL || tt_json_put(object->doc, object->root, TT_STR("status"),
                                            tt_json_copy(object->doc, status));
     }
-    if (!ok || !kinds_fill_defaults(object->doc, object->kind->type, object->root, false)) {
+    if (!ok || !kinds_fill_defaults(object->doc, object->kind->type, object->root, false) ||
+        !normalize_stored(old, false)) {
         return no_memory(err);
     }
     if (object->kind->has_generation && is_next_generation(object, old)) {
@@ -473,8 +483,10 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
     object->root = root;
     /* The CRD may have gained defaults that its whole-object validation rules rely on. */
     bool keeps_spec = object->kind->schema == NULL;
-    return kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec) ? TT_OK
-                                                                                  : no_memory(err);
+    if (!kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec)) {
+        return no_memory(err);
+    }
+    return normalize_stored(old, true) ? TT_OK : no_memory(err);
 }
 
 int tt_object_without_spec(const struct tt_object *stored, uint64_t revision,

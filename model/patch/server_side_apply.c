@@ -8,14 +8,17 @@
 
 #include "base/clock.h"
 #include "lib/json/members.h"
+#include "model/object/decode.h"
 #include "model/patch/field_set.h"
+#include "model/patch/three_way.h"
 
-enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 64 };
+enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 96 };
 enum { SET_MEMBERS_MAX = 8200 }; /* more than a computed set can have */
-_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX,
+_Static_assert(2 * (TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX) + 8 <= ENTRIES_MAX,
                "all entries must fit");
 
 #define FIRST_MANAGER  "before-first-apply"
+#define CLIENT_MANAGER "kubectl-client-side-apply"
 #define OTHER_MANAGERS "ancient-changes"
 
 /* Identity and server-owned fields have no manager. */
@@ -37,6 +40,7 @@ struct owners {
     const struct tt_kind *kind;
     const struct tt_manager *manager; /* the writer */
     yyjson_mut_val *managed;          /* the entries; modified in place */
+    struct tt_str subresource;        /* of the entry being recorded */
 };
 
 static int too_large(struct tt_err *err)
@@ -73,7 +77,8 @@ static struct owners owners_of(const struct tt_object *object, yyjson_mut_val *m
 {
     struct owners o = {.ctx = {.doc = object->doc, .arena = object->arena},
                        .kind = object->kind,
-                       .manager = manager};
+                       .manager = manager,
+                       .subresource = manager->subresource};
     o.managed = managed != NULL ? tt_json_copy(object->doc, managed) : yyjson_mut_arr(object->doc);
     o.ctx.is_full = o.managed == NULL;
     TT_ASSERT(manager->name.len > 0);
@@ -85,8 +90,29 @@ static struct kinds_place root_of(const struct owners *o)
     return (struct kinds_place){o->kind->type, NULL};
 }
 
+static bool is_status(struct tt_str subresource)
+{
+    return tt_str_eq_c(subresource, "status") || tt_str_eq_c(subresource, "approval");
+}
+
+/* Removes all members of `obj` but those in `names`, which ends with NULL. */
+static void retain(yyjson_mut_val *obj, const char *const *names)
+{
+    yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(obj);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
+        const char *const *name = names;
+        while (*name != NULL && !tt_str_eq_c(tt_json_mut_str_of(key), *name)) {
+            name++;
+        }
+        if (*name == NULL) {
+            (void)yyjson_mut_obj_iter_remove(&it); /* the removed value is not needed */
+        }
+    }
+}
+#define RETAIN(obj, ...) retain(obj, (const char *const[]){__VA_ARGS__, NULL})
+
 /* Removes the fields that cannot be owned from set. Returns NULL if none remain. */
-static yyjson_mut_val *ownable(const struct tt_kind *kind, yyjson_mut_val *set)
+static yyjson_mut_val *ownable(const struct owners *o, yyjson_mut_val *set)
 {
     yyjson_mut_val *metadata = tt_json_member(set, TT_STR("f:metadata"));
     for (size_t i = 0; i < sizeof unowned / sizeof unowned[0]; i++) {
@@ -97,7 +123,9 @@ static yyjson_mut_val *ownable(const struct tt_kind *kind, yyjson_mut_val *set)
     }
     (void)tt_json_remove(set, TT_STR("f:kind"));
     (void)tt_json_remove(set, TT_STR("f:apiVersion"));
-    if (kind->has_status) {
+    if (is_status(o->subresource)) {
+        RETAIN(set, "f:status");
+    } else if (o->kind->has_status) {
         (void)tt_json_remove(set, TT_STR("f:status"));
     }
     return yyjson_mut_obj_size(set) > 0 ? set : NULL;
@@ -109,7 +137,7 @@ static yyjson_mut_val *differences(struct owners *o, yyjson_mut_val *was, yyjson
                                    unsigned kinds)
 {
     yyjson_mut_val *const was_now[2] = {was, now};
-    return ownable(o->kind, kinds_fields_differ(&o->ctx, root_of(o), was_now, kinds));
+    return ownable(o, kinds_fields_differ(&o->ctx, root_of(o), was_now, kinds));
 }
 
 /* ---- entries ---- */
@@ -128,20 +156,23 @@ static yyjson_mut_val *find_entry(const struct owners *o, struct tt_str manager,
     {
         if (tt_str_eq(tt_json_mut_get_str(entry, "manager"), manager) &&
             tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), operation) &&
-            tt_json_mut_get_str(entry, "subresource").len == 0) {
+            tt_str_eq(tt_json_mut_get_str(entry, "subresource"), o->subresource)) {
             return entry;
         }
     }
     return NULL;
 }
 
+/* Counts the entries that share a limit with a new one. Subresources have their own, so that a user
+ * who may write only the status cannot exhaust that of the object. */
 static size_t count_of(const struct owners *o, const char *operation)
 {
     size_t i, n, count = 0;
     yyjson_mut_val *entry;
     yyjson_mut_arr_foreach(o->managed, i, n, entry)
     {
-        count += tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), operation);
+        count += tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), operation) &&
+                 (tt_json_mut_get_str(entry, "subresource").len > 0) == (o->subresource.len > 0);
     }
     return count;
 }
@@ -165,7 +196,9 @@ static void record(struct owners *o, struct tt_str manager, const char *operatio
               tt_json_put_str(doc, entry, TT_STR("apiVersion"), o->kind->api_version) &&
               tt_json_put_str(doc, entry, TT_STR("time"), tt_str(now, len)) &&
               tt_json_put_str(doc, entry, TT_STR("fieldsType"), TT_STR("FieldsV1")) &&
-              tt_json_put(doc, entry, TT_STR("fieldsV1"), fields);
+              tt_json_put(doc, entry, TT_STR("fieldsV1"), fields) &&
+              (o->subresource.len == 0 ||
+               tt_json_put_str(doc, entry, TT_STR("subresource"), o->subresource));
     o->ctx.is_full = !ok;
 }
 
@@ -249,9 +282,11 @@ static void add_conflicts(struct tt_issues *conflicts, yyjson_mut_val *entry,
         }
         bool applies = tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), "Apply");
         struct tt_str version = applies ? TT_STR("") : tt_json_mut_get_str(entry, "apiVersion");
-        tt_issues_add(conflicts, TT_ISSUE_MANAGER, field, "conflict with \"%.*s\"%s%.*s",
-                      TT_STR_ARG(tt_json_mut_get_str(entry, "manager")), applies ? "" : " using ",
-                      TT_STR_ARG(version));
+        struct tt_str through = tt_json_mut_get_str(entry, "subresource");
+        tt_issues_add(conflicts, TT_ISSUE_MANAGER, field, "conflict with \"%.*s\"%s%.*s%s%s%.*s",
+                      TT_STR_ARG(tt_json_mut_get_str(entry, "manager")),
+                      through.len > 0 ? " with subresource \"" : "", TT_STR_ARG(through),
+                      through.len > 0 ? "\"" : "", applies ? "" : " using ", TT_STR_ARG(version));
     }
     tt_json_members_fini(&owned);
 }
@@ -315,6 +350,36 @@ static int resolve_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson
 
 /* ---- applying ---- */
 
+/* Removes the fields that the subresource cannot write from a configuration, so that a manager can
+ * neither own them nor take them from others. */
+static void restrict_config(struct tt_str subresource, struct tt_object *config)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    yyjson_mut_val *spec = yyjson_mut_obj_get(config->root, "spec"), *container;
+    if (!is_status(subresource) && config->kind->has_status) {
+        (void)tt_json_remove(config->root, TT_STR("status")); /* may be absent */
+    }
+    if (subresource.len == 0) {
+        return;
+    }
+    RETAIN(config->root, "kind", "apiVersion", "metadata",
+           is_status(subresource) ? "status" : "spec");
+    RETAIN(yyjson_mut_obj_get(config->root, "metadata"), "name", "namespace", "uid",
+           "resourceVersion");
+    if (tt_str_eq_c(subresource, "ephemeralcontainers")) {
+        RETAIN(spec, "ephemeralContainers");
+    } else if (tt_str_eq_c(subresource, "resize")) {
+        RETAIN(spec, lists[0], lists[1]);
+        for (size_t k = 0; k < 2; k++) {
+            size_t i, n;
+            yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[k]), i, n, container)
+            {
+                RETAIN(container, "name", "resources", "resizePolicy");
+            }
+        }
+    }
+}
+
 /* Computes the ownable fields of an applied configuration. */
 static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_val **ret_fields,
                        struct tt_err *err)
@@ -322,10 +387,8 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
     if (yyjson_mut_arr_size(tt_managed_get(config)) > 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "metadata.managedFields must be nil");
     }
-    if (config->kind->has_status) {
-        (void)tt_json_remove(config->root, TT_STR("status")); /* may be absent */
-    }
-    *ret_fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), config->root));
+    restrict_config(o->subresource, config);
+    *ret_fields = ownable(o, kinds_fields_of(&o->ctx, root_of(o), config->root));
     if (o->ctx.error != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "failed to create typed patch object: %s",
                        o->ctx.error);
@@ -333,14 +396,102 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
     return o->ctx.is_full ? too_large(err) : TT_OK;
 }
 
-/* Assigns all existing fields to FIRST_MANAGER on the first apply, because ownership was not
- * tracked before. */
+static yyjson_mut_val *last_applied_text(yyjson_mut_val *root)
+{
+    return tt_json_member(tt_json_mut_get(root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED));
+}
+
+/* Returns the fields of the stored object that the last client-side apply set, directly or through
+ * defaults, and that nobody has changed since. Returns NULL if there are none. */
+static yyjson_mut_val *client_side_fields(struct owners *o, yyjson_mut_val *root)
+{
+    yyjson_mut_doc *doc = o->ctx.doc;
+    yyjson_mut_val *last = NULL;
+    struct decode decode = {.doc = doc, .arena = o->ctx.arena};
+    tt_applied_get(o->ctx.arena, root, &last);
+    last = yyjson_mut_is_obj(last) ? tt_json_copy(doc, last) : NULL;
+    if (last == NULL || kinds_decode(&decode, o->kind->type, last) != TT_OK ||
+        !kinds_fill_defaults(doc, o->kind->type, last, false)) {
+        return NULL;
+    }
+    yyjson_mut_val *annotations = tt_json_mut_get(last, "metadata.annotations");
+    if (annotations == NULL) {
+        annotations = yyjson_mut_obj(doc);
+        o->ctx.is_full |= !tt_json_set(doc, last, "metadata.annotations", annotations);
+    }
+    o->ctx.is_full |= !tt_json_put(doc, annotations, TT_STR(TT_LAST_APPLIED),
+                                   tt_json_copy(doc, last_applied_text(root)));
+    yyjson_mut_val *fields = kinds_fields_of(&o->ctx, root_of(o), root);
+    kinds_fields_subtract(fields, differences(o, last, root, KINDS_CHANGED | KINDS_ADDED));
+    return ownable(o, fields);
+}
+
+/* Assigns the existing fields on the first apply, because ownership was not tracked before. Those
+ * of a client-side apply get the manager that kubectl migrates, and the others FIRST_MANAGER. */
 static void record_first(struct owners *o, yyjson_mut_val *root)
 {
-    yyjson_mut_val *fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), root));
-    if (yyjson_mut_arr_size(o->managed) == 0 && fields != NULL) {
+    if (yyjson_mut_arr_size(o->managed) > 0) {
+        return;
+    }
+    o->subresource = TT_STR("");
+    yyjson_mut_val *fields = ownable(o, kinds_fields_of(&o->ctx, root_of(o), root));
+    yyjson_mut_val *client_side = client_side_fields(o, root);
+    kinds_fields_subtract(fields, client_side);
+    if (client_side != NULL) {
+        record(o, TT_STR(CLIENT_MANAGER), "Update", client_side);
+    }
+    if (yyjson_mut_obj_size(fields) > 0) {
         record(o, TT_STR(FIRST_MANAGER), "Update", fields);
     }
+    o->subresource = o->manager->subresource;
+}
+
+/* Releases the applied `fields` from the managers that stand for the applier's own earlier writes.
+ * The label managed-by identifies a tool such as Helm that wrote the object before it was tracked. */
+static void release_own_updates(struct owners *o, yyjson_mut_val *root, yyjson_mut_val *fields)
+{
+    yyjson_mut_val *labels = tt_json_mut_get(root, "metadata.labels");
+    struct tt_str tool =
+        tt_json_mut_str_of(tt_json_member(labels, TT_STR("app.kubernetes.io/managed-by")));
+    if (tt_str_eq_nocase(tool, o->manager->name)) {
+        kinds_fields_subtract(fields_in(find_entry(o, TT_STR(FIRST_MANAGER), "Update")), fields);
+    }
+}
+
+/* Lets kubectl move from client-side to server-side apply, as in Kubernetes: it takes over the
+ * `changed` fields that its last client-side apply set, unless they were changed since. */
+static void release_client_side(struct owners *o, yyjson_mut_val *old, yyjson_mut_val *changed,
+                                const yyjson_mut_val *own)
+{
+    yyjson_mut_val *taken = changed != NULL ? tt_json_copy(o->ctx.doc, changed) : NULL;
+    yyjson_mut_val *foreign = taken != NULL ? tt_json_copy(o->ctx.doc, changed) : NULL;
+    if (foreign != NULL) {
+        kinds_fields_subtract(foreign, client_side_fields(o, old));
+        kinds_fields_subtract(taken, foreign);
+        release(o, taken, own);
+    }
+}
+
+/* Replaces the annotation of client-side apply with `config`, so that kubectl can return to it. */
+static int renew_last_applied(struct tt_object *object, const struct tt_object *config,
+                              struct tt_err *err)
+{
+    yyjson_mut_val *copy = tt_json_copy(object->doc, config->root);
+    int r = copy != NULL ? tt_applied_set(object->doc, copy, err) : too_large(err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return tt_json_put(object->doc, tt_json_mut_get(object->root, "metadata.annotations"),
+                       TT_STR(TT_LAST_APPLIED), tt_json_copy(object->doc, last_applied_text(copy)))
+               ? TT_OK
+               : too_large(err);
+}
+
+/* Reports whether kubectl applies an object that it has applied on the client before. */
+static bool follows_client_side(const struct tt_manager *manager, yyjson_mut_val *stored)
+{
+    return tt_str_eq_c(manager->name, "kubectl") && manager->subresource.len == 0 &&
+           yyjson_mut_get_len(last_applied_text(stored)) > 0;
 }
 
 static void prune(struct owners *o, yyjson_mut_val *root, const yyjson_mut_val *own,
@@ -384,8 +535,12 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
         return too_large(err);
     }
     kinds_fields_merge(&o.ctx, root_of(&o), object->root, config->root);
-    r = resolve_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
-                          err);
+    yyjson_mut_val *changed = differences(&o, old, object->root, KINDS_CHANGED);
+    release_own_updates(&o, old, fields);
+    if (follows_client_side(manager, old)) {
+        release_client_side(&o, old, changed, own);
+    }
+    r = resolve_conflicts(&o, own, changed, ret_conflicts, err);
     if (r < 0) {
         return r;
     }
@@ -393,7 +548,9 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
     yyjson_mut_val *removed = differences(&o, object->root, old, KINDS_ADDED);
     release(&o, removed, own);
     record(&o, manager->name, "Apply", fields != NULL ? fields : yyjson_mut_obj(object->doc));
-    return finish(&o, object, err);
+    r = follows_client_side(manager, object->root) ? renew_last_applied(object, config, err)
+                                                   : TT_OK;
+    return r != TT_OK ? r : finish(&o, object, err);
 }
 
 int tt_managed_create(struct tt_object *config, const struct tt_manager *manager,
@@ -472,14 +629,28 @@ static void record_update(struct owners *o, yyjson_mut_val *written)
     record(o, name, "Update", all);
 }
 
+static bool tracks_status(yyjson_mut_val *managed)
+{
+    size_t i, n;
+    yyjson_mut_val *entry;
+    yyjson_mut_arr_foreach(managed, i, n, entry)
+    {
+        if (tt_json_member(fields_in(entry), TT_STR("f:status")) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int tt_managed_update(struct tt_object *object, const struct tt_object *old,
                       yyjson_mut_val *claimed, const struct tt_manager *manager, struct tt_err *err)
 {
     yyjson_mut_val *managed = tt_managed_get(old);
-    if (managed == NULL) {
+    if (managed == NULL || (is_status(manager->subresource) && !tracks_status(managed))) {
         return TT_OK;
     }
-    if (yyjson_mut_is_arr(claimed) && !tt_json_equal(claimed, managed)) {
+    if (manager->subresource.len == 0 && yyjson_mut_is_arr(claimed) &&
+        !tt_json_equal(claimed, managed)) {
         if (is_reset(claimed)) {
             return tt_managed_set(object, NULL, err);
         }

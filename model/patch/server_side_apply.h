@@ -4,8 +4,8 @@
  *   stored object ─────────┼─▶ tt_managed_apply ─▶ merged object and owners, or conflicts
  *   manager, force ────────┘
  * Ownership is tracked only after an object's first apply. From then on, every client write updates
- * it (tt_managed_update); other objects cost nothing. Status and fields written by the control
- * plane have no owner (ADR 0170).
+ * it (tt_managed_update); other objects cost nothing. Status is tracked only after its own first
+ * apply. Fields written by the control plane have no owner (ADR 0170, ADR 0441).
  * Source: Kubernetes' documentation of server-side apply. field_set.h describes the notation.
  *
  * Ownership: everything lives in the objects' arena.
@@ -24,9 +24,10 @@ enum {
 };
 
 struct tt_manager {
-    struct tt_str name; /* the client's fieldManager; not empty */
-    uint64_t now_ms;    /* wall clock, for the entry's time */
-    bool force;         /* apply takes ownership instead of conflicting */
+    struct tt_str name;        /* the client's fieldManager; not empty */
+    uint64_t now_ms;           /* wall clock, for the entry's time */
+    bool force;                /* apply takes ownership instead of conflicting */
+    struct tt_str subresource; /* through which it writes, or "" */
 };
 
 /* Returns metadata.managedFields, borrowed, or NULL if there is none. */
@@ -40,7 +41,7 @@ bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b);
 
 /* Performs a server-side apply: merges the decoded `config` into `object`, a copy of the stored
  * object, removes the fields that only this manager owned and config now omits, and updates
- * managedFields. Removes status from config if it is a subresource. Returns TT_ECONFLICT and fills
+ * managedFields. Removes from config the fields that manager->subresource cannot write. Returns TT_ECONFLICT and fills
  * ret_conflicts if other managers own changed fields and manager->force is not set; `object` is
  * then already modified. Returns TT_EINVALID beyond TT_MANAGED_APPLIERS_MAX managers. Returns
  * TT_EBADREQUEST if config has managedFields, or a list key is missing or duplicated. */

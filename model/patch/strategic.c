@@ -68,17 +68,17 @@ static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyj
     return NULL;
 }
 
-/* Removes element from list and adjusts *old_count, the number of leading elements that predate the
- * patch. */
-static void remove_element(yyjson_mut_val *list, yyjson_mut_val *element, size_t *old_count)
+/* Removes all elements with the merge key of `like`, which need not be unique, as with the ports of
+ * two protocols. Adjusts *old_count, the number of elements that predate the patch. */
+static void remove_elements(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like,
+                            size_t *old_count)
 {
+    yyjson_mut_val *expected = tt_json_member(like, key);
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(list);
-    size_t i = 0;
-    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL; i++) {
-        if (item == element) {
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL;) {
+        if (is_same_key(tt_json_member(item, key), expected)) {
             tt_json_remove_item(&it);
-            *old_count -= i < *old_count ? 1 : 0;
-            return;
+            --*old_count;
         }
     }
 }
@@ -99,7 +99,7 @@ static int merge_scalars(struct merge *m, yyjson_mut_val *target, yyjson_mut_val
 
 /* Merges one element of a patch list into the target list. */
 static int merge_element(struct merge *m, const struct tt_field *field, yyjson_mut_val *target,
-                         yyjson_mut_val *item, size_t *old_count)
+                         yyjson_mut_val *item)
 {
     struct tt_str op = directive(item), key = field->merge_key;
     if (!yyjson_mut_is_obj(item) || tt_json_member(item, key) == NULL) {
@@ -107,13 +107,10 @@ static int merge_element(struct merge *m, const struct tt_field *field, yyjson_m
                        "an element of %.*s does not contain the declared merge key: %.*s",
                        TT_STR_ARG(field->name), TT_STR_ARG(key));
     }
-    yyjson_mut_val *found = find_element(target, key, item);
     if (tt_str_eq(op, TT_STR("delete"))) {
-        if (found != NULL) {
-            remove_element(target, found, old_count);
-        }
-        return TT_OK;
+        return TT_OK; /* already applied by merge_list */
     }
+    yyjson_mut_val *found = find_element(target, key, item);
     if (found == NULL) {
         found = yyjson_mut_obj(m->doc);
         if (!yyjson_mut_arr_append(target, found)) {
@@ -158,12 +155,18 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
         (void)yyjson_mut_arr_clear(target); /* cannot fail on an array */
         *old_count = 0;
     }
+    yyjson_mut_arr_foreach(patch, i, n, item) /* deletions come first, as in Kubernetes */
+    {
+        if (tt_str_eq(directive(item), TT_STR("delete"))) {
+            remove_elements(target, field->merge_key, item, old_count);
+        }
+    }
     yyjson_mut_arr_foreach(patch, i, n, item)
     {
         if (replace && tt_str_eq(directive(item), TT_STR("replace"))) {
             continue;
         }
-        r = merge_element(m, field, target, item, old_count);
+        r = merge_element(m, field, target, item);
         if (r < 0) {
             return r;
         }

@@ -64,19 +64,39 @@ static bool contains(yyjson_mut_val *arr, yyjson_mut_val *val)
     return false;
 }
 
-/* Returns the list item that has the same value for key as like, or NULL. */
-static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key)
+static bool has_same_key(yyjson_mut_val *item, yyjson_mut_val *expected, struct tt_str key)
+{
+    yyjson_mut_val *actual = expected != NULL ? tt_json_member(item, key) : NULL;
+    return actual != NULL && tt_json_equal(actual, expected);
+}
+
+/* Returns the list item that has the same value for key as like, after skipping `skip` such items,
+ * or NULL. */
+static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key,
+                                 size_t skip)
 {
     yyjson_mut_val *expected = tt_json_member(like, key);
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
     yyjson_mut_val *item;
-    while (expected != NULL && (item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        yyjson_mut_val *actual = tt_json_member(item, key);
-        if (actual != NULL && tt_json_equal(actual, expected)) {
+    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
+        if (has_same_key(item, expected, key) && skip-- == 0) {
             return item;
         }
     }
     return NULL;
+}
+
+/* Counts the items before `like` in its list that have its key. A key can repeat, as with the ports
+ * of two protocols, and such items are matched in order. */
+static size_t count_earlier(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key)
+{
+    yyjson_mut_val *expected = tt_json_member(like, key);
+    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
+    size_t count = 0;
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&iter)) != like;) {
+        count += has_same_key(item, expected, key);
+    }
+    return count;
 }
 
 static void append(struct merge *m, yyjson_mut_val *arr, yyjson_mut_val *val)
@@ -138,17 +158,18 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(next);
     yyjson_mut_val *item;
     while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        yyjson_mut_val *current = same_item(live, item, key);
+        size_t skip = count_earlier(next, item, key);
+        yyjson_mut_val *current = same_item(live, item, key, skip);
         yyjson_mut_val *merged = copy(m, current != NULL ? current : item);
         if (current != NULL && merged != NULL) {
-            yyjson_mut_val *const both[2] = {same_item(last, item, key), item};
+            yyjson_mut_val *const both[2] = {same_item(last, item, key, skip), item};
             merge_member(m, field, type, merged, both);
         }
         append(m, result, merged);
     }
     iter = yyjson_mut_arr_iter_with(live);
     while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (same_item(next, item, key) == NULL && same_item(last, item, key) == NULL) {
+        if (same_item(next, item, key, 0) == NULL && same_item(last, item, key, 0) == NULL) {
             append(m, result, copy(m, item));
         }
     }

@@ -236,32 +236,75 @@ static int check_scale(struct api_request *rq, const struct api_write *op,
         TT_STR_ARG(rq->path.name), (long long)*ret_replicas);
 }
 
+/* Computes the managedFields of `object`, a copy of the stored one, for the server-side apply of a
+ * Scale, by applying the Scale's count to the object's own field. */
+static int apply_replicas(struct api_request *rq, const struct api_write *op,
+                          struct tt_object *object, const struct tt_manager *manager,
+                          struct tt_err *err)
+{
+    struct tt_object config = *object, applied = *object;
+    struct tt_issues *conflicts = api_request_causes(rq);
+    yyjson_mut_doc *scale = NULL;
+    int r = tt_json_parse(object->arena, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &scale, err);
+    if (r) {
+        return r;
+    }
+    yyjson_mut_val *replicas = tt_json_mut_get(yyjson_mut_doc_get_root(scale), "spec.replicas");
+    config.root = yyjson_mut_obj(object->doc);
+    applied.root = tt_json_copy(object->doc, object->root);
+    if (!conflicts || !config.root || !applied.root ||
+        (tt_json_is_number(replicas) &&
+         !tt_json_set(object->doc, config.root,
+                      field_path(rq, rq->kind->scale.spec, "spec.replicas"),
+                      tt_json_copy(object->doc, replicas)))) {
+        return api_no_memory(err);
+    }
+    r = tt_managed_apply(&applied, &config, manager, conflicts, err);
+    return r ? r : tt_managed_set(object, tt_json_copy(object->doc, tt_managed_get(&applied)), err);
+}
+
+/* Sets the count of `object`, a copy of the stored one, and records its field manager. */
+static int change_replicas(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                           const struct tt_object *old, int64_t replicas, struct tt_err *err)
+{
+    struct tt_manager manager;
+    bool applies = op->patch_type == TT_PATCH_APPLY;
+    int r = api_write_manager(rq, op, &manager, err);
+    if (r == TT_OK && applies) {
+        r = apply_replicas(rq, op, object, &manager, err);
+    }
+    if (r) {
+        return r;
+    }
+    yyjson_mut_val *managed = tt_managed_get(object);
+    if (!tt_json_set(object->doc, object->root,
+                     field_path(rq, rq->kind->scale.spec, "spec.replicas"),
+                     yyjson_mut_sint(object->doc, replicas))) {
+        return api_no_memory(err);
+    }
+    r = tt_object_prepare_update(object, old, TT_PART_MAIN, err);
+    if (r) {
+        return r;
+    }
+    return applies ? tt_managed_set(object, managed, err)
+                   : tt_managed_update(object, old, NULL, &manager, err);
+}
+
 static int set_replicas(struct api_request *rq, struct api_write *op, const struct tt_object *old,
                         int64_t replicas, struct tt_err *err)
 {
     struct tt_object object;
-    struct tt_issues *causes = api_request_causes(rq);
     const struct tt_item *item = tt_version_get(op->admission.version, rq->key);
     int r = api_write_stored(rq, item, &object, err);
+    if (r == TT_OK) {
+        r = change_replicas(rq, op, &object, old, replicas, err);
+    }
     if (r) {
         return r;
     }
-    if (!causes ||
-        !tt_json_set(object.doc, object.root, field_path(rq, rq->kind->scale.spec, "spec.replicas"),
-                     yyjson_mut_sint(object.doc, replicas))) {
-        return api_no_memory(err);
-    }
-    r = tt_object_prepare_update(&object, old, TT_PART_MAIN, err);
-    struct tt_manager manager;
-    if (r == TT_OK) {
-        r = api_write_manager(rq, op, &manager, err);
-    }
-    if (r == TT_OK) {
-        r = tt_managed_update(&object, old, NULL, &manager, err);
-    }
-    if (r == TT_OK) {
-        r = tt_object_validate_update(&object, old, TT_PART_MAIN, causes, err);
-    }
+    struct tt_issues *causes = api_request_causes(rq);
+    r = causes ? tt_object_validate_update(&object, old, TT_PART_MAIN, causes, err)
+               : api_no_memory(err);
     if (r == TT_OK) {
         r = render(rq, &object, &op->response_text, err);
     }
@@ -269,7 +312,8 @@ static int set_replicas(struct api_request *rq, struct api_write *op, const stru
         return r;
     }
     op->response_splice = sizeof SCALE_HEAD - 1;
-    op->action = tt_object_equal(&object, old) ? API_WRITE_NOTHING : API_WRITE_PUT;
+    bool is_same = tt_object_equal(&object, old) && tt_managed_equal(&object, old);
+    op->action = is_same ? API_WRITE_NOTHING : API_WRITE_PUT;
     if (op->action == API_WRITE_PUT) {
         api_write_warn_placed(rq, &object);
     }
@@ -313,6 +357,9 @@ static int handle_scale(struct api_request *rq, struct tt_err *err)
         r = api_patch_type(rq, &op->patch_type, err);
     } else {
         r = api_body_json(rq, &op->body, err);
+    }
+    if (r == TT_OK && op->patch_type == TT_PATCH_APPLY) {
+        r = api_yaml_json(rq, &op->body, err);
     }
     if (r) {
         return r;

@@ -62,9 +62,6 @@ static int update_managers(struct api_request *rq, struct api_write *op, struct 
                            const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
 {
     struct tt_manager manager;
-    if (part_of(rq) == TT_PART_STATUS) {
-        return TT_OK; /* status has no field managers */
-    }
     if (op->patch_type == TT_PATCH_APPLY) {
         return tt_managed_set(object, sent, err);
     }
@@ -282,11 +279,26 @@ static void add_unknown_field(struct api_request *rq)
     rq->warnings.rejection = whole != NULL ? tt_str_c(whole) : found->rejection;
 }
 
+/* Decodes an applied configuration. A body that starts like JSON may be YAML in flow style. */
+static int decode_config(struct api_request *rq, struct api_write *op, struct tt_object *ret_config,
+                         struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    int r = api_write_decode(rq, op, ret_config, err);
+    if (r != TT_EBADREQUEST || op->body.ptr != rq->http->body.ptr ||
+        tt_json_read(rq->worker->scratch, op->body, &doc, NULL) == TT_OK) {
+        return r;
+    }
+    tt_err_init(err);
+    r = api_yaml_json(rq, &op->body, err);
+    return r ? r : api_write_decode(rq, op, ret_config, err);
+}
+
 static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object config;
     struct tt_manager manager;
-    int r = api_write_decode(rq, op, &config, err);
+    int r = decode_config(rq, op, &config, err);
     if (r != TT_OK) {
         add_unknown_field(rq);
     }
@@ -299,30 +311,9 @@ static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_e
     if (r) {
         return r;
     }
-    bool exists = tt_version_get(op->admission.version, rq->key) != NULL;
-    return (exists ? apply_existing : apply_new)(rq, op, &config, &manager, err);
-}
-
-static int check_apply(const struct api_request *rq, struct tt_err *err)
-{
-    if (rq->query.field_manager.len == 0) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is "
-                       "required for apply patch");
-    }
-    return TT_OK;
-}
-
-static int check_patch(const struct api_request *rq, enum tt_patch_type type, struct tt_err *err)
-{
-    if (type == TT_PATCH_APPLY) {
-        return check_apply(rq, err);
-    }
-    return !rq->query.force
-               ? TT_OK
-               : TT_FAIL(err, TT_EINVALID,
-                         "PatchOptions.meta.k8s.io \"\" is invalid: force: Forbidden: may not be "
-                         "specified for non-apply patch");
+    bool creates =
+        rq->path.subresource.len == 0 && tt_version_get(op->admission.version, rq->key) == NULL;
+    return (creates ? apply_new : apply_existing)(rq, op, &config, &manager, err);
 }
 
 static int handle_patch(struct api_request *rq, struct tt_err *err)
@@ -333,9 +324,6 @@ static int handle_patch(struct api_request *rq, struct tt_err *err)
         return r;
     }
     r = api_patch_type(rq, &op->patch_type, err);
-    if (r == TT_OK) {
-        r = check_patch(rq, op->patch_type, err);
-    }
     if (r) {
         return r;
     }

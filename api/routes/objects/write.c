@@ -663,13 +663,20 @@ int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type, struct 
         type = tt_str_trim(type);
     }
     int r = tt_patch_type_parse(rq->kind, type, ret_type, err);
-    if (r == TT_OK && *ret_type == TT_PATCH_APPLY && rq->path.subresource.len > 0) {
-        return TT_FAIL(err, TT_EMEDIATYPE,
-                       "server-side apply is served for whole objects, not for %.*s/%.*s: send a "
-                       "merge patch",
-                       TT_STR_ARG(rq->path.resource), TT_STR_ARG(rq->path.subresource));
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    if (*ret_type == TT_PATCH_APPLY && rq->query.field_manager.len == 0) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is "
+                       "required for apply patch");
+    }
+    if (*ret_type != TT_PATCH_APPLY && rq->query.force) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "PatchOptions.meta.k8s.io \"\" is invalid: force: Forbidden: may not be "
+                       "specified for non-apply patch");
+    }
+    return TT_OK;
 }
 
 int api_write_manager(const struct api_request *rq, const struct api_write *op,
@@ -686,7 +693,8 @@ int api_write_manager(const struct api_request *rq, const struct api_write *op,
                                                : has_user   ? user
                                                             : TT_STR("unknown"),
                                        .now_ms = op->admission.now_ms,
-                                       .force = rq->query.force};
+                                       .force = rq->query.force,
+                                       .subresource = rq->path.subresource};
     return TT_OK;
 }
 

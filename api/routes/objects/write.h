@@ -95,8 +95,8 @@ int api_write_load(struct api_request *rq, struct api_write *op, struct tt_objec
  * (tt_admit_convert), and returns TT_EPENDING if the conversion webhook must be called first. */
 int api_write_encode(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
-/* Determines the patch type from the request's content type. Returns TT_EMEDIATYPE for server-side
- * apply on a subresource. */
+/* Determines the patch type from the request's content type. Returns TT_EINVALID if the
+ * fieldManager and force parameters do not fit it. */
 int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
                    struct tt_err *err) TT_MUST_USE;
 /* Authorizes the request for an additional verb, and makes the write conditional on the granting

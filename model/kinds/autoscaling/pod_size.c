@@ -48,6 +48,10 @@ struct tt_size tt_size_of(yyjson_val *container)
     for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
         size.requests[i] = tt_amount_of(i, yyjson_obj_get(resources, "requests"));
         size.limits[i] = tt_amount_of(i, yyjson_obj_get(resources, "limits"));
+        /* In a template, a missing request stands for the limit. */
+        if (tt_json_get(resources, i == TT_MEMORY ? "requests.memory" : "requests.cpu") == NULL) {
+            size.requests[i] = size.limits[i];
+        }
     }
     return size;
 }

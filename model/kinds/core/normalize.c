@@ -1,6 +1,7 @@
 #include "model/kinds/core/normalize.h"
 
 #include "lib/json/patch.h"
+#include "model/object/decode.h"
 #include "model/object/strategy.h"
 
 static bool is_string_map(yyjson_mut_val *map)
@@ -77,4 +78,43 @@ bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson
                      normalize_pod_spec(doc, tt_json_mut_get(root, "template.spec")) &&
                      normalize_pod_spec(
                          doc, tt_json_mut_get(root, "spec.jobTemplate.spec.template.spec"));
+}
+
+bool kinds_default_service_links(yyjson_mut_doc *doc, yyjson_mut_val *spec)
+{
+    return !yyjson_mut_is_obj(spec) || yyjson_mut_obj_get(spec, "enableServiceLinks") != NULL ||
+           yyjson_mut_obj_add_true(doc, spec, "enableServiceLinks");
+}
+
+bool tt_pod_template_complete(const struct tt_kinds *kinds, yyjson_mut_doc *doc,
+                              yyjson_mut_val *template)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    const struct tt_kind *holder = tt_kinds_kind(kinds, TT_STR("v1"), TT_STR("PodTemplate"));
+    const struct tt_type *type = tt_type_field(holder->type, TT_STR("template"))->type;
+    yyjson_mut_val *spec = yyjson_mut_obj_get(template, "spec"), *container;
+    bool ok = kinds_fill_defaults(doc, type, template, false) &&
+              kinds_default_service_links(doc, spec) &&
+              kinds_default_requests(doc, yyjson_mut_obj_get(spec, "resources"));
+    for (size_t k = 0; k < 2; k++) {
+        size_t i, n;
+        yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[k]), i, n, container)
+        {
+            ok = ok && kinds_default_requests(doc, yyjson_mut_obj_get(container, "resources"));
+        }
+    }
+    return ok;
+}
+
+bool tt_object_equivalent(const struct tt_kind *kind, struct tt_arena *arena, yyjson_mut_val *a,
+                          yyjson_mut_val *b)
+{
+    if (tt_json_equal(a, b)) {
+        return true;
+    }
+    yyjson_mut_doc *doc = kinds_has_normal_form(kind->type) ? tt_json_new(arena) : NULL;
+    yyjson_mut_val *first = doc != NULL ? tt_json_copy(doc, a) : NULL;
+    yyjson_mut_val *second = doc != NULL ? tt_json_copy(doc, b) : NULL;
+    return first != NULL && second != NULL && kinds_fill_defaults(doc, kind->type, first, false) &&
+           kinds_fill_defaults(doc, kind->type, second, false) && tt_json_equal(first, second);
 }

@@ -9,7 +9,7 @@
 #define MODEL_KINDS_CORE_NORMALIZE_H
 
 #include "lib/json/json.h"
-#include "model/schema/schema.h"
+#include "model/schema/registry.h"
 
 /* Converts, in place, a Secret's stringData to data, and serviceAccount to serviceAccountName in a
  * Pod or a pod template. Leaves custom resources unchanged. root may be NULL, partial or
@@ -24,5 +24,21 @@ bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
 /* Moves a Pod's deprecated serviceAccount field to serviceAccountName, or drops it if
  * serviceAccountName is already present. Returns false if the arena is full. */
 bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
+
+/* Sets each missing request in a container's `resources`, which may be NULL, to its limit. Returns
+ * false if the arena is full. */
+bool kinds_default_requests(yyjson_mut_doc *doc, yyjson_mut_val *resources);
+/* Sets enableServiceLinks in a pod's `spec` to true if it is absent. Returns false if the arena is
+ * full. */
+bool kinds_default_service_links(yyjson_mut_doc *doc, yyjson_mut_val *spec);
+/* Converts a pod template to the normal form in place, and adds the requests and enableServiceLinks
+ * that its pods get by default. Templates that are then equal produce the same pods. Returns false
+ * if the arena is full. */
+bool tt_pod_template_complete(const struct tt_kinds *kinds, yyjson_mut_doc *doc,
+                              yyjson_mut_val *template) TT_MUST_USE;
+/* Reports whether two objects of `kind` have the same normal form. Modifies neither. Returns false
+ * if the arena is full. */
+bool tt_object_equivalent(const struct tt_kind *kind, struct tt_arena *arena, yyjson_mut_val *a,
+                          yyjson_mut_val *b);
 
 #endif

@@ -137,6 +137,15 @@ bool tt_pod_is_sidecar(yyjson_val *init_container)
     return tt_str_eq_c(tt_json_get_str(init_container, "restartPolicy"), "Always");
 }
 
+/* Reads a container's amount. In a template, a missing request stands for the limit. */
+static bool read_amount(yyjson_val *container, const char *list, struct tt_str name,
+                        struct tt_quantity *ret)
+{
+    yyjson_val *resources = yyjson_obj_get(container, "resources");
+    return read_quantity(yyjson_obj_get(resources, list), name, ret) ||
+           read_quantity(yyjson_obj_get(resources, "limits"), name, ret);
+}
+
 bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
                    struct tt_quantity *ret_amount)
 {
@@ -149,14 +158,12 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     *ret_amount = (struct tt_quantity){.nano = 0};
     yyjson_arr_foreach(yyjson_obj_get(spec, "containers"), i, n, container)
     {
-        any |=
-            read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        any |= read_amount(container, list, name, &one);
         tt_quota_add(ret_amount, &one);
     }
     yyjson_arr_foreach(yyjson_obj_get(spec, "initContainers"), i, n, container)
     {
-        any |=
-            read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        any |= read_amount(container, list, name, &one);
         if (tt_pod_is_sidecar(container)) {
             tt_quota_add(&sidecars, &one);
         } else {

@@ -2,6 +2,7 @@
  * and which fields may change after creation. The parts are validated in validate_container.c,
  * validate_volume.c, validate_resources.c and validate_scheduling.c. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
+#include "model/kinds/core/normalize.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
@@ -426,6 +427,7 @@ static bool default_pod(struct rule_default *ctx, yyjson_mut_val *val)
     }
     const char *class = any == 0 ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
     return (status == NULL || put_default(ctx, status, "qosClass", class)) &&
+           kinds_default_service_links(ctx->doc, yyjson_mut_obj_get(val, "spec")) &&
            default_host_ports(ctx, yyjson_mut_obj_get(val, "spec")) &&
            default_tolerations(ctx, yyjson_mut_obj_get(val, "spec"));
 }

@@ -1,6 +1,7 @@
 /* Defaulting and validation of container resources: names, amounts and downward API references. A
  * name that no node can ever provide is rejected as a typo. Source: Kubernetes 1.32. */
 #include "model/kinds/core/hooks.h"
+#include "model/kinds/core/normalize.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
 
@@ -8,8 +9,7 @@
 
 enum { NAMES_MAX = 64 }; /* per list; bounds the quadratic lookup */
 
-/* Defaults requests to limits. */
-static bool default_resources(struct rule_default *ctx, yyjson_mut_val *val)
+bool kinds_default_requests(yyjson_mut_doc *doc, yyjson_mut_val *val)
 {
     yyjson_mut_val *limits = yyjson_mut_obj_get(val, "limits"), *key, *item;
     yyjson_mut_val *requests = yyjson_mut_obj_get(val, "requests");
@@ -18,8 +18,8 @@ static bool default_resources(struct rule_default *ctx, yyjson_mut_val *val)
         return true; /* nothing to copy, or rejected as too many */
     }
     if (requests == NULL) {
-        requests = yyjson_mut_obj(ctx->doc);
-        if (!tt_json_put(ctx->doc, val, TT_STR("requests"), requests)) {
+        requests = yyjson_mut_obj(doc);
+        if (!tt_json_put(doc, val, TT_STR("requests"), requests)) {
             return false;
         }
     }
@@ -28,11 +28,20 @@ static bool default_resources(struct rule_default *ctx, yyjson_mut_val *val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
         if (tt_json_member(requests, name) == NULL &&
-            !tt_json_put_str(ctx->doc, requests, name, tt_json_mut_str_of(item))) {
+            !tt_json_put_str(doc, requests, name, tt_json_mut_str_of(item))) {
             return false;
         }
     }
     return true;
+}
+
+/* Defaults requests to limits in a Pod, but not in a template: there, a copied request would
+ * outlive a change of the limit. */
+static bool default_resources(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    return yyjson_mut_obj_size(val) == 0 ||
+           !tt_str_eq_c(tt_json_mut_get_str(ctx->root, "kind"), "Pod") ||
+           kinds_default_requests(ctx->doc, val);
 }
 
 /* Reports whether name is a native resource: it has no domain, or a kubernetes.io domain. */

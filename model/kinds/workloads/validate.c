@@ -233,7 +233,24 @@ static void validate_requirement(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Sets the apiVersion and kind of each claim template, as Kubernetes does. */
+static bool default_claim_templates(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    size_t i, n;
+    yyjson_mut_val *claim;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "volumeClaimTemplates"), i, n, claim)
+    {
+        if (yyjson_mut_is_obj(claim) &&
+            (!tt_json_put_str(ctx->doc, claim, TT_STR("apiVersion"), TT_STR("v1")) ||
+             !tt_json_put_str(ctx->doc, claim, TT_STR("kind"), TT_STR("PersistentVolumeClaim")))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 const struct tt_rule kinds_validate_workload[] = {
+    {"claimTemplates", default_claim_templates, NULL, NULL},
     {"workload", NULL, validate_workload, NULL},
     {"replicationController", default_replication, validate_replication, NULL},
     {"deployment", NULL, validate_deployment, NULL},

@@ -29,6 +29,7 @@ static bool default_job(struct rule_default *ctx, yyjson_mut_val *val)
            put_default(ctx, spec, "backoffLimit",
                        yyjson_mut_sint(ctx->doc, by_index ? INT32_MAX : BACKOFF_DEFAULT)) &&
            put_default(ctx, spec, "completionMode", yyjson_mut_str(ctx->doc, "NonIndexed")) &&
+           put_default(ctx, spec, "manualSelector", yyjson_mut_bool(ctx->doc, false)) &&
            put_default(ctx, spec, "suspend", yyjson_mut_bool(ctx->doc, false)) &&
            put_default(ctx, spec, "podReplacementPolicy",
                        yyjson_mut_str(ctx->doc, has_policy ? "Failed" : "TerminatingOrFailed")) &&

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "model/cost/scaling.h"
+#include "model/kinds/core/normalize.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/ranking.h"
@@ -161,6 +162,19 @@ static int add_pool(void *ctx, const struct tt_view *peeked, struct tt_err *err)
     return r;
 }
 
+/* Replaces the root of a DaemonSet's view with its template, with the requests that its pods get. */
+static int use_template(struct tt_pass *pass, struct tt_view *view, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    yyjson_alc alc;
+    tt_json_alc(pass->arena, &alc);
+    int r = tt_json_mutable(pass->arena, tt_json_get(view->root, "spec.template"), &doc, err);
+    bool ok =
+        r == TT_OK && tt_pod_template_complete(pass->kinds, doc, yyjson_mut_doc_get_root(doc));
+    view->root = ok ? yyjson_doc_get_root(yyjson_mut_doc_imut_copy(doc, &alc)) : NULL;
+    return r != TT_OK || view->root != NULL ? r : TT_TOO_LARGE(err, "the pod template");
+}
+
 static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *err)
 {
     struct growth *growth = ctx;
@@ -177,8 +191,7 @@ static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *er
         tt_view_i64(peeked, "status.currentNumberScheduled", 0) > 0;
     struct tt_view *view = &growth->daemons[growth->daemon_count++];
     int r = tt_pass_view(growth->scaler->pass, peeked->item, view, err);
-    view->root = r == TT_OK ? tt_json_get(view->root, "spec.template") : NULL;
-    return r;
+    return r == TT_OK ? use_template(growth->scaler->pass, view, err) : r;
 }
 
 /* Adds a pod unless a new node cannot help it. As in Kubernetes' cluster autoscaler, a priority

@@ -122,12 +122,9 @@ static int find_due(const struct cronjob_pass *rec, struct due *ret, struct tt_e
     if (r != TT_OK) {
         return r;
     }
-    int64_t offset = tt_zone_offset(zone, now);
-    int64_t last = tt_cron_last(&cron, now + offset);
-    int64_t next = tt_cron_next(&cron, now + offset);
-    /* The UTC offset may have changed between that time and now. */
-    last = last == INT64_MIN ? last : last - tt_zone_offset(zone, last - offset);
-    next = next == INT64_MIN ? now + DAY_MS / 1000 : next - tt_zone_offset(zone, next - offset);
+    int64_t last = tt_cron_last_in(&cron, zone, now);
+    int64_t next = tt_cron_next_in(&cron, zone, now);
+    next = next == INT64_MIN ? now + DAY_MS / 1000 : next;
     tt_zone_free(zone);
     int64_t wait = next > now ? (next - now) * 1000 - (int64_t)(rec->pass->now_ms % 1000) : 1000;
     *ret = (struct due){last, wait < DAY_MS ? wait : DAY_MS};

@@ -5,7 +5,7 @@
  * with the Deployment's template), scales the sets, deletes old sets beyond revisionHistoryLimit
  * and writes the status.
  *
- * Templates are compared in full; the hash only names the set and labels its pods. If the name is
+ * Templates are compared in full, by the pods that they produce; the hash only names the set and labels its pods. If the name is
  * taken, status.collisionCount changes the hash for the next pass. */
 #include "reconciler/containers/containers.h"
 
@@ -13,6 +13,7 @@
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"
+#include "model/kinds/core/normalize.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/rollout.h"
@@ -127,22 +128,54 @@ static int template_of(struct deployment_pass *rec, const struct tt_view *owner,
     return r;
 }
 
+/* Sets *ret_same to whether the set's template produces the same pods as the Deployment's. They can
+ * differ in form if different versions stored them. *completed caches the Deployment's side. */
+static int compare_template(struct deployment_pass *rec, const struct tt_view *set,
+                            yyjson_mut_val **completed, bool *ret_same, struct tt_err *err)
+{
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *desired = yyjson_mut_doc_get_root(rec->template_doc);
+    int r = template_of(rec, set, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *template = yyjson_mut_doc_get_root(doc);
+    *ret_same = tt_json_equal(template, desired);
+    if (*ret_same) {
+        return TT_OK;
+    }
+    if (*completed == NULL) {
+        *completed = tt_json_copy(doc, desired);
+        if (*completed == NULL || !tt_pod_template_complete(rec->pass->kinds, doc, *completed)) {
+            return TT_TOO_LARGE(err, "the pod template");
+        }
+    }
+    if (!tt_pod_template_complete(rec->pass->kinds, doc, template)) {
+        return TT_TOO_LARGE(err, "the pod template");
+    }
+    *ret_same = tt_json_equal(template, *completed);
+    return TT_OK;
+}
+
+/* Finds the set with the Deployment's template. Of several, the one with the highest revision has
+ * the pods. The search starts at the youngest set, which usually makes other comparisons
+ * unnecessary. */
 static int find_new_set(struct deployment_pass *rec, struct tt_err *err)
 {
+    yyjson_mut_val *completed = NULL;
+    int64_t found = INT64_MIN;
     rec->new_index = rec->set_count;
     int r = template_of(rec, &rec->deployment, &rec->template_doc, err);
-    for (size_t i = 0; r == TT_OK && i < rec->set_count; i++) {
-        yyjson_mut_doc *doc;
-        r = template_of(rec, &rec->sets[i], &doc, err);
-        if (r != TT_OK) {
-            break;
-        }
+    for (size_t i = rec->set_count; r == TT_OK && i-- > 0;) {
         int64_t revision = revision_of(&rec->sets[i]);
+        bool is_same = false;
         rec->revision_max = revision > rec->revision_max ? revision : rec->revision_max;
-        if (rec->new_index == rec->set_count &&
-            tt_json_equal(yyjson_mut_doc_get_root(doc),
-                          yyjson_mut_doc_get_root(rec->template_doc))) {
+        if (revision >= found) {
+            r = compare_template(rec, &rec->sets[i], &completed, &is_same, err);
+        }
+        if (is_same) {
             rec->new_index = i;
+            found = revision;
         }
     }
     return r;
@@ -445,13 +478,21 @@ static bool put_count(struct tt_object *object, yyjson_mut_val *status, const ch
     return tt_json_put_i64(object->doc, status, tt_str_c(name), value);
 }
 
+/* Reports whether this pass creates the new set or returns to an old one. */
+static bool starts_rollout(const struct deployment_pass *rec)
+{
+    return !rec->limits.paused && (rec->new_index == rec->set_count ||
+                                   revision_of(&rec->sets[rec->new_index]) < rec->revision_max);
+}
+
 /* Reports whether the progress deadline has passed. The message contains the replica counts, so an
  * unchanged message means no progress since lastUpdateTime. */
 static bool is_deadline_exceeded(struct deployment_pass *rec, struct tt_str message)
 {
     yyjson_val *condition = tt_view_condition(&rec->deployment, "Progressing");
     struct tt_str reason = tt_json_str_of(yyjson_obj_get(condition, "reason"));
-    if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(condition, "message")), message)) {
+    if (starts_rollout(rec) || tt_str_eq_c(reason, "DeploymentPaused") ||
+        !tt_str_eq(tt_json_str_of(yyjson_obj_get(condition, "message")), message)) {
         return false;
     }
     if (tt_str_eq(reason, TT_STR("ProgressDeadlineExceeded"))) {
@@ -491,12 +532,20 @@ static bool put_conditions(struct deployment_pass *rec, struct tt_object *object
         return false;
     }
     bool late = !complete && !rec->limits.paused && is_deadline_exceeded(rec, tt_str_c(text));
-    const struct tt_condition progressing = {.type = "Progressing",
-                                             .status = late ? "False" : "True",
-                                             .reason = complete ? "NewReplicaSetAvailable"
-                                                       : late   ? "ProgressDeadlineExceeded"
-                                                                : "ReplicaSetUpdated",
-                                             .message = tt_str_c(text)};
+    struct tt_condition progressing = {.type = "Progressing",
+                                       .status = late ? "False" : "True",
+                                       .reason = complete ? "NewReplicaSetAvailable"
+                                                 : late   ? "ProgressDeadlineExceeded"
+                                                          : "ReplicaSetUpdated",
+                                       .message = tt_str_c(text)};
+    if (rec->limits.paused && !complete) {
+        progressing.status = "Unknown";
+        progressing.reason = "DeploymentPaused";
+    }
+    if (starts_rollout(rec)) {
+        /* Renews lastUpdateTime, from which the deadline counts, even if the counts are equal. */
+        (void)tt_json_remove(tt_object_condition(object, "Progressing"), TT_STR("message"));
+    }
     return tt_object_set_condition(object, &available, rec->pass->now_ms, true) &&
            tt_object_set_condition(object, &progressing, rec->pass->now_ms, true);
 }

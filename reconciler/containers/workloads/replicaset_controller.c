@@ -11,7 +11,7 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 
-enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000 };
+enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000, SUFFIX_SIZE = 5 };
 
 /* The data kept about one pod during a scan. */
 struct member {
@@ -101,6 +101,22 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return add_member(rec, pod, err);
 }
 
+/* Saves an admission error for the ReplicaFailure condition and clears it, so that the pass
+ * succeeds. Masks the random part of the pod's name, so that the same cause gives the same text. */
+static void save_rejection(struct replicaset_pass *rec, struct tt_str pod, struct tt_err *err)
+{
+    const char *cause = tt_err_cause(err);
+    char *copy = tt_arena_strndup(rec->pass->arena, cause, strlen(cause));
+    ptrdiff_t at;
+    while (copy != NULL && pod.len > SUFFIX_SIZE &&
+           (at = tt_str_find_str(tt_str_c(copy), pod)) >= 0 && tt_str_find(pod, '*') < 0) {
+        memset(copy + (size_t)at + pod.len - SUFFIX_SIZE, '*', SUFFIX_SIZE);
+    }
+    rec->rejection = tt_str_c(copy != NULL ? copy : "not admitted");
+    rec->pass->requeue_after_ms = RETRY_MS;
+    tt_err_init(err);
+}
+
 static int create_pod(struct replicaset_pass *rec, struct tt_err *err)
 {
     yyjson_val *template = tt_json_get(rec->set.root, "spec.template");
@@ -111,7 +127,12 @@ static int create_pod(struct replicaset_pass *rec, struct tt_err *err)
                          tt_str_c(prefix))) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    return pod_create(rec->pass, &rec->set, pod, err);
+    int r = pod_create(rec->pass, &rec->set, pod, err);
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
+        save_rejection(rec, tt_json_mut_get_str(yyjson_mut_doc_get_root(pod), "metadata.name"),
+                       err);
+    }
+    return r;
 }
 
 static int compare_rank(const void *left, const void *right)
@@ -127,18 +148,6 @@ static int compare_rank(const void *left, const void *right)
     return tt_str_cmp(a->item->key, b->item->key);
 }
 
-/* Saves an admission error for the ReplicaFailure condition and clears it, so that the pass
- * succeeds. */
-static int save_rejection(struct replicaset_pass *rec, struct tt_err *err)
-{
-    const char *cause = tt_err_cause(err);
-    const char *copy = tt_arena_strndup(rec->pass->arena, cause, strlen(cause));
-    rec->rejection = tt_str_c(copy != NULL ? copy : "not admitted");
-    rec->pass->requeue_after_ms = RETRY_MS;
-    tt_err_init(err);
-    return TT_OK;
-}
-
 static int scale(struct replicaset_pass *rec, struct tt_err *err)
 {
     int64_t desired = tt_view_i64(&rec->set, "spec.replicas", 1);
@@ -150,8 +159,8 @@ static int scale(struct replicaset_pass *rec, struct tt_err *err)
         }
         r = create_pod(rec, err);
     }
-    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
-        return save_rejection(rec, err);
+    if (rec->rejection.len > 0) {
+        return TT_OK;
     }
     if (missing < 0) {
         qsort(rec->pods, rec->pod_count, sizeof *rec->pods, compare_rank);
@@ -165,6 +174,31 @@ static int scale(struct replicaset_pass *rec, struct tt_err *err)
     return r;
 }
 
+/* Copies the conditions, without ReplicaFailure unless that stays as it is. A new message waits
+ * until the old one is RETRY_MS old: it may differ in each attempt, and each write causes a pass.
+ * Returns NULL if the arena is full. */
+static yyjson_mut_val *kept_conditions(const struct replicaset_pass *rec, yyjson_mut_doc *doc)
+{
+    yyjson_mut_val *kept = yyjson_mut_arr(doc);
+    yyjson_val *condition;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(rec->set.root, "status.conditions"), i, n, condition)
+    {
+        uint64_t since_ms = 0, now_ms = rec->pass->now_ms;
+        bool is_recent =
+            tt_time_parse(tt_json_get_str(condition, "lastTransitionTime"), &since_ms) &&
+            since_ms <= now_ms && now_ms - since_ms < RETRY_MS;
+        bool is_current =
+            is_recent || tt_str_eq(tt_json_get_str(condition, "message"), rec->rejection);
+        bool stays = !tt_str_eq_c(tt_json_get_str(condition, "type"), "ReplicaFailure") ||
+                     (rec->rejection.len > 0 && is_current);
+        if (stays && !yyjson_mut_arr_append(kept, yyjson_val_mut_copy(doc, condition))) {
+            return NULL;
+        }
+    }
+    return kept;
+}
+
 static int write_status(struct replicaset_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
@@ -176,19 +210,17 @@ static int write_status(struct replicaset_pass *rec, struct tt_err *err)
                                          .status = "True",
                                          .reason = "FailedCreate",
                                          .message = rec->rejection};
-    bool has_failed = rec->rejection.len > 0;
-    /* Keep it: the message varies per attempt. */
-    bool is_reported = tt_view_condition_true(&rec->set, failure.type, NULL);
+    yyjson_mut_val *conditions = kept_conditions(rec, object.doc);
     int64_t count = (int64_t)rec->pod_count;
     yyjson_mut_val *status =
         TT_JSON_BUILD(object.doc,
                       "{replicas: %, fullyLabeledReplicas: %?, readyReplicas: %?,"
-                      " availableReplicas: %?, observedGeneration: %, conditions: %?}",
+                      " availableReplicas: %?, observedGeneration: %, conditions: %}",
                       TT_IN(count), TT_IN(count), TT_IN(rec->ready), TT_IN(rec->available),
-                      TT_IN(tt_view_i64(&rec->set, "metadata.generation", 0)),
-                      TT_IN(has_failed ? tt_json_get(rec->set.root, "status.conditions") : NULL));
-    if (status == NULL || !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
-        (has_failed && !is_reported &&
+                      TT_IN(tt_view_i64(&rec->set, "metadata.generation", 0)), TT_IN(conditions));
+    if (conditions == NULL || status == NULL ||
+        !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
+        (rec->rejection.len > 0 && tt_object_condition(&object, failure.type) == NULL &&
          !tt_object_set_condition(&object, &failure, rec->pass->now_ms, false))) {
         return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }

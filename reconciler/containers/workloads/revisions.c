@@ -3,6 +3,7 @@
 #include "reconciler/containers/workloads/revisions.h"
 
 #include "lib/json/build.h"
+#include "model/kinds/core/normalize.h"
 #include "reconciler/containers/pods.h"
 
 enum { HASH_SIZE = 10, LIMIT_DEFAULT = 10, TRIM_MAX = 10 /* deleted per pass */ };
@@ -13,6 +14,7 @@ struct history {
     struct revisions *found;     /* the output */
     struct tt_str data;          /* revision data of the current template */
     yyjson_val *desired;         /* `data`, parsed */
+    struct tt_str orphan_hash;   /* hash of an orphaned revision of that template, or "" */
 };
 
 static struct tt_str copy_str(struct tt_pass *pass, struct tt_str text)
@@ -69,10 +71,48 @@ static int collect_revision(void *ctx, const struct tt_view *view, struct tt_err
     if (revision->hash.len == 0) { /* created by another client */
         revision->hash = revision->name;
     }
-    if (yyjson_equals(data, history->desired) && revision->number >= found->newest.number) {
-        found->newest = *revision;
-    }
     return TT_OK;
+}
+
+/* Sets *ret_same to whether `template` produces the same pods as the owner's. They can differ in
+ * form if different versions stored them. */
+static int compare_template(const struct history *history, yyjson_val *template, bool *ret_same,
+                            struct tt_err *err)
+{
+    yyjson_val *desired = tt_json_get(history->desired, "spec.template");
+    *ret_same = yyjson_equals(template, desired);
+    if (*ret_same || !yyjson_is_obj(template)) {
+        return TT_OK;
+    }
+    yyjson_mut_doc *doc = tt_json_new(history->pass->arena);
+    yyjson_mut_val *a = yyjson_val_mut_copy(doc, template), *b = yyjson_val_mut_copy(doc, desired);
+    if (a == NULL || b == NULL || !tt_pod_template_complete(history->pass->kinds, doc, a) ||
+        !tt_pod_template_complete(history->pass->kinds, doc, b)) {
+        return TT_TOO_LARGE(err, "the pod template");
+    }
+    *ret_same = tt_json_equal(a, b);
+    return TT_OK;
+}
+
+/* Notes a revision of the owner's template that an earlier owner of the same name left behind. Its
+ * name can differ from the one that the template hashes to now. */
+static int find_orphan(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct history *history = ctx;
+    struct tt_str kind, name, uid, owner = history->owner->ref.name;
+    struct tt_str hash =
+        tt_json_str_of(yyjson_obj_get(tt_json_get(view->root, "metadata.labels"), REVISION_LABEL));
+    bool is_same = false;
+    if (tt_view_controller(view, &kind, &name, &uid) || tt_view_is_deleting(view) ||
+        hash.len != HASH_SIZE || view->ref.name.len != owner.len + 1 + HASH_SIZE ||
+        !tt_str_starts(view->ref.name, owner) || !tt_str_ends(view->ref.name, hash)) {
+        return TT_OK;
+    }
+    int r = compare_template(history, tt_json_get(view->root, "data.spec.template"), &is_same, err);
+    if (is_same) {
+        history->orphan_hash = copy_str(history->pass, hash);
+    }
+    return r;
 }
 
 static int read_template(struct history *history, struct tt_err *err)
@@ -126,7 +166,7 @@ static int create(struct history *history, int64_t number, struct tt_err *err)
 {
     struct tt_pass *pass = history->pass;
     const struct tt_view *owner = history->owner;
-    struct tt_str hash = hash_of(history);
+    struct tt_str hash = history->orphan_hash.len > 0 ? history->orphan_hash : hash_of(history);
     char *name =
         tt_arena_printf(pass->arena, "%.*s-%.*s", TT_STR_ARG(owner->ref.name), TT_STR_ARG(hash));
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
@@ -176,6 +216,28 @@ static int newest_first(const void *left, const void *right)
     return (a->number < b->number) - (a->number > b->number);
 }
 
+/* Sorts the revisions, and selects the newest that has the owner's template. If there is none,
+ * searches the orphans. */
+static int find_current(struct history *history, const struct tt_object_ref *all,
+                        struct tt_err *err)
+{
+    struct revisions *found = history->found;
+    qsort(found->items, found->count, sizeof found->items[0], newest_first);
+    for (size_t i = 0; i < found->count; i++) {
+        bool is_same = false;
+        int r = compare_template(history, found->items[i].template, &is_same, err);
+        if (is_same) {
+            found->newest = found->items[i];
+        }
+        if (r != TT_OK || is_same) {
+            return r;
+        }
+    }
+    const struct tt_pass_search search = {
+        .prefix = all, .needle = history->owner->ref.name, .each = find_orphan, .ctx = history};
+    return tt_pass_search(history->pass, &search, err);
+}
+
 static int trim(struct history *history,
                 bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                 struct tt_err *err)
@@ -185,7 +247,6 @@ static int trim(struct history *history,
     int64_t kept = 0;
     size_t deleted = 0;
     int r = TT_OK;
-    qsort(found->items, found->count, sizeof found->items[0], newest_first);
     for (size_t i = 0; r == TT_OK && i < found->count && deleted < TRIM_MAX; i++) {
         const struct revision *revision = &found->items[i];
         struct tt_view view;
@@ -214,6 +275,9 @@ int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
     int r = read_template(&history, err);
     if (r == TT_OK) {
         r = tt_pass_search(pass, &search, err);
+    }
+    if (r == TT_OK) {
+        r = find_current(&history, &all, err);
     }
     for (size_t i = 0; i < ret->count; i++) {
         highest = ret->items[i].number > highest ? ret->items[i].number : highest;

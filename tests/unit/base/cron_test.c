@@ -43,6 +43,28 @@ static void the_next_and_the_last_time_are_found(void **state)
     }
 }
 
+static void skipped_times_never_occur_and_repeated_times_occur_twice(void **state)
+{
+    static const char *const cases[][3] = {
+        /* at, last, next */
+        {"2026-03-29T00:45:00Z", "2026-03-28T01:30:00Z", "2026-03-30T00:30:00Z"},
+        {"2026-03-29T12:00:00Z", "2026-03-28T01:30:00Z", "2026-03-30T00:30:00Z"},
+        {"2026-10-25T00:45:00Z", "2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"},
+        {"2026-10-25T01:10:00Z", "2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"},
+        {"2026-10-25T01:45:00Z", "2026-10-25T01:30:00Z", "2026-10-26T01:30:00Z"},
+    };
+    struct tt_zone *zone = NULL;
+    struct tt_cron cron;
+    (void)state;
+    assert_int_equal(tt_zone_read(TT_STR("Europe/Berlin"), &zone, NULL), TT_OK);
+    assert_true(tt_cron_parse(TT_STR("30 2 * * *"), &cron));
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_int_equal(tt_cron_last_in(&cron, zone, seconds(cases[i][0])), seconds(cases[i][1]));
+        assert_int_equal(tt_cron_next_in(&cron, zone, seconds(cases[i][0])), seconds(cases[i][2]));
+    }
+    tt_zone_free(zone);
+}
+
 static void invalid_schedules_are_rejected(void **state)
 {
     static const char *const texts[] = {
@@ -61,6 +83,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_and_the_last_time_are_found),
+        cmocka_unit_test(skipped_times_never_occur_and_repeated_times_occur_twice),
         cmocka_unit_test(invalid_schedules_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
