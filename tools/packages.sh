@@ -67,6 +67,9 @@ packages_of() {
     balancer)
         echo haproxy
         ;;
+    etcd)
+        echo etcd-server
+        ;;
     database)
         echo redis-server
         ;;

@@ -30,7 +30,7 @@ static int decode(struct tt_arena *arena, struct tt_str text, char **ret_text, s
 
 static bool is_true(struct tt_str value)
 {
-    return tt_str_eq_c(value, "true") || tt_str_eq_c(value, "1");
+    return tt_str_eq_nocase(value, TT_STR("true")) || tt_str_eq_c(value, "1");
 }
 
 /* Adds a comma-separated list of ports to the session. */

@@ -95,14 +95,15 @@ static bool parse_timeout(struct tt_str text, uint64_t *ret_ms)
     return true;
 }
 
+/* Ignores case, because the Python client sends "True". */
 static bool parse_bool(struct tt_str text, bool *ret)
 {
-    if (tt_str_eq_c(text, "true") || tt_str_eq_c(text, "1") || text.len == 0) {
+    if (tt_str_eq_nocase(text, TT_STR("true")) || tt_str_eq_c(text, "1") || text.len == 0) {
         *ret = true;
         return true;
     }
     *ret = false;
-    return tt_str_eq_c(text, "false") || tt_str_eq_c(text, "0");
+    return tt_str_eq_nocase(text, TT_STR("false")) || tt_str_eq_c(text, "0");
 }
 
 static int store(const struct param *param, struct tt_str value, struct api_query *query,

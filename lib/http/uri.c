@@ -132,11 +132,11 @@ int tt_query_bool(const struct tt_query *query, const char *name, bool *ret_valu
                   struct tt_err *err)
 {
     const struct tt_str *value = tt_query_get(query, name);
-    if (!value || tt_str_eq_c(*value, "false") || tt_str_eq_c(*value, "0")) {
+    if (!value || tt_str_eq_nocase(*value, TT_STR("false")) || tt_str_eq_c(*value, "0")) {
         *ret_value = false;
         return 0;
     }
-    if (value->len == 0 || tt_str_eq_c(*value, "true") || tt_str_eq_c(*value, "1")) {
+    if (value->len == 0 || tt_str_eq_nocase(*value, TT_STR("true")) || tt_str_eq_c(*value, "1")) {
         *ret_value = true;
         return 0;
     }

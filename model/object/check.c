@@ -213,13 +213,24 @@ void tt_object_check_immutable(const struct tt_object *object, const struct tt_o
     kinds_validate_update(ret_causes, object->kind->type, object->root, old->root);
 }
 
+/* Reports whether an update leaves the spec of a Kubernetes object that is being deleted as it is.
+ * Its finalizers must be removable even if the spec was stored before a validation rule existed. */
+static bool is_finalized(const struct tt_object *object, const struct tt_object *old)
+{
+    yyjson_mut_val *spec = yyjson_mut_obj_get(old->root, "spec");
+    return spec != NULL && tt_json_mut_get(old->root, "metadata.deletionTimestamp") != NULL &&
+           kinds_has_normal_form(old->kind->type) &&
+           tt_json_equal(spec, yyjson_mut_obj_get(object->root, "spec"));
+}
+
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err)
 {
     check_names(object, tt_object_name(old), ret_causes);
     check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
-    check_schema(object, old->root, part == TT_PART_STATUS, ret_causes);
+    check_schema(object, old->root, part == TT_PART_STATUS || is_finalized(object, old),
+                 ret_causes);
     if (part == TT_PART_MAIN) {
         tt_object_check_immutable(object, old, ret_causes);
         check_finalizers(object, old, ret_causes);

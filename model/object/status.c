@@ -54,7 +54,7 @@ void tt_status_write(struct tt_buf *buf, const struct tt_status *status)
         }
         tt_json_object_end(&w);
     }
-    if (!success) {
+    if (status->http_code != 200) {
         tt_json_u64(&w, "code", (uint64_t)status->http_code);
     }
     tt_json_object_end(&w);

@@ -447,7 +447,7 @@ static void record_first(struct owners *o, yyjson_mut_val *root)
 }
 
 /* Releases the applied `fields` from the managers that stand for the applier's own earlier writes.
- * The label managed-by identifies a tool such as Helm that wrote the object before it was tracked. */
+ * The label managed-by names a tool such as Helm that wrote the object before it was tracked. */
 static void release_own_updates(struct owners *o, yyjson_mut_val *root, yyjson_mut_val *fields)
 {
     yyjson_mut_val *labels = tt_json_mut_get(root, "metadata.labels");

@@ -68,19 +68,52 @@ static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyj
     return NULL;
 }
 
+/* Reports whether `item` has every member of the directive `like`. */
+static bool is_described(yyjson_mut_val *item, yyjson_mut_val *like)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *val;
+    yyjson_mut_obj_foreach(like, i, n, key, val)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (!tt_str_eq_c(name, "$patch") && !is_same_key(val, tt_json_member(item, name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Removes all elements with the merge key of `like`, which need not be unique, as with the ports of
- * two protocols. Adjusts *old_count, the number of elements that predate the patch. */
+ * two protocols. With `keeps_one`, keeps the first that `like` describes. Adjusts *old_count, the
+ * number of elements that predate the patch. */
 static void remove_elements(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like,
-                            size_t *old_count)
+                            bool keeps_one, size_t *old_count)
 {
     yyjson_mut_val *expected = tt_json_member(like, key);
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(list);
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL;) {
-        if (is_same_key(tt_json_member(item, key), expected)) {
+        if (!is_same_key(tt_json_member(item, key), expected)) {
+            continue;
+        }
+        if (keeps_one && is_described(item, like)) {
+            keeps_one = false;
+        } else {
             tt_json_remove_item(&it);
             --*old_count;
         }
     }
+}
+
+/* Reports whether a deletion describes an element that must stay. To remove one of two elements
+ * with the same key, kubectl deletes the key, but adds the fields of the other element and keeps
+ * the key in the order. The limits bound the comparisons. */
+static bool describes_survivor(yyjson_mut_val *patch, yyjson_mut_val *order, struct tt_str key,
+                               yyjson_mut_val *deletion)
+{
+    enum { OWN_MEMBERS = 2, ITEMS_MAX = 16 };
+    size_t size = yyjson_mut_obj_size(deletion);
+    return size > OWN_MEMBERS && size <= ITEMS_MAX && yyjson_mut_arr_size(patch) <= ITEMS_MAX &&
+           find_element(order, key, deletion) != NULL;
 }
 
 static int merge_scalars(struct merge *m, yyjson_mut_val *target, yyjson_mut_val *patch)
@@ -138,7 +171,7 @@ static bool replaces_list(yyjson_mut_val *patch)
 /* Merges a patch list into target. New elements are appended after the *old_count remaining old
  * ones. */
 static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_val *target,
-                      yyjson_mut_val *patch, size_t *old_count)
+                      yyjson_mut_val *patch, yyjson_mut_val *order, size_t *old_count)
 {
     size_t i, n;
     yyjson_mut_val *item;
@@ -158,7 +191,8 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
     yyjson_mut_arr_foreach(patch, i, n, item) /* deletions come first, as in Kubernetes */
     {
         if (tt_str_eq(directive(item), TT_STR("delete"))) {
-            remove_elements(target, field->merge_key, item, old_count);
+            bool keeps_one = describes_survivor(patch, order, field->merge_key, item);
+            remove_elements(target, field->merge_key, item, keeps_one, old_count);
         }
     }
     yyjson_mut_arr_foreach(patch, i, n, item)
@@ -316,7 +350,7 @@ static int merge_list_member(struct merge *m, const struct tt_field *field, yyjs
             return no_memory(m);
         }
     }
-    int r = patch != NULL ? merge_list(m, field, list, patch, &old_count) : TT_OK;
+    int r = patch != NULL ? merge_list(m, field, list, patch, order, &old_count) : TT_OK;
     order = order != NULL ? order : patch;
     if (r == TT_OK && yyjson_mut_is_arr(list) && yyjson_mut_is_arr(order)) {
         r = set_order(m, field->merge_key, list, old_count, order);

@@ -359,12 +359,30 @@ static const char *format_http_endpoint(struct tt_str text)
                       "https://functions.example.com:3001)";
 }
 
+static const char *format_wildcard_host(struct tt_str text)
+{
+    return format_dns1123_subdomain(tt_str_starts(text, TT_STR("*.")) ? tt_str_skip(text, 2)
+                                                                      : text);
+}
+
+static const char *format_domain_path(struct tt_str text)
+{
+    struct tt_str path = text, domain;
+    return tt_str_cut(&path, '/', &domain) && path.len > 0 &&
+                   format_dns1123_subdomain(domain) == NULL
+               ? NULL
+               : "must be a domain-prefixed path (such as \"example.com/a\")";
+}
+
 static const struct {
     const char *name;                         /* name in schemas */
     const char *(*check)(struct tt_str text); /* returns an error message, or NULL */
 } formats[] = {
     {"dns1123Label", format_dns1123_label},
     {"dns1123Subdomain", format_dns1123_subdomain},
+    {"dns1035Label", format_dns1035_label},
+    {"wildcardHost", format_wildcard_host},
+    {"domainPath", format_domain_path},
     {"qualifiedName", format_qualified_name},
     {"labelValue", format_label_value},
     {"configKey", format_config_key},

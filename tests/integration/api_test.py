@@ -342,7 +342,7 @@ class Logs(ApiTest):
         marked = self.call("DELETE", self.pods + "/going")
         self.assertEqual(marked.json["metadata"]["deletionGracePeriodSeconds"], 30)
         deleted = self.call("DELETE", self.pods + "/going?gracePeriodSeconds=0", user="agent-n1")
-        self.assertEqual(deleted.json["status"], "Success")
+        self.assertEqual(deleted.json["kind"], "Pod")
         self.assertEqual(self.call("GET", self.pods + "/going").code, 404)
 
 

@@ -117,6 +117,34 @@ class CompatibilityTest(unittest.TestCase):
         self.assertIn(("PodScheduled", "True"),
                       [(each["type"], each["status"]) for each in pod["status"]["conditions"]])
 
+    def test_put_creates_a_lease_only_with_the_permission_to_create(self):
+        path = "/apis/coordination.k8s.io/v1/namespaces/default/leases/put"
+        self.create(f"{RBAC}/clusterroles", {"metadata": {"name": "update"}, "rules": [
+            {"verbs": ["update"], "apiGroups": ["*"], "resources": ["leases"]}]})
+        self.bind("bob", "ClusterRole", "update")
+        body = {"metadata": {"name": "put"}}
+        self.call("PUT", path, body, {"Impersonate-User": "bob"}, (403,))
+        self.call("PUT", path, body, codes=(201,))
+        self.call("PUT", path, body, {"Impersonate-User": "bob"})
+
+    def test_deletion_of_a_service_account_returns_it(self):
+        self.create(f"{NS}/serviceaccounts", {"metadata": {"name": "gone"}})
+        deleted = self.call("DELETE", f"{NS}/serviceaccounts/gone")
+        self.assertEqual(deleted["kind"], "ServiceAccount")
+
+    def test_table_shows_the_state_of_a_certificate_request(self):
+        path = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
+        table = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
+        self.create(path, {"metadata": {"name": "a"}, "spec": {
+            "signerName": "example.com/a", "usages": ["client auth"], "request": "YQ==",
+            "expirationSeconds": 600}})
+        self.assertEqual(self.call("GET", path, None, table)["rows"][0]["cells"][-2:],
+                         ["10m", "Pending"])
+        approval = {"status": {"conditions": [{"type": "Approved", "status": "True"}]}}
+        approved = self.call("PATCH", f"{path}/a/approval", approval, MERGE)
+        self.assertIn("lastTransitionTime", approved["status"]["conditions"][0])
+        self.assertEqual(self.call("GET", path, None, table)["rows"][0]["cells"][-1], "Approved")
+
     def test_header_value_may_end_in_a_space(self):
         pki, port = self.cluster.pki, self.cluster.servers["s1"].api_port
         done = subprocess.run(

@@ -1,6 +1,6 @@
-"""Runs Kubernetes' own autoscaler for comparisons: etcd, kube-apiserver, kube-controller-manager,
-and a metrics API that serves what the caller sets. The programs come from conda-forge, or from the
-directory in TUTTI_KUBERNETES.
+"""Runs Kubernetes for comparisons: etcd, kube-apiserver and, for the autoscaler,
+kube-controller-manager and a metrics API that serves what the caller sets. The programs come from
+conda-forge, or from the directory in TUTTI_KUBERNETES.
 """
 import collections
 import contextlib
@@ -20,13 +20,13 @@ GROUPS = {"metrics.k8s.io": ("pods", "PodMetrics"),
           "external.metrics.k8s.io": ("queue", "ExternalMetricValueList")}
 
 
-def find_programs():
+def find_programs(version="1.34"):
     """Returns the directory of the Kubernetes programs, installing them if possible, or None."""
-    prefix = f"{ROOT}/.cache/kubernetes-1.34"
+    prefix = f"{ROOT}/.cache/kubernetes-{version}"
     directory = os.environ.get("TUTTI_KUBERNETES", f"{prefix}/bin")
     if not os.path.exists(f"{directory}/kube-apiserver") and shutil.which("micromamba"):
         subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge",
-                        "kubernetes-server=1.34"], timeout=600, check=False)
+                        f"kubernetes-server={version}"], timeout=600, check=False)
     has_all = os.path.exists(f"{directory}/kube-apiserver") and shutil.which("etcd")
     return directory if has_all else None
 
@@ -71,10 +71,12 @@ class MetricsHandler(http.server.BaseHTTPRequestHandler):
 class Kubernetes(contextlib.ExitStack):
     """Uses the certificates of `cluster`, a tutti Cluster. `options` go to the controller manager.
     `metrics.usage` holds millicores by pod name, and `metrics.external` values by metric name.
+    With `is_plain`, there is no metrics API, and admission and roles are as in a usual cluster.
     """
 
-    def __init__(self, programs, cluster, options=()):
+    def __init__(self, programs, cluster, options=(), is_plain=False):
         super().__init__()
+        self.is_plain = is_plain
         self.programs, self.cluster, self.options = programs, cluster, options
         self.dir = f"{cluster.dir}/kubernetes"
         self.port, self.etcd_port, self.peer_port = free_ports(3)
@@ -96,7 +98,12 @@ class Kubernetes(contextlib.ExitStack):
     def start(self):
         os.makedirs(self.dir)
         pki, etcd = self.cluster.pki, f"http://127.0.0.1:{self.etcd_port}"
-        self.spawn("etcd", f"--data-dir={self.dir}/etcd", f"--listen-client-urls={etcd}",
+        mode = ["--disable-admission-plugins=ServiceAccount"]
+        if self.is_plain:
+            mode = ["--authorization-mode=AlwaysAllow,RBAC", "--allow-privileged",
+                    "--service-cluster-ip-range=10.96.0.0/16"]
+        self.spawn("etcd", "--unsafe-no-fsync", f"--data-dir={self.dir}/etcd",
+                   f"--listen-client-urls={etcd}",
                    f"--advertise-client-urls={etcd}",
                    f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}")
         self.spawn(f"{self.programs}/kube-apiserver", f"--etcd-servers={etcd}",
@@ -105,11 +112,11 @@ class Kubernetes(contextlib.ExitStack):
                    f"--tls-cert-file={pki}/s1.crt", f"--tls-private-key-file={pki}/s1.key",
                    f"--client-ca-file={pki}/ca.crt", "--service-account-issuer=test",
                    f"--service-account-key-file={pki}/s1.crt",
-                   f"--service-account-signing-key-file={pki}/s1.key",
-                   "--disable-admission-plugins=ServiceAccount")
+                   f"--service-account-signing-key-file={pki}/s1.key", *mode)
         self.client = self.enter_context(Client(self.port, self.cluster.context("admin")))
         wait_for("kube-apiserver", self.is_ready, HANG_S, 0.5)
-        self.serve_metrics()
+        if not self.is_plain:
+            self.serve_metrics()
         with open(f"{self.dir}/kubeconfig", "w", encoding="utf-8") as handle:
             json.dump({"current-context": "c", "contexts": [
                 {"name": "c", "context": {"cluster": "c", "user": "u"}}],

@@ -20,7 +20,7 @@ def workload(name, kind="Deployment", pod=None, **container):
     spec = dict(pod or {}, containers=[dict(container, name="c", image="example.com/a:1")])
     template = {"metadata": {"labels": labels}, "spec": spec}
     return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name},
-            "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}}  # fmt: skip
+            "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}}
 
 
 def container_of(owner):
@@ -29,7 +29,8 @@ def container_of(owner):
 
 def managers_of(owner):
     entries = owner["metadata"].get("managedFields", [])
-    return {(entry["manager"], entry.get("subresource", "")): entry["fieldsV1"] for entry in entries}
+    return {(entry["manager"], entry.get("subresource", "")): entry["fieldsV1"]
+            for entry in entries}
 
 
 class NormalFormTest(unittest.TestCase):
@@ -50,8 +51,8 @@ class NormalFormTest(unittest.TestCase):
     def observed(self, path):
         def read():
             found = self.call("GET", path)
-            is_current = found["status"].get("observedGeneration") == found["metadata"]["generation"]
-            return found if is_current else None
+            observed = found["status"].get("observedGeneration")
+            return found if observed == found["metadata"]["generation"] else None
 
         return wait_for(f"the controller of {path}", read)
 
@@ -65,7 +66,8 @@ class NormalFormTest(unittest.TestCase):
                         ports=[{"containerPort": 80, "hostPort": 0}])  # fmt: skip
         stored = self.create(f"{APPS}/deployments", body)
         spec = stored["spec"]["template"]["spec"]
-        self.assertEqual(set(pod) & set(spec), {"priority", "automountServiceAccountToken", "affinity"})
+        self.assertEqual(set(pod) & set(spec),
+                         {"priority", "automountServiceAccountToken", "affinity"})
         self.assertEqual(container_of(stored)["env"], [{"name": "A"}])
         self.assertEqual(container_of(stored)["ports"], [{"containerPort": 80, "protocol": "TCP"}])
         self.assertEqual(container_of(stored)["imagePullPolicy"], "IfNotPresent")
@@ -75,7 +77,8 @@ class NormalFormTest(unittest.TestCase):
     def test_claim_templates_survive_a_go_client(self):
         body = workload("db", "StatefulSet")
         claim = {"metadata": {"name": "data"},
-                 "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}}  # fmt: skip
+                 "spec": {"accessModes": ["ReadWriteOnce"],
+                          "resources": {"requests": {"storage": "1Mi"}}}}
         body["spec"]["volumeClaimTemplates"] = [claim]
         self.create(f"{APPS}/statefulsets", body)
         claim.update(status={}, metadata={"name": "data", "creationTimestamp": None})
@@ -86,7 +89,8 @@ class NormalFormTest(unittest.TestCase):
         body = workload("limits", resources={"limits": {"memory": "1Gi"}})
         stored = self.create(f"{APPS}/deployments", body)
         self.assertNotIn("requests", container_of(stored)["resources"])
-        pod = self.create(f"{CORE}/pods", dict(stored["spec"]["template"], metadata={"name": "limits"}))
+        pod = self.create(f"{CORE}/pods",
+                          dict(stored["spec"]["template"], metadata={"name": "limits"}))
         self.assertEqual(pod["spec"]["containers"][0]["resources"]["requests"], {"memory": "1Gi"})
         self.assertIs(pod["spec"]["enableServiceLinks"], True)
 
@@ -104,7 +108,8 @@ class NormalFormTest(unittest.TestCase):
             self.observed(f"{path}/{name}")
             self.assertEqual(self.count(history, name), 1)
             self.call("DELETE", f"{path}/{name}?propagationPolicy=Orphan", codes=(200, 202))
-            wait_for(name, lambda p=f"{path}/{name}": self.call("GET", p, codes=(200, 404)).get("code"))
+            wait_for(name,
+                     lambda p=f"{path}/{name}": self.call("GET", p, codes=(200, 404)).get("code"))
             self.create(path, current)
             self.observed(f"{path}/{name}")
             self.assertEqual(self.count(history, name), 1)
@@ -117,6 +122,14 @@ class NormalFormTest(unittest.TestCase):
         self.create(f"{APPS}/deployments", workload("ports", ports=ports))
         patch = workload("ports", ports=[ports[1], {"containerPort": 53, "$patch": "delete"}])
         stored = self.call("PATCH", f"{APPS}/deployments/ports", patch, STRATEGIC)
+        self.assertEqual(container_of(stored)["ports"], ports[1:])
+
+    def test_kubectl_removes_one_of_two_ports_with_the_same_key(self):
+        ports = [{"containerPort": 53, "hostPort": port, "protocol": "TCP"} for port in (1, 2)]
+        self.create(f"{APPS}/deployments", workload("twins", ports=ports))
+        patch = workload("twins", ports=[{"containerPort": 53, "hostPort": 2, "$patch": "delete"}])
+        container_of(patch)["$setElementOrder/ports"] = [{"containerPort": 53}]
+        stored = self.call("PATCH", f"{APPS}/deployments/twins", patch, STRATEGIC)
         self.assertEqual(container_of(stored)["ports"], ports[1:])
 
     def test_a_rollback_restarts_the_progress_deadline(self):
@@ -135,10 +148,12 @@ class NormalFormTest(unittest.TestCase):
             body["spec"]["template"] = workload("late", pod=pod)["spec"]["template"]
             written = self.call("PUT", path, body)["metadata"]
             with self.cluster.client() as client:
-                events = client.call("GET", f"{APPS}/deployments?watch=1&timeoutSeconds=1&fieldSelector="
-                                     f"metadata.name=late&resourceVersion={written['resourceVersion']}")  # fmt: skip
+                events = client.call(
+                    "GET", f"{APPS}/deployments?watch=1&timeoutSeconds=1&fieldSelector="
+                    f"metadata.name=late&resourceVersion={written['resourceVersion']}")
             states = [json.loads(line)["object"] for line in events.text.splitlines()]
-            states = [s for s in states if s.get("status", {}).get("observedGeneration") == written["generation"]]
+            states = [s for s in states
+                      if s.get("status", {}).get("observedGeneration") == written["generation"]]
             self.assertEqual(progress((states or [self.observed(path)])[0])["status"], "True")
 
     def test_status_is_applied(self):
@@ -149,7 +164,8 @@ class NormalFormTest(unittest.TestCase):
         def status(*conditions):
             body = workload("operated", "ReplicaSet")
             body["spec"]["replicas"] = 7  # ignored, and not owned
-            return dict(body, status={"conditions": [{"type": t, "status": s} for t, s in conditions]})
+            return dict(body,
+                        status={"conditions": [{"type": t, "status": s} for t, s in conditions]})
 
         stored = self.apply(f"{path}/status", "one", status(("A", "True"), ("B", "True")))
         self.assertEqual(stored["spec"]["replicas"], 0)
@@ -159,16 +175,21 @@ class NormalFormTest(unittest.TestCase):
         self.apply(f"{path}/status", "two", status(("A", "False")), query="&force=true")
         self.apply(f"{path}/status", "one", status())
         self.call("PATCH", path, {"spec": {"minReadySeconds": 1}}, MERGE)
-        self.assertEqual(self.observed(path)["status"]["conditions"], [{"type": "A", "status": "False"}])
-        self.apply(f"{APPS}/replicasets/absent/status", "one", workload("absent", "ReplicaSet"), 404)
+        self.assertEqual(self.observed(path)["status"]["conditions"],
+                         [{"type": "A", "status": "False"}])
+        self.apply(f"{APPS}/replicasets/absent/status", "one", workload("absent", "ReplicaSet"),
+                   404)
 
     def test_scale_is_applied(self):
         path, body = f"{APPS}/deployments/scaled", workload("scaled")
-        scale = "{apiVersion: autoscaling/v1, kind: Scale, metadata: {name: scaled}, spec: {replicas: 1}}"
+        scale = """{apiVersion: autoscaling/v1, kind: Scale, metadata: {name: scaled},
+            spec: {replicas: 1}}"""
         self.apply(path, "owner", body, 201)
-        self.assertIn(".spec.replicas", self.apply(f"{path}/scale", "scaler", scale, 409)["message"])
+        self.assertIn(".spec.replicas",
+                      self.apply(f"{path}/scale", "scaler", scale, 409)["message"])
         self.apply(f"{path}/scale", "scaler", scale, query="&force=true")
-        self.assertIn('"scaler" with subresource "scale"', self.apply(path, "owner", body, 409)["message"])
+        self.assertIn('"scaler" with subresource "scale"',
+                      self.apply(path, "owner", body, 409)["message"])
         del body["spec"]["replicas"]
         self.assertEqual(self.apply(path, "owner", body)["spec"]["replicas"], 1)
 
@@ -182,9 +203,11 @@ class NormalFormTest(unittest.TestCase):
         self.apply(f"{CORE}/pods/p", "owner", pod(containers=sized("1")), 201)
         debug = pod(ephemeralContainers=[{"name": "debug", "image": "a:1"}], hostname="ignored")
         self.apply(f"{CORE}/pods/p/ephemeralcontainers", "debugger", debug)
-        stored = self.apply(f"{CORE}/pods/p/resize", "sizer", pod(containers=sized("2")), query="&force=true")
+        stored = self.apply(f"{CORE}/pods/p/resize", "sizer", pod(containers=sized("2")),
+                            query="&force=true")
         container = stored["spec"]["containers"][0]
-        self.assertEqual((container["image"], container["resources"]), ("a:1", {"requests": {"cpu": "2"}}))
+        self.assertEqual((container["image"], container["resources"]),
+                         ("a:1", {"requests": {"cpu": "2"}}))
         self.assertEqual(list(managers_of(stored)["debugger", "ephemeralcontainers"]["f:spec"]),
                          ["f:ephemeralContainers"])  # fmt: skip
 
@@ -200,7 +223,8 @@ class NormalFormTest(unittest.TestCase):
         body["data"] = {"a": "2"}
         self.apply(path, "another", body, 409)
         stored = self.apply(path, "kubectl", body)
-        self.assertEqual(json.loads(stored["metadata"]["annotations"][LAST_APPLIED])["data"], {"a": "2"})
+        self.assertEqual(json.loads(stored["metadata"]["annotations"][LAST_APPLIED])["data"],
+                         {"a": "2"})
         self.assertEqual(managers_of(stored)["before-first-apply", ""], {"f:data": {"f:b": {}}})
 
     def test_helm_takes_over_its_objects(self):
@@ -216,7 +240,8 @@ class NormalFormTest(unittest.TestCase):
             metadata: {name: yaml, labels: &shared {a: one, b: one}},
             data: {<<: *shared, b: two, yes: !!str 1, 1_0: !!binary aGk=, c: old, c: new}}"""
         stored = self.apply(f"{CORE}/configmaps/yaml", "m", text, 201)
-        self.assertEqual(stored["data"], {"a": "one", "b": "two", "true": "1", "10": "hi", "c": "new"})
+        self.assertEqual(stored["data"],
+                         {"a": "one", "b": "two", "true": "1", "10": "hi", "c": "new"})
         self.assertIs(stored["immutable"], False)
         strict = self.apply(f"{CORE}/configmaps/yaml", "m", text, 400, "&fieldValidation=Strict")
         self.assertIn('key "c" already set in map', strict["message"])

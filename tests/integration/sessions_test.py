@@ -124,7 +124,7 @@ class SessionsTest(unittest.TestCase):
             tab = Tab(console.stdout.readline().strip()).sign_in()
             connection = tab.connect()
             self.addCleanup(connection.close)
-            path = f"{PODS}/shell/exec?container=main&command=cat&stdin=true&stdout=true"
+            path = f"{PODS}/shell/exec?container=main&command=cat&stdin=True&stdout=true"
             terminal = tab.send(connection, "GET", path, None,
                                 tab.socket_headers("v4.channel.k8s.io"))
             self.assertEqual(terminal.headers["Sec-WebSocket-Protocol"], "v4.channel.k8s.io")

@@ -4,6 +4,7 @@
  * CertificateSigning. */
 #include "api/admission/plugin.h"
 
+#include "base/clock.h"
 #include "model/object/condition.h"
 
 static bool put_groups(struct tt_object *request, yyjson_mut_val *spec,
@@ -87,6 +88,27 @@ static bool is_same(const struct tt_object *a, const struct tt_object *b, const 
     return one == other || (one != NULL && other != NULL && tt_json_equal(one, other));
 }
 
+/* Sets the times that a client omitted from conditions: to the stored ones, or else to now. */
+static bool put_times(const struct tt_admission *admission, struct tt_object *request,
+                      const struct tt_object *old)
+{
+    static const char *const types[] = {"Approved", "Denied", "Failed"};
+    static const char *const names[] = {"lastUpdateTime", "lastTransitionTime"};
+    char text[TT_TIME_TEXT_SIZE];
+    struct tt_str now = tt_str(text, tt_time_format(admission->now_ms, text));
+    bool ok = true;
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        yyjson_mut_val *condition = tt_object_condition(request, types[i]);
+        for (size_t k = 0; condition != NULL && k < 2; k++) {
+            struct tt_str was = tt_json_mut_get_str(tt_object_condition(old, types[i]), names[k]);
+            ok = ok && (tt_json_mut_get_str(condition, names[k]).len > 0 ||
+                        tt_json_put_str(request->doc, condition, tt_str_c(names[k]),
+                                        was.len > 0 ? was : now));
+        }
+    }
+    return ok;
+}
+
 static int signing_status(struct tt_admission *admission, struct tt_object *request,
                           const struct tt_object *old, struct tt_err *err)
 {
@@ -99,12 +121,13 @@ static int signing_status(struct tt_admission *admission, struct tt_object *requ
     const char *verb = decides && !is_allowed(admission, "approve", signer) ? "approve"
                        : signs && !is_allowed(admission, "sign", signer)    ? "sign"
                                                                             : NULL;
-    return verb == NULL
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: user not permitted to %s requests with "
-                         "signerName \"%.*s\"",
-                         admission_title(request, admission->arena), verb, TT_STR_ARG(signer));
+    if (verb == NULL) {
+        return put_times(admission, request, old) ? TT_OK : TT_TOO_LARGE(err, "the request");
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: user not permitted to %s requests with "
+                   "signerName \"%.*s\"",
+                   admission_title(request, admission->arena), verb, TT_STR_ARG(signer));
 }
 
 const struct tt_admission_plugin admission_signing_plugin = {

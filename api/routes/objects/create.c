@@ -75,10 +75,14 @@ static const char *binding_conflict(struct api_request *rq, const struct tt_obje
 static bool bind_pod(struct api_request *rq, struct tt_object *pod, yyjson_mut_val *binding)
 {
     static const struct tt_condition scheduled = {"PodScheduled", "True", "", {"", 0}};
-    return tt_json_set_str(pod->doc, pod->root, "spec.nodeName",
-                           tt_json_mut_get_str(binding, "target.name")) &&
-           tt_object_set_condition(pod, &scheduled, tt_clock_wall_ms(rq->worker->api->config.clock),
-                                   false);
+    bool ok = tt_json_set_str(pod->doc, pod->root, "spec.nodeName",
+                              tt_json_mut_get_str(binding, "target.name")) &&
+              tt_object_set_condition(pod, &scheduled,
+                                      tt_clock_wall_ms(rq->worker->api->config.clock), false);
+    yyjson_mut_val *condition = tt_object_condition(pod, scheduled.type);
+    (void)tt_json_remove(condition, TT_STR("reason")); /* the normal form omits empty values */
+    (void)tt_json_remove(condition, TT_STR("message"));
+    return ok;
 }
 
 static int admit_binding(struct api_request *rq, struct api_write *op, struct tt_err *err)

@@ -76,6 +76,26 @@ static struct tt_review review_of(const struct api_request *rq, const struct tt_
                               .old = object->root};
 }
 
+/* Reports whether Kubernetes responds to the removal of such an object with the object instead of a
+ * Status. Generated clients decode the response as that type. */
+static bool returns_removed(const struct tt_kind *kind)
+{
+    static const char *const plurals[] = {"pods",
+                                          "podtemplates",
+                                          "services",
+                                          "serviceaccounts",
+                                          "resourcequotas",
+                                          "persistentvolumes",
+                                          "persistentvolumeclaims"};
+    for (size_t i = 0; kind->group.len == 0 && i < sizeof plurals / sizeof plurals[0]; i++) {
+        if (tt_str_eq_c(kind->plural, plurals[i])) {
+            return true;
+        }
+    }
+    return tt_str_eq_c(kind->group, "storage.k8s.io") &&
+           !tt_str_eq_c(kind->plural, "csistoragecapacities");
+}
+
 /* `object` is the stored object, possibly with an eviction condition added. */
 static int delete_object(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          struct tt_err *err)
@@ -136,7 +156,21 @@ static int admit_delete(struct api_request *rq, struct api_write *op, struct tt_
     if (r == TT_ECORRUPT || r == TT_EUNAVAILABLE) {
         r = load_undecryptable(rq, op, r, &object, err);
     }
-    return r ? r : delete_object(rq, op, &object, err);
+    if (r == TT_OK) {
+        r = delete_object(rq, op, &object, err);
+    }
+    op->response_text = TT_STR("");
+    if (r || op->action != API_WRITE_DELETE || !returns_removed(rq->kind)) {
+        return r;
+    }
+    /* An object that cannot be encoded must remain deletable, so it gets the Status. */
+    struct api_write removed = {0};
+    if (api_write_encode(rq, &removed, &object, NULL) == TT_OK) {
+        op->returns_status = false;
+        op->response_text = removed.text;
+        op->response_splice = removed.splice;
+    }
+    return TT_OK;
 }
 
 static int admit_eviction(struct api_request *rq, struct api_write *op, struct tt_err *err)

@@ -137,14 +137,50 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
     return update_saving(rq, op, object, err);
 }
 
+/* Reports whether a PUT creates a missing object of this resource, as it does in Kubernetes. */
+static bool creates_on_update(const struct api_request *rq)
+{
+    static const char *const groups[] = {"coordination.k8s.io", "events.k8s.io", "node.k8s.io",
+                                         "rbac.authorization.k8s.io"};
+    static const char *const core[] = {"endpoints", "events", "limitranges", "services"};
+    bool is_listed = false;
+    for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
+        is_listed = is_listed || tt_str_eq_c(rq->kind->group, groups[i]);
+    }
+    for (size_t i = 0; rq->kind->group.len == 0 && i < sizeof core / sizeof core[0]; i++) {
+        is_listed = is_listed || tt_str_eq_c(rq->kind->plural, core[i]);
+    }
+    /* An agent's permission to update one object does not cover its creation. */
+    return is_listed && rq->path.subresource.len == 0 && rq->subject.kind != TT_SUBJECT_AGENT;
+}
+
+static int update_missing(struct api_request *rq, struct api_write *op, struct tt_object *object,
+                          struct tt_err *err)
+{
+    int r = check_name(rq, object, err);
+    if (r == TT_OK) {
+        r = api_write_authorize(rq, op, TT_VERB_CREATE, err);
+    }
+    op->http_status = 201;
+    return r ? r : api_write_new_object(rq, op, object, NULL, err);
+}
+
 static int admit_update(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object old;
     struct tt_object object;
     int r = api_write_decode(rq, op, &object, err);
-    if (r == TT_OK) {
-        r = api_write_load(rq, op, &old, err);
+    if (r) {
+        return r;
     }
+    /* A body with a uid or a resourceVersion is an update of an object that has been deleted. */
+    if (tt_version_get(op->admission.version, rq->key) == NULL && creates_on_update(rq) &&
+        tt_object_uid(&object).len == 0 &&
+        tt_json_mut_get_str(object.root, "metadata.resourceVersion").len == 0) {
+        return update_missing(rq, op, &object, err);
+    }
+    op->http_status = 200; /* an earlier attempt may have found no object */
+    r = api_write_load(rq, op, &old, err);
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }
 

@@ -42,7 +42,7 @@ static bool put(yyjson_mut_doc *doc, yyjson_mut_val *options, const struct tt_qu
         return tt_json_put_str(doc, options, param->name, param->value);
     case FLAG:
         return tt_json_put(doc, options, param->name,
-                           yyjson_mut_bool(doc, tt_str_eq_c(param->value, "true") ||
+                           yyjson_mut_bool(doc, tt_str_eq_nocase(param->value, TT_STR("true")) ||
                                                     tt_str_eq_c(param->value, "1")));
     case STRINGS:
         list = list_of(doc, options, param->name);

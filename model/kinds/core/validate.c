@@ -3,6 +3,7 @@
 
 #include "base/cidr.h"
 #include "base/intmath.h"
+#include "lib/json/build.h"
 #include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
@@ -361,6 +362,48 @@ static void validate_event(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Requires the fields of events.k8s.io in a new Event. One from the core group lacks them. */
+static void validate_event_note(struct rule_check *ctx, yyjson_mut_val *val,
+                                const struct tt_field_path *path)
+{
+    static const char *const required[] = {"eventTime", "reportingController", "reportingInstance",
+                                           "action", "reason"};
+    if (ctx->old != NULL) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof required / sizeof required[0]; i++) {
+        if (tt_json_mut_get_str(val, required[i]).len == 0) {
+            rule_cause(ctx, TT_ISSUE_REQUIRED, path, required[i], "Required value");
+        }
+    }
+    if (!is_str(val, "type", "Normal") && !is_str(val, "type", "Warning")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "type", "Invalid value: must be Normal or Warning");
+    }
+}
+
+/* Makes podIP the first of podIPs. If they disagree, podIP wins, as in Kubernetes. */
+static bool default_pod_status(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    struct tt_str ip = tt_json_mut_get_str(val, "podIP");
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(yyjson_mut_obj_get(val, "podIPs"));
+    return ip.len == 0 || tt_str_eq(ip, tt_json_mut_get_str(first, "ip")) ||
+           tt_json_set(ctx->doc, val, "podIPs", TT_JSON_BUILD(ctx->doc, "[{ip: %}]", TT_IN(ip)));
+}
+
+/* Makes podCIDR the first of podCIDRs, and defaults the allocatable resources to the capacity. */
+static bool default_node(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    struct tt_str range = tt_json_mut_get_str(val, "spec.podCIDR");
+    yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(val, "spec.podCIDRs"));
+    yyjson_mut_val *capacity = tt_json_mut_get(val, "status.capacity");
+    bool ok =
+        range.len == 0 || tt_str_eq(range, tt_json_mut_str_of(first)) ||
+        tt_json_set(ctx->doc, val, "spec.podCIDRs", TT_JSON_BUILD(ctx->doc, "[%]", TT_IN(range)));
+    return ok &&
+           (capacity == NULL || tt_json_mut_get(val, "status.allocatable") != NULL ||
+            tt_json_set(ctx->doc, val, "status.allocatable", tt_json_copy(ctx->doc, capacity)));
+}
+
 static void validate_node_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     struct tt_str old_value = tt_json_mut_get_str(old, "spec.providerID");
@@ -382,6 +425,8 @@ const struct tt_rule kinds_validate_core[] = {
     {"endpointAddress", NULL, validate_endpoint_address, NULL},
     {"endpoint", NULL, validate_endpoint, NULL},
     {"event", NULL, validate_event, NULL},
-    {"node", NULL, NULL, validate_node_update},
+    {"eventNote", NULL, validate_event_note, NULL},
+    {"podStatus", default_pod_status, NULL, NULL},
+    {"node", default_node, NULL, validate_node_update},
     {.name = NULL},
 };

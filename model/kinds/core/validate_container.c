@@ -299,6 +299,7 @@ static void validate_profile(struct rule_check *ctx, yyjson_mut_val *val,
 
 const struct tt_rule kinds_validate_container[] = {
     {"container", default_container, validate_container, NULL},
+    {"ephemeralContainer", default_container, NULL, NULL},
     {"probe", NULL, validate_probe, NULL},
     {"lifecycle", NULL, validate_lifecycle, NULL},
     {"envVar", NULL, validate_env_var, NULL},

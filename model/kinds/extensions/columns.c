@@ -7,6 +7,11 @@ static void webhook_count(struct cell *cell)
     tt_buf_u64(cell->buf, yyjson_arr_size(yyjson_obj_get(cell->root, "webhooks")));
 }
 
+static void validation_count(struct cell *cell)
+{
+    tt_buf_u64(cell->buf, yyjson_arr_size(tt_json_get(cell->root, "spec.validations")));
+}
+
 static void api_service_available(struct cell *cell)
 {
     yyjson_val *condition = tt_condition_find(cell->root, "Available");
@@ -19,6 +24,7 @@ static void api_service_available(struct cell *cell)
 
 const struct cell_rendering kinds_cells_extensions[] = {
     {"#apiServiceAvailable", api_service_available},
+    {"#validationCount", validation_count},
     {"#webhookCount", webhook_count},
     {.name = NULL},
 };

@@ -48,6 +48,13 @@ static bool default_metrics(struct rule_default *ctx, yyjson_mut_val *val)
                    TT_IN("Resource"), TT_IN("cpu"), TT_IN("Utilization"), TT_IN(80)));
 }
 
+static bool default_cpu_target(struct rule_default *ctx, yyjson_mut_val *val)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(ctx->root, "metadata.annotations");
+    return yyjson_mut_obj_get(annotations, "autoscaling.alpha.kubernetes.io/metrics") != NULL ||
+           fill(ctx->doc, val, "targetCPUUtilizationPercentage", yyjson_mut_sint(ctx->doc, 80));
+}
+
 static void validate_spec(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
@@ -127,7 +134,7 @@ static void validate_rules(struct rule_check *ctx, yyjson_mut_val *val,
 
 const struct tt_rule kinds_validate_autoscaler[] = {
     {"autoscaler", default_metrics, validate_spec, NULL},
-    {"autoscalerV1", NULL, validate_spec, NULL},
+    {"autoscalerV1", default_cpu_target, validate_spec, NULL},
     {"autoscalerMetric", NULL, validate_metric, NULL},
     {"autoscalerBehavior", default_behavior, NULL, NULL},
     {"autoscalerRules", NULL, validate_rules, NULL},

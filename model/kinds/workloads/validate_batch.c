@@ -179,13 +179,22 @@ static void validate_job_update(struct rule_check *ctx, yyjson_mut_val *val, yyj
     }
 }
 
+enum { CRON_JOB_NAME_MAX = 52 }; /* the name of its Jobs, with a suffix, is a label value */
+
 static void validate_cron_job(struct rule_check *ctx, yyjson_mut_val *val,
                               const struct tt_field_path *path)
 {
     struct tt_field_path template = {.parent = path, .name = TT_STR("jobTemplate")};
     struct tt_field_path here = {.parent = &template, .name = TT_STR("spec")};
     struct tt_str schedule = tt_json_mut_get_str(val, "schedule");
+    struct tt_str name = tt_json_mut_get_str(ctx->root, "metadata.name");
     struct tt_cron cron;
+    if (ctx->old == NULL && name.len > CRON_JOB_NAME_MAX) {
+        const struct tt_field_path metadata = {.name = TT_STR("metadata")};
+        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "name",
+                   "Invalid value: \"%.*s\": must be no more than %d characters",
+                   TT_STR_ARG(tt_str_head(name, 128)), (int)CRON_JOB_NAME_MAX);
+    }
     if (schedule.len > 0 && !tt_cron_parse(schedule, &cron)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "schedule",
                    "Invalid value: \"%.*s\": expected five fields: minute, hour, day of month, "

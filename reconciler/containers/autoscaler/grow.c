@@ -162,7 +162,7 @@ static int add_pool(void *ctx, const struct tt_view *peeked, struct tt_err *err)
     return r;
 }
 
-/* Replaces the root of a DaemonSet's view with its template, with the requests that its pods get. */
+/* Replaces the root of a DaemonSet's view with its template, with the requests of its pods. */
 static int use_template(struct tt_pass *pass, struct tt_view *view, struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;

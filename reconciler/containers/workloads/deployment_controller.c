@@ -5,8 +5,9 @@
  * with the Deployment's template), scales the sets, deletes old sets beyond revisionHistoryLimit
  * and writes the status.
  *
- * Templates are compared in full, by the pods that they produce; the hash only names the set and labels its pods. If the name is
- * taken, status.collisionCount changes the hash for the next pass. */
+ * Templates are compared in full, by the pods that they produce; the hash only names the set and
+ * labels its pods. If the name is taken, status.collisionCount changes the hash for the next
+ * pass. */
 #include "reconciler/containers/containers.h"
 
 #include "base/hash.h"
@@ -491,7 +492,7 @@ static bool is_deadline_exceeded(struct deployment_pass *rec, struct tt_str mess
 {
     yyjson_val *condition = tt_view_condition(&rec->deployment, "Progressing");
     struct tt_str reason = tt_json_str_of(yyjson_obj_get(condition, "reason"));
-    if (starts_rollout(rec) || tt_str_eq_c(reason, "DeploymentPaused") ||
+    if (rec->limits.paused || starts_rollout(rec) || tt_str_eq_c(reason, "DeploymentPaused") ||
         !tt_str_eq(tt_json_str_of(yyjson_obj_get(condition, "message")), message)) {
         return false;
     }
@@ -531,7 +532,7 @@ static bool put_conditions(struct deployment_pass *rec, struct tt_object *object
     if (text == NULL) {
         return false;
     }
-    bool late = !complete && !rec->limits.paused && is_deadline_exceeded(rec, tt_str_c(text));
+    bool late = !complete && is_deadline_exceeded(rec, tt_str_c(text));
     struct tt_condition progressing = {.type = "Progressing",
                                        .status = late ? "False" : "True",
                                        .reason = complete ? "NewReplicaSetAvailable"

@@ -32,7 +32,7 @@ static void arguments_keep_order_and_are_decoded(void **state)
 static void tty_disables_stderr(void **state)
 {
     struct session_query query;
-    assert_int_equal(parse(state, RT_SESSION_ATTACH, "stdin=1&stdout=1&stderr=1&tty=true", &query),
+    assert_int_equal(parse(state, RT_SESSION_ATTACH, "stdin=1&stdout=1&stderr=1&tty=True", &query),
                      TT_OK);
     assert_true(query.session.has_tty && query.session.has_stdout && !query.session.has_stderr);
 }

@@ -50,6 +50,13 @@ static void absent_parameters_keep_their_defaults(void **state)
     assert_true(query.tail_lines == UINT64_MAX);
 }
 
+static void booleans_may_be_capitalized(void **state)
+{
+    struct api_query query = parse(state, "watch=True&force=False");
+    assert_true(query.watch);
+    assert_false(query.force);
+}
+
 static void zero_grace_differs_from_none(void **state)
 {
     struct api_query query = parse(state, "gracePeriodSeconds=0");
@@ -119,6 +126,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(parameters_are_decoded),           TEST(absent_parameters_keep_their_defaults),
+        TEST(booleans_may_be_capitalized),      TEST(durations_use_go_syntax),
         TEST(zero_grace_differs_from_none),     TEST(durations_use_go_syntax),
         TEST(malformed_values_are_rejected),    TEST(unknown_parameters_are_ignored),
         TEST(conflicting_values_are_rejected),  TEST(an_escaped_name_is_the_same_name),

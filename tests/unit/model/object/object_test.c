@@ -566,6 +566,22 @@ static void placement_validation_is_ratcheted(void **state)
     }
 }
 
+static void an_invalid_stored_spec_does_not_block_deletion(void **state)
+{
+    static const char json[] = "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"controller\":\"?\"}}";
+    struct fixture *f = *state;
+    struct tt_object first = created(f, kind_of(f, "networking.k8s.io/v1", "IngressClass"), json);
+    for (int is_deleting = 0; is_deleting < 2; is_deleting++) {
+        struct tt_object old = stored(f, &first);
+        assert_true(!is_deleting || tt_json_set_str(old.doc, old.root, "metadata.deletionTimestamp",
+                                                    TT_STR("2026-01-01T00:00:00Z")));
+        struct tt_object next = updated(f, &old, json, TT_PART_MAIN);
+        tt_issues_init(&f->issues, f->arena);
+        assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
+                         is_deleting ? TT_OK : TT_EINVALID);
+    }
+}
+
 /* ServerPool names could contain dots in earlier versions. */
 static void name_validation_is_ratcheted(void **state)
 {
@@ -737,6 +753,7 @@ int main(void)
         T(immutable_fields_cannot_change),
         T(daemon_set_validation_is_ratcheted),
         T(job_validation_is_ratcheted),
+        T(an_invalid_stored_spec_does_not_block_deletion),
         T(name_validation_is_ratcheted),
         T(placement_validation_is_ratcheted),
         T(state_machine_validation_is_ratcheted),

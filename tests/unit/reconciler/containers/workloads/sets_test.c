@@ -201,7 +201,7 @@ static void revision_without_data_is_ignored(void **state)
         json, sizeof json,
         "{\"metadata\":{\"name\":\"r\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
         "\"kind\":\"StatefulSet\",\"name\":\"x\",\"uid\":\"%.*s\",\"controller\":true}]},"
-        "\"revision\":1}",
+        "\"data\":{\"a\":1},\"revision\":1}",
         TT_STR_ARG(tt_view_uid(&set)));
     world_create(world, "apps/v1", "ControllerRevision", NS, json);
     settle_all(world);
