@@ -43,6 +43,9 @@ static void content_name(const struct atomic_writer_file *files, size_t count, c
         hash = tt_fnv1a(hash, files[i].bytes.ptr, files[i].bytes.len);
         hash = tt_fnv1a(hash, &files[i].mode, sizeof files[i].mode);
         hash = tt_fnv1a(hash, &files[i].group, sizeof files[i].group);
+        if (files[i].owner != 0) { /* other volumes keep the name that older agents gave them */
+            hash = tt_fnv1a(hash, &files[i].owner, sizeof files[i].owner);
+        }
     }
     (void)snprintf(out, LINK_SIZE, "..%016llx", (unsigned long long)hash);
 }
@@ -62,7 +65,8 @@ int atomic_writer_write_file(const char *path, const struct atomic_writer_file *
     }
     size_t done = 0;
     bool has_group = file->group == 0 || fchown(fd, (uid_t)-1, file->group) == 0;
-    int failed = has_group && fchmod(fd, file->mode) == 0 ? 0 : errno;
+    bool has_owner = file->owner == 0 || fchown(fd, file->owner, (gid_t)-1) == 0;
+    int failed = has_group && has_owner && fchmod(fd, file->mode) == 0 ? 0 : errno;
     while (failed == 0 && done < file->bytes.len) {
         ssize_t n = write(fd, file->bytes.ptr + done, file->bytes.len - done);
         if (n < 0) {

@@ -15,13 +15,14 @@ struct atomic_writer_file {
     struct tt_str bytes; /* content; borrowed */
     unsigned mode;       /* permission bits; the umask is ignored */
     unsigned group;      /* owning group; 0 = unchanged */
+    unsigned owner;      /* owning user; 0 = unchanged */
 };
 /* Atomically replaces the content of `directory` with `files` by switching its ..data symlink,
  * unless the last commit had the same files in the same order. Creates `directory` if it is
  * missing. */
 int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
                          size_t count, struct tt_err *err) TT_MUST_USE;
-/* Creates or overwrites the file at `path` with the content, mode and group of `file`; file->path
+/* Creates or overwrites the file at `path` with the content, mode and owners of `file`; file->path
  * is ignored. The write is neither atomic nor synced, and fails if `path` is a symlink. */
 int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
                              struct tt_err *err) TT_MUST_USE;

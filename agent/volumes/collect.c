@@ -6,7 +6,7 @@
 #include "lib/json/json.h"
 #include "model/kinds/core/secret_versions.h"
 
-enum { FILE_MODE = 0644, GROUP_READS = 0040 };
+enum { FILE_MODE = 0644, TOKEN_MODE = 0600, GROUP_READS = 0040 };
 
 struct collector {
     const struct env_context *context; /* borrowed */
@@ -26,7 +26,7 @@ static int add_file(struct collector *collector, struct tt_str path, struct tt_s
     }
     mode |= collector->group > 0 ? GROUP_READS : 0;
     collector->files[collector->count++] =
-        (struct atomic_writer_file){copy, bytes, mode, collector->group};
+        (struct atomic_writer_file){copy, bytes, mode, collector->group, 0};
     return TT_OK;
 }
 
@@ -197,6 +197,23 @@ static int add_downward(struct collector *collector, yyjson_val *items, struct t
     return TT_OK;
 }
 
+/* Returns the runAsUser that the pod's init and regular containers share, or -1. */
+static int64_t common_user(const struct pod *pod)
+{
+    int64_t common = -1;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        yyjson_val *value = pod_security(pod, &pod->containers[i], "runAsUser");
+        int64_t user = -1;
+        if (!tt_json_to_i64(value, &user) || user < 0 || user > INT32_MAX ||
+            (i > 0 && user != common)) {
+            return -1;
+        }
+        common = user;
+    }
+    return common;
+}
+
+/* Adds a token. Only the pod's user and fsGroup can read it, if the pod names either. */
 static int add_token(struct collector *collector, yyjson_val *part, struct tt_err *err)
 {
     const struct token_source *tokens = &collector->context->tokens;
@@ -211,9 +228,16 @@ static int add_token(struct collector *collector, yyjson_val *part, struct tt_er
     if (r == TT_OK) {
         r = bytes_of(collector, token, false, &copy, err);
     }
-    return r != TT_OK
-               ? r
-               : add_file(collector, tt_json_get_str(part, "path"), copy, collector->mode, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    int64_t user = common_user(spec.pod);
+    unsigned mode = user >= 0 || collector->group > 0 ? TOKEN_MODE : collector->mode;
+    r = add_file(collector, tt_json_get_str(part, "path"), copy, mode, err);
+    if (r == TT_OK && user > 0) {
+        collector->files[collector->count - 1].owner = (unsigned)user;
+    }
+    return r;
 }
 
 static int add_sources(struct collector *collector, yyjson_val *sources, struct tt_err *err)

@@ -461,7 +461,7 @@ static int apply_empty(const struct item *item, struct tt_err *err)
     if (r == TT_OK && item->group > 0 && chown(item->directory, (uid_t)-1, item->group) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
     }
-    mode_t mode = SHARED_MODE | (item->group > 0 ? S_ISGID : 0);
+    mode_t mode = SHARED_MODE | (item->group > 0 ? S_ISGID : 0) | (item->in_memory ? S_ISVTX : 0);
     if (r == TT_OK && chmod(item->directory, mode) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
     }

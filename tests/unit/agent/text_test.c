@@ -123,8 +123,8 @@ static void volume_updates_are_atomic(void **state)
     char path[128];
     struct tt_buf text;
     assert_non_null(mkdtemp(directory));
-    const struct atomic_writer_file first[] = {{"a", TT_STR("1"), 0644, 0},
-                                               {"d/b", TT_STR("2"), 0600, 0}};
+    const struct atomic_writer_file first[] = {{"a", TT_STR("1"), 0644, 0, 0},
+                                               {"d/b", TT_STR("2"), 0600, 0, 0}};
     assert_false(atomic_writer_has_content(directory));
     assert_int_equal(atomic_writer_commit(directory, first, 2, NULL), TT_OK);
     assert_true(atomic_writer_has_content(directory));
@@ -133,14 +133,14 @@ static void volume_updates_are_atomic(void **state)
     assert_int_equal(tt_file_read(path, 100, &text, NULL), TT_OK);
     assert_true(tt_str_eq_c(tt_buf_view(&text), "2"));
     tt_buf_fini(&text);
-    const struct atomic_writer_file second[] = {{"a", TT_STR("3"), 0644, 0}};
+    const struct atomic_writer_file second[] = {{"a", TT_STR("3"), 0644, 0, 0}};
     assert_int_equal(atomic_writer_commit(directory, second, 1, NULL), TT_OK);
     assert_false(tt_path_exists(path));
     (void)snprintf(path, sizeof path, "%s/a", directory);
     assert_int_equal(tt_file_read(path, 100, &text, NULL), TT_OK);
     assert_true(tt_str_eq_c(tt_buf_view(&text), "3"));
     tt_buf_fini(&text);
-    const struct atomic_writer_file bad[] = {{"../x", TT_STR("3"), 0644, 0}};
+    const struct atomic_writer_file bad[] = {{"../x", TT_STR("3"), 0644, 0, 0}};
     assert_int_equal(atomic_writer_commit(directory, bad, 1, NULL), TT_EBADREQUEST);
     assert_int_equal(tt_dir_remove_tree(directory, NULL), TT_OK);
 }

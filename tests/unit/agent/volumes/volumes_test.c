@@ -231,6 +231,35 @@ static void token_is_in_memory_and_replaced_on_renewal(void **state)
     assert_holds(f, "access/token", "second.token");
 }
 
+static void token_is_private_if_the_pod_names_its_user(void **state)
+{
+    static const struct {
+        const char *pod, *container; /* members of their securityContext */
+        unsigned mode, user;
+    } cases[] = {{"\"runAsUser\":1000", "", 0600, 1000},
+                 {"\"runAsUser\":1000,\"fsGroup\":5", "\"runAsUser\":7", 0640, 0},
+                 {"", "\"runAsUser\":7", 0644, 0}};
+    struct fixture *f = *state;
+    struct stat st;
+    char path[256];
+    needs_mounts(f);
+    path_of(f, "access/token", path);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char *json = tt_arena_printf(
+            f->arena,
+            "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
+            "\"securityContext\":{%s},\"containers\":[{\"name\":\"c\",\"image\":\"i\"},"
+            "{\"name\":\"d\",\"image\":\"i\",\"securityContext\":{%s}}],%s",
+            cases[i].pod, cases[i].container, strstr(pod_json, "\"volumes\""));
+        pod_unref(f->pod);
+        assert_int_equal(pod_new(tt_str_c(json), &f->pod, NULL), TT_OK);
+        assert_int_equal(prepare(f, NULL), TT_OK);
+        assert_int_equal(stat(path, &st), 0);
+        assert_int_equal(st.st_mode & 0777, cases[i].mode);
+        assert_int_equal(st.st_uid, cases[i].user);
+    }
+}
+
 static void secret_left_on_disk_is_removed(void **state)
 {
     struct fixture *f = *state;
@@ -479,6 +508,7 @@ int main(void)
         TEST(claimed_volume_outlives_pod),
         TEST(a_changed_secret_replaces_the_old_in_the_same_mount),
         TEST(token_is_in_memory_and_replaced_on_renewal),
+        TEST(token_is_private_if_the_pod_names_its_user),
         TEST(secret_left_on_disk_is_removed),
         TEST(removal_deletes_mounts_and_files),
         TEST(removal_keeps_sources_of_container_mounts),
