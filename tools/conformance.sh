@@ -10,7 +10,7 @@ source tools/conformance_images.sh
 E2E_RELEASE=32.13 # Kubernetes 1.x; its libraries are versioned 0.x
 E2E_CACHE=${TUTTI_E2E_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/tutti-conformance}
 E2E_NOT_OTHER='\[(Conformance|Slow|Serial|Disruptive)\]|\[(Feature|Driver):'
-E2E_NOT_OTHER+='|CSI Mock|NFS|PersistentVolumes-local'
+E2E_NOT_OTHER+='|CSI Mock|NFS|PersistentVolumes-(local|expansion)'
 
 conformance_usage() {
     cat >&2 <<'TEXT'
@@ -130,6 +130,10 @@ conformance_start() {
     trap conformance_stop EXIT
     ./dev cluster start --dir "$E2E_DIR" --servers 1 --agents 2 --base-port "$E2E_PORT"
     source "$E2E_DIR/env"
+    # One test sends kubectl through a proxy, which Go never uses for a loopback address.
+    export KUBECACHEDIR=$E2E_DIR/kubectl
+    kubectl config set-cluster tutti-local --server="https://0.0.0.0:$((E2E_PORT + 1))" \
+        --tls-server-name=localhost >/dev/null
     url=http://${NODE_IP%.*}.1:$((E2E_PORT + 300))
     python3 tools/conformance_registry.py "$E2E_IMAGES" "$url" 2>"$RESULTS/registry.log" &
     REGISTRY_PID=$!
