@@ -77,6 +77,27 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+/* Responds with the readiness checks as Kubernetes' component SLI metric. */
+static int handle_slis(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    if (!status) {
+        return api_no_memory(err);
+    }
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
+    cluster->status(cluster, status);
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    tt_buf_printf(buf,
+                  "# HELP kubernetes_healthcheck 1 if the check of /readyz passes.\n"
+                  "# TYPE kubernetes_healthcheck gauge\n"
+                  "kubernetes_healthcheck{name=\"raft\",type=\"readyz\"} %d\n"
+                  "kubernetes_healthcheck{name=\"rules\",type=\"readyz\"} %d\n",
+                  is_ready(status), api_rbac_is_current(rq->worker->api));
+    api_respond_typed(rq, 200, "text/plain; version=0.0.4", tt_buf_view(buf));
+    return TT_OK;
+}
+
 /* ---- metrics ---- */
 
 /* Visits each worker's thread to add its counters, then returns to the origin. */
@@ -234,5 +255,6 @@ static const struct api_route routes[] = {
     {"/livez", TT_HTTP_GET, TT_ACCESS_PUBLIC, handle_alive},
     {"/readyz", TT_HTTP_GET, TT_ACCESS_PUBLIC, handle_ready},
     {"/metrics", TT_HTTP_GET, TT_ACCESS_OPERATIONS, handle_metrics},
+    {"/metrics/slis", TT_HTTP_GET, TT_ACCESS_OPERATIONS, handle_slis},
 };
 const struct api_feature api_health_feature = {.name = "health and metrics", API_ROUTES(routes)};

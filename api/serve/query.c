@@ -132,6 +132,10 @@ static int store(const struct param *param, struct tt_str value, struct api_quer
     default:
         break;
     }
+    if (!ok && param->type == PARAM_DURATION) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid timeout specified in the request URL: \"%.*s\"", TT_STR_ARG(value));
+    }
     if (!ok) {
         return TT_FAIL(err, TT_EBADREQUEST, "invalid value \"%.*s\" of query parameter %.*s",
                        TT_STR_ARG(value), TT_STR_ARG(param->name));

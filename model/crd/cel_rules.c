@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/elided.h"
+#include "model/crd/validate.h"
 #include "model/schema/cel.h"
 
 #define RULES "x-kubernetes-validations"
@@ -305,8 +306,8 @@ static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule
     if (r == TT_ETOOLARGE) {
         ctx->is_over_budget = true;
         reject(ctx, rule, schema, path,
-               TT_STR("validation failed due to running out of cost budget, no further validation "
-                      "rules will be run"));
+               TT_STR("call cost exceeds limit: validation failed due to running out of cost "
+                      "budget, no further validation rules will be run"));
     } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
         const char *text = tt_arena_printf(
             ctx->causes->arena, "%s evaluating rule: %.*s",
@@ -340,25 +341,6 @@ static void evaluate_rule_set(struct evaluation *ctx, const struct schema_rule_s
     }
 }
 
-static void spend(struct evaluation *ctx, uint64_t steps)
-{
-    *ctx->work -= *ctx->work > steps ? steps : *ctx->work;
-}
-
-/* Finds a field of the old object. Tries the next field first, because the order is usually the
- * same. */
-static yyjson_mut_val *find_old_field(struct evaluation *ctx, yyjson_mut_obj_iter *at,
-                                      struct tt_str name)
-{
-    enum { NAMES_PER_STEP = 16 };
-    yyjson_mut_val *next = yyjson_mut_obj_iter_next(at);
-    if (next != NULL && tt_str_eq(tt_json_mut_str_of(next), name)) {
-        return yyjson_mut_obj_iter_get_val(next);
-    }
-    spend(ctx, 1 + at->max / NAMES_PER_STEP);
-    return *ctx->work > 0 ? yyjson_mut_obj_iter_getn(at, name.ptr, name.len) : NULL;
-}
-
 static void walk_fields(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                         yyjson_mut_val *old, const struct tt_field_path *path)
 {
@@ -375,42 +357,9 @@ static void walk_fields(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_m
             here.is_key = path != NULL; /* format the path as a map key */
         }
         if (own != NULL) {
-            walk(ctx, own, item, old != NULL ? find_old_field(ctx, &at, here.name) : NULL, &here);
+            walk(ctx, own, item, schema_old_field(&at, here.name, ctx->work), &here);
         }
     }
-}
-
-static bool has_keys_of(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *keys)
-{
-    size_t i, n;
-    yyjson_mut_val *key;
-    yyjson_mut_arr_foreach(keys, i, n, key)
-    {
-        struct tt_str name = tt_json_mut_str_of(key);
-        if (!tt_json_equal(tt_json_member(a, name), tt_json_member(b, name))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Finds the old list item with the same keys. The search starts after the previous match, where the
- * item usually is. */
-static yyjson_mut_val *find_old(struct evaluation *ctx, yyjson_mut_arr_iter *at,
-                                yyjson_mut_val *old, yyjson_mut_val *item, yyjson_mut_val *keys)
-{
-    for (size_t left = yyjson_mut_arr_size(old); left > 0 && *ctx->work > 0; left--) {
-        yyjson_mut_val *next = yyjson_mut_arr_iter_next(at);
-        if (next == NULL) { /* wrap around */
-            (void)yyjson_mut_arr_iter_init(old, at);
-            next = yyjson_mut_arr_iter_next(at);
-        }
-        spend(ctx, 1);
-        if (has_keys_of(next, item, keys)) {
-            return next;
-        }
-    }
-    return NULL;
 }
 
 static void walk_items(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -425,7 +374,7 @@ static void walk_items(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mu
     (void)yyjson_mut_arr_iter_init(old, &at); /* a NULL list is never iterated */
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
-        walk(ctx, items, item, is_map ? find_old(ctx, &at, old, item, keys) : NULL, &here);
+        walk(ctx, items, item, is_map ? schema_old_item(&at, item, keys, ctx->work) : NULL, &here);
     }
 }
 

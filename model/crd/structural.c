@@ -149,7 +149,7 @@ static void check_default(struct checker *ctx, yyjson_mut_val *schema,
     yyjson_mut_val *fallback = keyword(schema, "default");
     const struct tt_field_path here = {.parent = path, .name = TT_STR("default")};
     if (fallback != NULL && ctx->work > 0) {
-        (void)schema_value_check(ctx->rule.causes, schema, fallback, &here, &ctx->work);
+        (void)schema_value_check(ctx->rule.causes, schema, fallback, NULL, &here, &ctx->work);
     }
 }
 

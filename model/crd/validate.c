@@ -24,12 +24,17 @@ struct checker {
 };
 
 static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                  const struct tt_field_path *path);
+                  yyjson_mut_val *old, const struct tt_field_path *path);
+
+static bool deduct(uint64_t *work, uint64_t steps)
+{
+    *work -= *work > steps ? steps : *work;
+    return *work > 0;
+}
 
 static bool spend(struct checker *ctx, uint64_t steps)
 {
-    ctx->work -= ctx->work > steps ? steps : ctx->work;
-    return ctx->work > 0;
+    return deduct(&ctx->work, steps);
 }
 
 /* Adds the cause `Invalid value: VALUE: PATH in body <what>` and returns false. */
@@ -354,8 +359,24 @@ static bool check_unique(struct checker *ctx, yyjson_mut_val *list, yyjson_mut_v
     return true;
 }
 
+yyjson_mut_val *schema_old_item(yyjson_mut_arr_iter *at, yyjson_mut_val *item, yyjson_mut_val *keys,
+                                uint64_t *work)
+{
+    for (size_t left = at->max; left > 0 && deduct(work, 1); left--) {
+        yyjson_mut_val *next = yyjson_mut_arr_iter_next(at);
+        if (next == NULL) { /* wrap around */
+            (void)yyjson_mut_arr_iter_init(at->arr, at);
+            next = yyjson_mut_arr_iter_next(at);
+        }
+        if (is_same_entry(next, item, keys)) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
 static bool check_list(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                       yyjson_mut_val *old, const struct tt_field_path *path)
 {
     static const struct bounds length = {"minItems", "maxItems", "should have at least ",
                                          "should have at most ", " items"};
@@ -364,14 +385,18 @@ static bool check_list(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
     struct tt_str list_type = tt_json_mut_str_of(keyword(schema, "x-kubernetes-list-type"));
     struct tt_field_path here = {.parent = path};
     bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &length, count);
+    yyjson_mut_val *keys = keyword(schema, "x-kubernetes-list-map-keys");
+    yyjson_mut_arr_iter at = {.max = 0};
+    (void)yyjson_mut_arr_iter_init(keys != NULL ? old : NULL, &at); /* NULL has no items */
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
-        ok = (items == NULL || check(ctx, items, item, &here)) && ok;
+        yyjson_mut_val *before = schema_old_item(&at, item, keys, &ctx->work);
+        ok = (items == NULL || check(ctx, items, item, before, &here)) && ok;
     }
     if (ok && tt_str_eq_c(list_type, "set")) {
         ok = check_unique(ctx, val, NULL, path);
     } else if (ok && tt_str_eq_c(list_type, "map")) {
-        ok = check_unique(ctx, val, keyword(schema, "x-kubernetes-list-map-keys"), path);
+        ok = check_unique(ctx, val, keys, path);
     }
     return ok;
 }
@@ -400,8 +425,20 @@ static bool check_required(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
     return ok;
 }
 
+yyjson_mut_val *schema_old_field(yyjson_mut_obj_iter *at, struct tt_str name, uint64_t *work)
+{
+    enum { NAMES_PER_STEP = 16 };
+    yyjson_mut_val *next = yyjson_mut_obj_iter_next(at);
+    if (next != NULL && tt_str_eq(tt_json_mut_str_of(next), name)) {
+        return yyjson_mut_obj_iter_get_val(next);
+    }
+    return at->max > 0 && deduct(work, 1 + at->max / NAMES_PER_STEP)
+               ? yyjson_mut_obj_iter_getn(at, name.ptr, name.len)
+               : NULL;
+}
+
 static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                         yyjson_mut_val *old, const struct tt_field_path *path)
 {
     static const struct bounds size = {"minProperties", "maxProperties", "should have at least ",
                                        "should have at most ", " properties"};
@@ -410,15 +447,17 @@ static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
     size_t count = yyjson_mut_obj_size(val), i, n;
     bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &size, count);
     ok = check_required(ctx, schema, val, path) && ok;
+    yyjson_mut_obj_iter at = {.max = 0};
+    (void)yyjson_mut_obj_iter_init(old, &at); /* NULL has no fields */
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
         struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
         yyjson_mut_val *own = tt_json_member(properties, here.name);
         if (own == NULL && yyjson_mut_is_obj(others)) {
-            own = others;
-            here.is_key = path != NULL; /* format the path as a map key */
+            own = others; /* unlike for CEL rules, Kubernetes reports map.key, not map[key] */
         }
-        ok = (own == NULL || check(ctx, own, item, &here)) && ok;
+        yyjson_mut_val *before = schema_old_field(&at, here.name, &ctx->work);
+        ok = (own == NULL || check(ctx, own, item, before, &here)) && ok;
     }
     return ok;
 }
@@ -435,7 +474,7 @@ static unsigned count_valid(struct checker *ctx, yyjson_mut_val *schemas, yyjson
     quiet.is_quiet = true;
     yyjson_mut_arr_foreach(schemas, i, n, schema)
     {
-        count += check(&quiet, schema, val, path);
+        count += check(&quiet, schema, val, NULL, path);
     }
     ctx->work = quiet.work;
     return count;
@@ -450,7 +489,7 @@ static bool check_junctors(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
     bool ok = true;
     yyjson_mut_arr_foreach(all, i, n, part)
     {
-        ok = check(ctx, part, val, path) && ok;
+        ok = check(ctx, part, val, NULL, path) && ok;
     }
     if (yyjson_mut_arr_size(any) > 0 && count_valid(ctx, any, val, path) == 0) {
         ok = invalid(ctx, val, path, "must validate at least one schema (anyOf)");
@@ -461,7 +500,7 @@ static bool check_junctors(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
     if (none != NULL) {
         struct checker quiet = *ctx;
         quiet.is_quiet = true;
-        bool is_valid = check(&quiet, none, val, path);
+        bool is_valid = check(&quiet, none, val, NULL, path);
         ctx->work = quiet.work;
         ok = is_valid ? invalid(ctx, val, path, "must not validate the schema (not)") : ok;
     }
@@ -469,12 +508,13 @@ static bool check_junctors(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
 }
 
 static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                  const struct tt_field_path *path)
+                  yyjson_mut_val *old, const struct tt_field_path *path)
 {
     if (!spend(ctx, 1)) {
         return false;
     }
-    if (yyjson_mut_is_null(val) && is_on(schema, "nullable")) {
+    if ((yyjson_mut_is_null(val) && is_on(schema, "nullable")) ||
+        (old != NULL && tt_json_equal(val, old))) {
         return true;
     }
     if (!check_type(ctx, schema, val, path) || !check_enum(ctx, schema, val, path)) {
@@ -482,9 +522,9 @@ static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *v
     }
     bool ok = true;
     if (yyjson_mut_is_obj(val)) {
-        ok = check_object(ctx, schema, val, path);
+        ok = check_object(ctx, schema, val, old, path);
     } else if (yyjson_mut_is_arr(val)) {
-        ok = check_list(ctx, schema, val, path);
+        ok = check_list(ctx, schema, val, old, path);
     } else if (yyjson_mut_is_str(val)) {
         ok = check_text(ctx, schema, val, path);
     } else {
@@ -494,11 +534,11 @@ static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *v
 }
 
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
-                        const struct tt_field_path *path, uint64_t *work)
+                        yyjson_mut_val *old, const struct tt_field_path *path, uint64_t *work)
 {
     struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = val},
                           .work = *work};
-    bool ok = check(&ctx, schema, val, path);
+    bool ok = check(&ctx, schema, val, old, path);
     *work = ctx.work;
     if (ctx.work == 0) {
         rule_cause(&ctx.rule, TT_ISSUE_TOO_MANY, path, "",

@@ -14,8 +14,15 @@ enum { SCHEMA_WORK_MAX = 2 << 20 };
 
 /* Reports whether val matches the OpenAPI schema, and adds causes if it does not. Does not evaluate
  * CEL rules. path locates val and is NULL for a whole object. Deducts the steps used from the cost
- * budget *work; if that reaches 0, adds a cause and returns false. */
+ * budget *work; if that reaches 0, adds a cause and returns false. old is the stored value or NULL; parts of val that equal their counterpart in it are accepted (validation ratcheting). */
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
-                        const struct tt_field_path *path, uint64_t *work);
+                        yyjson_mut_val *old, const struct tt_field_path *path, uint64_t *work);
+/* Returns the field `name` of the old object that `at` iterates over, or NULL. Tries the next field
+ * first, because the order is usually the same. Deducts the steps used from *work. */
+yyjson_mut_val *schema_old_field(yyjson_mut_obj_iter *at, struct tt_str name, uint64_t *work);
+/* Returns the item of the old list that `at` iterates over whose `keys` equal those of `item`, or
+ * NULL. Starts after the previous match. Deducts the steps used from *work. */
+yyjson_mut_val *schema_old_item(yyjson_mut_arr_iter *at, yyjson_mut_val *item, yyjson_mut_val *keys,
+                                uint64_t *work);
 
 #endif

@@ -150,7 +150,7 @@ static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bo
     check_metadata_sizes(object, old, causes);
     kinds_validate(causes, kind->type, object->root, old, is_status);
     if (kind->schema != NULL &&
-        schema_value_check(causes, kind->schema, object->root, NULL, &work)) {
+        schema_value_check(causes, kind->schema, object->root, old, NULL, &work)) {
         schema_rules_evaluate(causes, schema_rules_of(kind), kind->schema, object->root, old,
                               &work);
     }

@@ -180,6 +180,9 @@ static void write_field(struct tt_json_writer *w, const struct tt_field *field, 
 static void write_properties(struct tt_json_writer *w, const struct tt_type *type, unsigned depth)
 {
     bool required = false;
+    if (type->field_count == 0) {
+        return; /* Go clients drop an empty map, so the document would not round-trip */
+    }
     if (depth > 24) {
         return; /* the writer tracks 63 levels; real unnamed objects nest less */
     }

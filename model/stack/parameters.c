@@ -247,7 +247,7 @@ static void check_value(struct reader *reader, yyjson_mut_val *schema, yyjson_mu
     struct schema_rules rules;
     struct tt_str field = tt_field_path_format(path, reader->arena);
     tt_issues_init(&found, reader->arena);
-    bool is_valid = schema_value_check(&found, schema, val, path, &reader->work);
+    bool is_valid = schema_value_check(&found, schema, val, NULL, path, &reader->work);
     if (is_valid) {
         if (!schema_rules_compile(reader->arena, schema, &rules)) {
             reader->is_full = true;

@@ -30,6 +30,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/livez", TT_HTTP_GET, "-nrAsa"},
     {"/readyz", TT_HTTP_GET, "-nrAsa"},
     {"/metrics", TT_HTTP_GET, "rAs"},
+    {"/metrics/slis", TT_HTTP_GET, "rAs"},
     {"/api", TT_HTTP_GET, "nrAsa"},
     {"/api/*", TT_HTTP_GET, "nrAsa"},
     {"/apis", TT_HTTP_GET, "nrAsa"},

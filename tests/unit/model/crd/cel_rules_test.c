@@ -10,6 +10,7 @@
 
 #include "model/crd/cel_rules.h"
 #include "model/crd/structural.h"
+#include "model/crd/validate.h"
 
 enum { WORK = 100000, MEMORY = 16 << 20 };
 
@@ -184,6 +185,34 @@ static void old_self_is_rejected_in_unkeyed_list(void **state)
     assert_cause(&causes, "oldSelf cannot be used on the uncorrelatable portion", "list");
 }
 
+static void unchanged_values_need_not_match_the_schema(void **state)
+{
+    static const char schema[] =
+        "{\"type\":\"object\",\"properties\":{\"map\":{\"type\":\"object\","
+        "\"additionalProperties\":{\"maximum\":1}},\"plain\":{\"items\":{\"maximum\":1}},"
+        "\"keyed\":{\"x-kubernetes-list-type\":\"map\",\"x-kubernetes-list-map-keys\":[\"k\"],"
+        "\"items\":{\"properties\":{\"v\":{\"maximum\":1}}}}}}";
+    static const char old[] = "{\"map\":{\"a\":2},\"plain\":[2],\"keyed\":[{\"k\":1,\"v\":2}]}";
+    static const char *const cases[][2] = {
+        {"{\"keyed\":[{\"k\":0},{\"k\":1,\"v\":2,\"w\":0}],\"map\":{\"b\":1,\"a\":2}}", ""},
+        {"{\"plain\":[2]}", ""},
+        {"{\"plain\":[2,1]}", "plain[0]: Invalid value"},
+        {"{\"map\":{\"a\":3}}", "map.a: Invalid value"},
+        {"{\"map\":{\"b\":2}}", "map.b: Invalid value"},
+        {"{\"keyed\":[{\"k\":2,\"v\":2}]}", "keyed[0].v: Invalid value"},
+    };
+    struct tt_arena *arena = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct tt_issues causes;
+        uint64_t work = WORK;
+        tt_issues_init(&causes, arena);
+        bool is_valid = schema_value_check(&causes, parse(arena, schema), parse(arena, cases[i][0]),
+                                           parse(arena, old), NULL, &work);
+        assert_cause(&causes, cases[i][1], cases[i][0]);
+        assert_int_equal(is_valid, cases[i][1][0] == '\0');
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +220,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(all_rules_share_one_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_rules_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(old_self_is_rejected_in_unkeyed_list, setup, teardown),
+        cmocka_unit_test_setup_teardown(unchanged_values_need_not_match_the_schema, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

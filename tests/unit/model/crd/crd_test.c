@@ -111,7 +111,7 @@ static void invalid_values_are_rejected_with_their_path(void **state)
          "should be less than or equal to 10"},
         {"\"cron\":\"* * * * *\",\"mode\":\"x\"", "spec.mode", "supported values: \"fast\""},
         {"\"cron\":\"* * * * *\",\"port\":true", "spec.port", "integer or string"},
-        {"\"cron\":\"* * * * *\",\"labels\":{\"a\":1}", "spec.labels[a]", "string"},
+        {"\"cron\":\"* * * * *\",\"labels\":{\"a\":1}", "spec.labels.a", "string"},
         {"\"cron\":\"* * * * *\",\"hosts\":[{\"name\":\"a\"},{\"name\":\"a\"}]", "spec.hosts[1]",
          "Duplicate value"},
         {"\"cron\":\"* * * * *\",\"hosts\":[{\"weight\":1}]", "spec.hosts[0].name",
