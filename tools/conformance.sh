@@ -130,10 +130,10 @@ conformance_start() {
     trap conformance_stop EXIT
     ./dev cluster start --dir "$E2E_DIR" --servers 1 --agents 2 --base-port "$E2E_PORT"
     source "$E2E_DIR/env"
-    # One test sends kubectl through a proxy, which Go never uses for a loopback address.
     export KUBECACHEDIR=$E2E_DIR/kubectl
-    kubectl config set-cluster tutti-local --server="https://0.0.0.0:$((E2E_PORT + 1))" \
-        --tls-server-name=localhost >/dev/null
+    # One test sends kubectl through a proxy, which Go never uses for a loopback address.
+    sed -i -e '/ server: /i\    tls-server-name: localhost' -e '/ server: /s/127.0.0.1/0.0.0.0/' \
+        "$KUBECONFIG"
     url=http://${NODE_IP%.*}.1:$((E2E_PORT + 300))
     python3 tools/conformance_registry.py "$E2E_IMAGES" "$url" 2>"$RESULTS/registry.log" &
     REGISTRY_PID=$!

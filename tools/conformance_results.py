@@ -104,11 +104,13 @@ def summarize(results):
 def record(arguments):
     directory = arguments.dir
     selected, results = read_lines(f"{directory}/selected"), read_results(directory)
+    tests = read_tests(f"{directory}/report.json")
+    if not tests:
+        sys.exit(f"dev: the suite ran no test: see {directory}/ginkgo.log")
     if selected == read_lines(f"{directory}/suite"):
         results = {}
         shutil.rmtree(f"{directory}/failures", ignore_errors=True)
     os.makedirs(f"{directory}/failures", exist_ok=True)
-    tests = read_tests(f"{directory}/report.json")
     for name in selected:
         if os.path.exists(failure_path(directory, name)):
             os.remove(failure_path(directory, name))
