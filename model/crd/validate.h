@@ -14,7 +14,8 @@ enum { SCHEMA_WORK_MAX = 2 << 20 };
 
 /* Reports whether val matches the OpenAPI schema, and adds causes if it does not. Does not evaluate
  * CEL rules. path locates val and is NULL for a whole object. Deducts the steps used from the cost
- * budget *work; if that reaches 0, adds a cause and returns false. old is the stored value or NULL; parts of val that equal their counterpart in it are accepted (validation ratcheting). */
+ * budget *work; if that reaches 0, adds a cause and returns false. old is the stored value or
+ * NULL; parts of val that equal their counterpart in it are accepted (validation ratcheting). */
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
                         yyjson_mut_val *old, const struct tt_field_path *path, uint64_t *work);
 /* Returns the field `name` of the old object that `at` iterates over, or NULL. Tries the next field
