@@ -239,14 +239,14 @@ int haproxy_put_file(const char *dir, const char *name, struct tt_str text, stru
 }
 
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
-                            struct tt_err *err)
+                            const char *checked, struct tt_err *err)
 {
     static const char check[] = "frontend check\n    timeout client 1s\n"
                                 "    bind 127.0.0.1:443 ssl crt candidate\n";
     static const char *const argv[] = {"haproxy", "-c", "-f", "check.cfg", NULL};
     char path[HAPROXY_PATH_SIZE];
-    if (has_content(dir, name, pem)) {
-        return TT_OK;
+    if (has_content(dir, name, pem) || has_content(dir, checked, pem)) {
+        return haproxy_put_file(dir, name, pem, err);
     }
     int r = haproxy_put_file(dir, "check.cfg", tt_str_c(check), err);
     if (r == TT_OK) {

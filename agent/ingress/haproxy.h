@@ -20,9 +20,10 @@ int haproxy_prepare(const char *dir, struct tt_err *err) TT_MUST_USE;
 /* Replaces a file unless it has this content. The next reload applies the change. */
 int haproxy_put_file(const char *dir, const char *name, struct tt_str text,
                      struct tt_err *err) TT_MUST_USE;
-/* Does the same for a certificate with its key, after checking that HAProxy can load it. */
+/* Does the same for a certificate with its key, after checking that HAProxy can load it. The check
+ * is skipped if the earlier certificate `checked` is identical. */
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
-                            struct tt_err *err) TT_MUST_USE;
+                            const char *checked, struct tt_err *err) TT_MUST_USE;
 /* Reports whether HAProxy has a configuration but is not running, or has not loaded the current
  * files. The latter counts only if `is_complete` states that all of them were written. */
 bool haproxy_needs_reload(const char *dir, bool is_complete);

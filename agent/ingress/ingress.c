@@ -58,6 +58,7 @@ struct ingress {
     yyjson_val *node;            /* the last known Node, or NULL */
     size_t served_count;
     char fetching[FILE_NAME_SIZE]; /* host whose Secret is being read; "": none */
+    char stored[FILE_NAME_SIZE];   /* the last certificate, which other hosts may share */
     size_t fetch_cursor;
     uint64_t reload_at_ms;  /* earliest time of the next reload */
     uint64_t wait_until_ms; /* for certificates; 0: not waiting */
@@ -97,7 +98,11 @@ static int store_certificate(struct ingress *ingress, const struct host *host, s
         r = haproxy_prepare(ingress->dir, err);
     }
     if (r == TT_OK) {
-        r = haproxy_put_certificate(ingress->dir, host->file, tt_buf_view(&pem), err);
+        r = haproxy_put_certificate(ingress->dir, host->file, tt_buf_view(&pem), ingress->stored,
+                                    err);
+    }
+    if (r == TT_OK) {
+        memcpy(ingress->stored, host->file, FILE_NAME_SIZE);
     }
     tt_pki_buf_wipe(&pem);
     return r;
