@@ -19,6 +19,7 @@ tt_third_party(lib/http             PkgConfig::nghttp2 PkgConfig::protobufc llht
 tt_third_party(lib/json             PkgConfig::yyjson)
 tt_third_party(lib/yaml             PkgConfig::fyaml)
 tt_third_party(lib/xml              PkgConfig::expat)
+tt_third_party(lib/aws              OpenSSL::Crypto PkgConfig::zlib)
 tt_third_party(lib/cel              OpenSSL::Crypto m)
 tt_third_party(lib/jsonata          OpenSSL::Crypto m)
 tt_third_party(lib/asl              OpenSSL::Crypto m)

@@ -11,7 +11,7 @@ packages_of() {
             zlib1g-dev libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
             libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3 \
-            esbuild node-react-dom libjs-codemirror 'node-xterm>=5.3'
+            esbuild node-react-dom libjs-codemirror 'node-xterm>=5.3' 'python3-botocore>=1.37'
         ;;
     format)
         echo "clang-format-$(clang_version)"
@@ -196,7 +196,7 @@ Package: *
 Pin: release n=trixie
 Pin-Priority: -1
 
-Package: libyyjson* libllhttp* kubectl node-xterm
+Package: libyyjson* libllhttp* kubectl node-xterm python3-botocore
 Pin: release n=trixie
 Pin-Priority: 500
 TEXT

@@ -80,6 +80,9 @@ int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
 /* Authorizes the use of the Secret that the `input` of an HTTP task names, if any. */
 int tt_authorize_connection(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *input,
                             struct tt_err *err) TT_MUST_USE;
+/* Authorizes calls to AWS with the credentials of the AWSAccount `name`. */
+int tt_authorize_aws_account(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
+                             struct tt_err *err) TT_MUST_USE;
 /* Authorizes the sites, kinds and overrides of a Placement. */
 int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
                            struct tt_err *err) TT_MUST_USE;

@@ -157,6 +157,20 @@ struct tt_str tt_web_header(const struct tt_web_result *end, const char *name)
     return r == CURLHE_OK ? tt_str_c(header->value) : TT_STR("");
 }
 
+size_t tt_web_headers(const struct tt_web_result *end, struct tt_web_header *ret_headers,
+                      size_t count_max)
+{
+    const struct curl *curl = &end->call->client->curl;
+    struct curl_header *header = NULL;
+    size_t count = 0;
+    while (count < count_max &&
+           (header = curl->easy_nextheader(end->call->easy, CURLH_HEADER, -1, header)) != NULL) {
+        ret_headers[count++] =
+            (struct tt_web_header){tt_str_c(header->name), tt_str_c(header->value)};
+    }
+    return count;
+}
+
 /* Maps a curl result to an error code. Never returns TT_ETIMEOUT, which means "possibly executed"
  * and is set by complete(). */
 static int code_of(CURLcode result)
@@ -640,6 +654,7 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
     tt_free(url);
     SET(call, CURLOPT_PROTOCOLS_STR, request->allows_plain ? "http,https" : "https");
     SET(call, CURLOPT_DISALLOW_USERNAME_IN_URL, 1L);
+    SET(call, CURLOPT_PATH_AS_IS, request->keeps_path ? 1L : 0L);
     SET(call, CURLOPT_FOLLOWLOCATION, 0L);
     SET(call, CURLOPT_PROXY, ""); /* ignore proxy environment variables */
     SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);

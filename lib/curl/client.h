@@ -52,6 +52,10 @@ struct tt_web_result {
 /* Returns the value of the first response header called `name`, ignoring case, or "" if it is
  * absent. Call it only from `done`; the value is borrowed until `done` returns. */
 struct tt_str tt_web_header(const struct tt_web_result *end, const char *name);
+/* Stores the first `count_max` response headers in `ret_headers`, and returns their number. Like
+ * tt_web_header, it borrows them until `done` returns. */
+size_t tt_web_headers(const struct tt_web_result *end, struct tt_web_header *ret_headers,
+                      size_t count_max);
 
 struct tt_web_request {
     struct tt_str method;                /* "GET" */
@@ -70,6 +74,7 @@ struct tt_web_request {
     size_t response_size_max;            /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
     uint32_t redirects_max;              /* GET and HEAD only, same origin; 0: none */
     bool allows_plain;                   /* also allows http:// */
+    bool keeps_path;                     /* sends "." and ".." segments instead of resolving them */
     void (*done)(void *ctx, const struct tt_web_result *end); /* called exactly once */
     void *ctx;                                                /* retained until done */
 };

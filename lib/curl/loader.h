@@ -16,6 +16,7 @@
     X(easy_getinfo)                                                                                \
     X(easy_header)                                                                                 \
     X(easy_init)                                                                                   \
+    X(easy_nextheader)                                                                             \
     X(easy_pause)                                                                                  \
     X(easy_perform)                                                                                \
     X(easy_setopt)                                                                                 \

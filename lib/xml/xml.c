@@ -28,16 +28,33 @@ static struct tt_str copy(struct reader *in, struct tt_str text)
     return tt_str(to, to != NULL ? text.len : 0);
 }
 
+static void read_attributes(struct reader *in, struct xml_node *node, const char **attributes)
+{
+    for (; attributes[0] != NULL; attributes += 2) {
+        struct xml_node *one = tt_arena_alloc(in->arena, sizeof *one);
+        if (one == NULL) {
+            reject(in, "the document exceeds the size limit");
+            return;
+        }
+        struct tt_str value = copy(in, tt_str_c(attributes[1]));
+        *one = (struct xml_node){.name = copy(in, tt_str_c(attributes[0])),
+                                 .text = value,
+                                 .content = value,
+                                 .next = node->attributes};
+        node->attributes = one;
+    }
+}
+
 static void on_begin(void *ctx, const char *name, const char **attributes)
 {
     struct reader *in = ctx;
     struct xml_node *node = tt_arena_alloc(in->arena, sizeof *node);
-    (void)attributes;
     if (in->depth == XML_DEPTH_MAX || node == NULL) {
         reject(in, "the document exceeds the size or depth limit");
         return;
     }
     *node = (struct xml_node){.name = copy(in, tt_str_c(name))};
+    read_attributes(in, node, attributes);
     if (in->depth == 0) {
         in->root = node;
     } else if (in->last[in->depth - 1] != NULL) {
@@ -62,7 +79,8 @@ static void on_end(void *ctx, const char *name)
     }
     struct xml_node *node = in->open[--in->depth];
     if (node->first == NULL) {
-        node->text = copy(in, tt_str_trim(tt_buf_view(&in->text)));
+        node->content = copy(in, tt_buf_view(&in->text));
+        node->text = tt_str_trim(node->content);
     }
     tt_buf_reset(&in->text);
 }

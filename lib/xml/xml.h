@@ -1,5 +1,5 @@
-/* Parses XML responses into a tree, using libexpat. Keeps only elements and their text; attributes
- * and comments are dropped. A DOCTYPE is rejected because it could define entities.
+/* Parses XML responses into a tree, using libexpat. Keeps elements, their attributes and their
+ * text; comments are dropped. A DOCTYPE is rejected because it could define entities.
  *
  * Ownership: the tree is allocated in the arena.
  * Thread: any.
@@ -15,9 +15,11 @@ enum { XML_DEPTH_MAX = 32 };
 
 struct xml_node {
     struct tt_str name;
-    struct tt_str text;     /* trimmed; empty if the element has children */
-    struct xml_node *first; /* first child; NULL: none */
-    struct xml_node *next;  /* next sibling; NULL: none */
+    struct tt_str text;          /* trimmed; empty if the element has children */
+    struct tt_str content;       /* the text before trimming */
+    struct xml_node *attributes; /* linked through `next`; NULL: none */
+    struct xml_node *first;      /* first child; NULL: none */
+    struct xml_node *next;       /* next sibling; NULL: none */
 };
 int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
              struct tt_err *err) TT_MUST_USE;

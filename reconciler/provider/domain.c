@@ -11,6 +11,8 @@ static const struct tt_effector_entry effectors[] = {
     {.class = "function", .create = tt_http_effector_new},
     {.class = "aws", .create = tt_aws_effector_new},
     {.class = "aws-watch", .create = tt_aws_effector_new},
+    {.class = "aws-call", .create = tt_aws_call_effector_new},
+    {.class = "aws-invoke", .create = tt_aws_call_effector_new},
     {.class = "credentials", .create = tt_credentials_effector_new},
     {.class = "check", .create = tt_check_effector_new},
 };

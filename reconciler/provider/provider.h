@@ -73,5 +73,14 @@ struct tt_effector *tt_credentials_effector_new(const char *class, const struct 
  * - "check source", "issue credential": as for class "credentials", with STS.
  * - "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
+/* Creates an effector of class "aws-call" or "aws-invoke" (for calls that may take minutes), which
+ * calls one operation of any AWS service.
+ *
+ * Request: region and secret as for class "aws"; roleArn, a role to assume first; input {service,
+ * operation, parameters, style}. The style is "sdk", "optimized" or "jsonBody" (enum tt_aws_style),
+ * or "gateway" for the parameters of apigateway:invoke.
+ * Result: that of tt_aws_response_read, with `headers` unless the style is "sdk". An error that AWS
+ * returns is a result with the code TT_OK. */
+struct tt_effector *tt_aws_call_effector_new(const char *class, const struct tt_domain_env *env);
 
 #endif

@@ -18,6 +18,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_WORKFLOWS, .create = tt_machine_pause_controller_new},
     {TT_ENGINE_WORKFLOWS, .create_with_env = create_event_log},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_http_controller_new},
+    {TT_ENGINE_INFRASTRUCTURE, .create = tt_aws_task_controller_new},
 };
 
 const struct tt_domain tt_workflow_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

@@ -331,6 +331,12 @@ static bool poll_worker(const struct execution_step *step, yyjson_mut_val *task,
         begin(step, task, signal)) {
         return true; /* a result, if any, is read next */
     }
+    yyjson_val *submission = tt_json_get(view->root, "status.submission");
+    if (submission != NULL && tt_json_member(task, TT_STR("submitted")) == NULL) {
+        signal->kind = TT_ASL_TASK_SUBMITTED;
+        signal->output = step_json(step, submission);
+        return tt_json_put(doc, task, TT_STR("submitted"), yyjson_mut_true(doc));
+    }
     if (tt_str_eq_c(phase, "Succeeded")) {
         signal->kind = TT_ASL_TASK_SUCCEEDED;
         signal->output = step_json(step, tt_json_get(view->root, "status.output"));

@@ -4,6 +4,7 @@
  * its actual input, and waits while that is denied. A separate controller reports on a StateMachine
  * that its object tasks would be denied. */
 #include "reconciler/engine/condition.h"
+#include "reconciler/workflow/aws_task.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -34,7 +35,7 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
 {
     *ret_deputy = NULL;
     if (!executor_is_builtin(task) && strcmp(executor_kind(task), "Execution") != 0 &&
-        tt_json_mut_get(task, "make.input.Authentication") == NULL) {
+        tt_json_mut_get(task, "make.input.Authentication") == NULL && !aws_is_task(task)) {
         return true;
     }
     struct tt_identity identity;
@@ -44,6 +45,9 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
                              &cause);
     if (r == TT_OK && identity.is_restricted) {
         r = authorize(step, task, &identity.admission, &cause);
+    }
+    if (r == TT_OK) {
+        r = aws_grant_accounts(step, task, &identity, &cause);
     }
     if (r != TT_OK) {
         step->paused = tt_pass_pause(step->pass, &identity, &cause);

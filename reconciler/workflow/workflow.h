@@ -37,5 +37,8 @@ struct tt_controller *tt_event_log_controller_new(const char *dir);
 /* Creates the controller that runs HTTP and function tasks. Its engine needs the effectors "http"
  * and "function". */
 struct tt_controller *tt_http_controller_new(void);
+/* Creates the controller that runs AWS service tasks. Its engine needs the effectors "aws-call" and
+ * "aws-invoke". */
+struct tt_controller *tt_aws_task_controller_new(void);
 
 #endif

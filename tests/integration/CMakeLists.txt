@@ -1,5 +1,5 @@
 # Tests against running processes. They wait most of the time, so they run in parallel.
-add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd stall crash)
+add_custom_target(integration_programs DEPENDS tuttid tuttictl aws_codec api_testd stall crash)
 
 # tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
 # the longest tests start first. The timeout only detects hangs.
@@ -146,6 +146,8 @@ tt_integration_test(terraform_types 10)
 tt_integration_test(finished 30)
 tt_integration_test(order_example 20 ISOLATED)
 tt_integration_test(orders 30)
+tt_integration_test(aws_codec 5)
+tt_integration_test(aws_tasks 30 NEEDS moto)
 tt_integration_test(states 40)
 tt_integration_test(states_cases 30)
 tt_integration_test(states_tasks 30)

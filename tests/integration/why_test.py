@@ -271,6 +271,8 @@ CASES = [
          machine("arn:aws:states:us-east-1:111111111111:activity:refunds")),
     Case("Execution", "work", "no worker has claimed it", spec(stateMachine="work")),
     Case("Task", "", "no worker has claimed it", None),
+    Case("AWSAccount", "default", NO_SECRET,
+         spec(region="eu-central-1", credentialsSecretRef={"name": "absent"})),
     Case("Function", "a", NO_SECRET, spec(endpoint="https://hooks.example.com", secret="absent")),
     # Sites
     Case("Site", "paris", "join", {"metadata": {"labels": {"city": "paris"}}}),

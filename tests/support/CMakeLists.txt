@@ -10,3 +10,8 @@ foreach(name stall crash)
   target_compile_options(${name} PRIVATE -U_FORTIFY_SOURCE -Wall -Wextra -Werror)
   set_target_properties(${name} PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 endforeach()
+
+# Serializes requests and parses responses for the comparison with botocore.
+add_executable(aws_codec aws_codec.c)
+target_link_libraries(aws_codec PRIVATE tt_flags tt_lib_aws)
+set_target_properties(aws_codec PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -37,6 +37,8 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("workflow.tutti.dev", "Activity", "activities"), .warn = warn_title,
      .readiness.has_no_condition = true},
     {TT_KIND("workflow.tutti.dev", "Approval", "approvals"), .readiness.has_no_condition = true},
+    {TT_KIND("workflow.tutti.dev", "AWSAccount", "awsaccounts"),
+     .readiness.has_no_condition = true},
     {TT_KIND("workflow.tutti.dev", "Execution", "executions"),
      .readiness = {.is_ready = execution_is_ready, .find_failure = execution_failure}},
     {TT_KIND("workflow.tutti.dev", "Function", "functions"), .readiness.has_no_condition = true},

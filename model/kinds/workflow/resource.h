@@ -10,6 +10,8 @@
 #include "base/str.h"
 
 #define TT_OBJECT_TASK_PREFIX "object:"
+/* The name of the AWSAccount for all services that have none of their own. */
+#define TT_DEFAULT_AWS_ACCOUNT "default"
 
 /* Returns "create", "apply" or "delete" if `resource` is that object task, with or without ".sync".
  * Returns "" for any other Resource. */

@@ -174,6 +174,16 @@ static void find_in_function(yyjson_val *function, const struct cause_lookup *lo
     }
 }
 
+static void find_in_account(yyjson_val *account, const struct cause_lookup *lookup,
+                            struct tt_cause *cause)
+{
+    struct tt_str secret = tt_json_get_str(account, "spec.credentialsSecretRef.name");
+    cause->state = "exists; whether AWS accepts its credentials is unknown";
+    if (finder_blocked_by(lookup, finder_sibling(account, "v1", "Secret", secret), cause)) {
+        tt_buf_c(&cause->text, "cannot be used without its credentials");
+    }
+}
+
 const struct finder finders_workflow[] = {
     {TT_WORKFLOW_GROUP, "Execution", find_in_execution, NULL},
     {TT_WORKFLOW_GROUP, "Approval", find_in_approval, NULL},
@@ -181,5 +191,6 @@ const struct finder finders_workflow[] = {
     {TT_WORKFLOW_GROUP, "StateMachine", find_in_machine, NULL},
     {TT_WORKFLOW_GROUP, "Activity", find_in_activity, NULL},
     {TT_WORKFLOW_GROUP, "Function", find_in_function, NULL},
+    {TT_WORKFLOW_GROUP, "AWSAccount", find_in_account, NULL},
     {.kind = NULL},
 };

@@ -10,11 +10,11 @@
 
 #include <openssl/evp.h>
 
-#include "base/egress.h"
 #include "base/elide.h"
 #include "base/sm.h"
 #include "lib/curl/client.h"
 #include "lib/curl/url.h"
+#include "reconciler/provider/aws/aws_account.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
 
@@ -35,19 +35,11 @@ enum {
 };
 enum state { READY, REQUESTING, WAITING, CLOSING };
 
-struct account {
-    struct tt_str region;   /* "eu-central-1" */
-    struct tt_str key_id;   /* access key ID */
-    struct tt_str key;      /* secret access key */
-    struct tt_str session;  /* session token; may be empty */
-    struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
-    struct tt_str ca_pem;   /* the endpoint's CA; empty: the system's CAs */
-};
 struct aws_work {
     struct tt_web_effector *self;               /* borrowed */
     struct tt_effect_call *call;                /* the dispatcher's, until tt_effect_done */
     struct tt_sm sm;                            /* enum state */
-    struct account account;                     /* in the call's arena */
+    struct aws_account account;                 /* in the call's arena */
     struct tt_web_call *web;                    /* while REQUESTING */
     struct tt_timer timer;                      /* open until tt_effect_done */
     struct tt_arena *tree;                      /* holds the parsed response */
@@ -351,7 +343,7 @@ static struct tt_str payload_hash_of(struct aws_work *work)
 /* Sends, or resends, the request in work->url and work->body. */
 static void send_request(struct aws_work *work)
 {
-    const struct account *account = &work->account;
+    const struct aws_account *account = &work->account;
     bool is_global = strcmp(work->service, "route53") == 0;
     bool is_form = strcmp(work->method, "POST") == 0 && !is_global;
     struct tt_web_header headers[4] = {
@@ -457,74 +449,6 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
     aws_send(work, expected, then);
 }
 
-/* ---- credentials ---- */
-
-static int read_entry(struct aws_work *work, const char *entry, bool is_required,
-                      struct tt_str *ret)
-{
-    yyjson_val *secret = yyjson_obj_get(work->call->request, "secret");
-    struct tt_str value = TT_STR("");
-    int r = tt_effect_secret(work->call, tt_json_get_str(secret, "namespace"),
-                             tt_json_get_str(secret, "name"), tt_str_c(entry), &value, &work->err);
-    if (r == TT_ENOTFOUND && !is_required) {
-        tt_err_init(&work->err);
-        r = TT_OK;
-    }
-    *ret = tt_str_trim(value);
-    return r == TT_OK && is_required && ret->len == 0
-               ? TT_FAIL(&work->err, TT_EINVALID, "the Secret %.*s has an empty %s",
-                         TT_STR_ARG(tt_json_get_str(secret, "name")), entry)
-               : r;
-}
-
-/* Validates the region, which becomes part of a host name. */
-static bool is_region(struct tt_str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        char c = text.ptr[i];
-        if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-')) {
-            return false;
-        }
-    }
-    return text.len > 0 && text.len <= 32;
-}
-
-static int read_account(struct aws_work *work)
-{
-    struct account *account = &work->account;
-    account->region = tt_json_get_str(work->call->request, "region");
-    int r = read_entry(work, "accessKeyId", true, &account->key_id);
-    if (r == TT_OK) {
-        r = read_entry(work, "secretAccessKey", true, &account->key);
-    }
-    if (r == TT_OK) {
-        r = read_entry(work, "sessionToken", false, &account->session);
-    }
-    if (r == TT_OK) {
-        r = read_entry(work, "endpoint", false, &account->endpoint);
-    }
-    if (r == TT_OK) {
-        r = read_entry(work, "ca.crt", false, &account->ca_pem);
-    }
-    if (r != TT_OK) {
-        return r;
-    }
-    if (account->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
-        return TT_FAIL(&work->err, TT_EINVALID, "ca.crt of the account's Secret exceeds %d KiB",
-                       TT_WEB_EFFECTOR_CA_SIZE_MAX >> 10);
-    }
-    if (!is_region(account->region)) {
-        return TT_FAIL(&work->err, TT_EINVALID, "invalid AWS region");
-    }
-    if (account->endpoint.len > 0 && !tt_egress_allows(account->endpoint, work->self->hosts)) {
-        return TT_FAIL(&work->err, TT_EFORBIDDEN,
-                       "the endpoint https://%.*s is not allowed: add the host to the servers' "
-                       "--egress option",
-                       TT_STR_ARG(tt_egress_host(account->endpoint)));
-    }
-    return TT_OK;
-}
-
 /* ---- the effector ---- */
 
 static const struct {
@@ -555,7 +479,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_timer_init(&work->timer, work->self->base.loop, on_timer);
     tt_sm_init(&work->sm, &machine, READY);
     work->is_changed = call->is_repeated; /* possibly by a previous leader */
-    int r = read_account(work);
+    int r = aws_account_read(call, work->self->hosts, &work->account, &work->err);
     if (r != TT_OK) {
         finish(work, work->is_changed ? TT_ETIMEOUT : r);
         return;

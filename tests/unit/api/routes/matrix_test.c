@@ -290,6 +290,7 @@ static const struct resource_row resource_rows[] = {
     {"workflow.tutti.dev/activities", "", "glw", "glw", "", ""},
     {"workflow.tutti.dev/approvals", "", "glw", "glw", "", ""},
     {"workflow.tutti.dev/approvals/status", "", "glw", "glw", "", ""},
+    {"workflow.tutti.dev/awsaccounts", "", "glw", "glw", "", ""},
     {"workflow.tutti.dev/functions", "", "glw", "glw", "", ""},
     {"workflow.tutti.dev/statemachinealiases", "", "glw", "glw", "", ""},
     {"workflow.tutti.dev/statemachinealiases/status", "", "glw", "glw", "", ""},

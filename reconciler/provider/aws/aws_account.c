@@ -1,0 +1,72 @@
+/* Reads AWS credentials from a Secret. Fails if the Secret is incomplete or its endpoint is not
+ * allowed. */
+#include "reconciler/provider/aws/aws_account.h"
+
+#include "base/egress.h"
+#include "reconciler/provider/web_effector.h"
+
+static int read_entry(struct tt_effect_call *call, const char *entry, bool is_required,
+                      struct tt_str *ret, struct tt_err *err)
+{
+    yyjson_val *secret = yyjson_obj_get(call->request, "secret");
+    struct tt_str value = TT_STR("");
+    int r = tt_effect_secret(call, tt_json_get_str(secret, "namespace"),
+                             tt_json_get_str(secret, "name"), tt_str_c(entry), &value, err);
+    if (r == TT_ENOTFOUND && !is_required) {
+        tt_err_init(err);
+        r = TT_OK;
+    }
+    *ret = tt_str_trim(value);
+    return r == TT_OK && is_required && ret->len == 0
+               ? TT_FAIL(err, TT_EINVALID, "the Secret %.*s has an empty %s",
+                         TT_STR_ARG(tt_json_get_str(secret, "name")), entry)
+               : r;
+}
+
+/* Validates the region, which becomes part of a host name. */
+static bool is_region(struct tt_str text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-')) {
+            return false;
+        }
+    }
+    return text.len > 0 && text.len <= 32;
+}
+
+int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_account *account,
+                     struct tt_err *err)
+{
+    account->region = tt_json_get_str(call->request, "region");
+    int r = read_entry(call, "accessKeyId", true, &account->key_id, err);
+    if (r == TT_OK) {
+        r = read_entry(call, "secretAccessKey", true, &account->key, err);
+    }
+    if (r == TT_OK) {
+        r = read_entry(call, "sessionToken", false, &account->session, err);
+    }
+    if (r == TT_OK) {
+        r = read_entry(call, "endpoint", false, &account->endpoint, err);
+    }
+    if (r == TT_OK) {
+        r = read_entry(call, "ca.crt", false, &account->ca_pem, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (account->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "ca.crt of the account's Secret exceeds %d KiB",
+                       TT_WEB_EFFECTOR_CA_SIZE_MAX >> 10);
+    }
+    if (!is_region(account->region)) {
+        return TT_FAIL(err, TT_EINVALID, "invalid AWS region");
+    }
+    if (account->endpoint.len > 0 && !tt_egress_allows(account->endpoint, hosts)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "the endpoint https://%.*s is not allowed: add the host to the servers' "
+                       "--egress option",
+                       TT_STR_ARG(tt_egress_host(account->endpoint)));
+    }
+    return TT_OK;
+}

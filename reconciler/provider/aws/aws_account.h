@@ -1,0 +1,23 @@
+/* The AWS credentials and region that an effect's request names.
+ *
+ * Ownership: the strings are in the call's arena.
+ * Thread: the dispatcher's loop.
+ * Errors: name the Secret and what is wrong with it. */
+#ifndef RECONCILER_PROVIDER_AWS_AWS_ACCOUNT_H
+#define RECONCILER_PROVIDER_AWS_AWS_ACCOUNT_H
+
+#include "reconciler/engine/effects/effector.h"
+
+struct aws_account {
+    struct tt_str region;   /* "eu-central-1" */
+    struct tt_str key_id;   /* access key ID */
+    struct tt_str key;      /* secret access key */
+    struct tt_str session;  /* session token; may be empty */
+    struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
+    struct tt_str ca_pem;   /* the endpoint's CA; empty: the system's CAs */
+};
+/* Reads the request's `region` and `secret`. An endpoint must be in the allowlist `hosts`. */
+int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_account *account,
+                     struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,21 @@
+/* Selects the AWSAccounts with which a task may call AWS.
+ *
+ * Ownership: results are in the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (engine/pass.h). */
+#ifndef RECONCILER_WORKFLOW_AWS_TASK_H
+#define RECONCILER_WORKFLOW_AWS_TASK_H
+
+#include "reconciler/workflow/step.h"
+
+/* Finds an AWSAccount; ret_account->item is NULL if it does not exist. */
+int aws_find_account(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
+                     struct tt_view *ret_account, struct tt_err *err) TT_MUST_USE;
+/* Reports whether `task`, an entry of step->tasks that is about to start, calls an AWS service. */
+bool aws_is_task(yyjson_mut_val *task);
+/* Lists the accounts that `identity` may use in the spec of that task's Task. Returns TT_EFORBIDDEN
+ * if the task would otherwise be served by an account that the identity may not use. */
+int aws_grant_accounts(const struct execution_step *step, yyjson_mut_val *task,
+                       struct tt_identity *identity, struct tt_err *err) TT_MUST_USE;
+
+#endif
