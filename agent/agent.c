@@ -10,7 +10,9 @@
 #include <malloc.h>
 #include <stdio.h>
 
+#include "agent/devices/devices.h"
 #include "agent/events.h"
+#include "agent/eviction/eviction.h"
 #include "agent/identity.h"
 #include "agent/ingress/ingress.h"
 #include "agent/metrics/sampler.h"
@@ -23,6 +25,7 @@
 #include "agent/request.h"
 #include "agent/revoked.h"
 #include "agent/runtime/cri_driver.h"
+#include "agent/server/log_links.h"
 #include "agent/server/log_server.h"
 #include "agent/server/node_logs.h"
 #include "agent/server/port.h"
@@ -38,7 +41,14 @@
 #include "lib/tls/pki.h"
 #include "model/kinds/core/service_range.h"
 
-enum { MAILBOX_MAX = 256, CONNECTIONS_MAX = 4, TICK_MS = 1000, TRIM_TICKS = 10, SIGNALS = 3 };
+enum {
+    MAILBOX_MAX = 256,
+    CONNECTIONS_MAX = 4,
+    TICK_MS = 1000,
+    TRIM_TICKS = 10,
+    SIGNALS = 4,
+    EXIT_MARGIN_MS = 3000
+};
 
 struct agent {
     struct agent_options options;      /* copy; components borrow its strings */
@@ -58,16 +68,19 @@ struct agent {
     struct log_server *logs;           /* closed after the port */
     struct sessions *sessions;         /* closed after the port */
     struct sampler *sampler;           /* stopped first; freed after the loop exits */
+    struct eviction *eviction;         /* stopped first; freed after the loop exits */
+    struct devices *devices;           /* stopped first; freed after the loop exits */
     struct port *port;                 /* closed after the pod informer */
     struct tt_informer *volumes;       /* PersistentVolumes; closed first */
     struct tt_informer *pods;          /* pods bound to this node; closed second */
     struct identity_files files;
     struct identity identity;     /* same lifetime as the client */
     struct revoked revoked;       /* same lifetime as the client */
-    uv_signal_t signals[SIGNALS]; /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
+    uv_signal_t signals[SIGNALS]; /* open while the loop runs */
     struct tt_timer tick;         /* renews and reloads certificates */
     unsigned ticks;
-    struct tt_err failure; /* startup error raised on the loop */
+    struct sync_shutdown shutdown; /* the current stage */
+    struct tt_err failure;         /* startup error raised on the loop */
 };
 
 /* ---- identity ---- */
@@ -246,6 +259,39 @@ static void volumes_watch_failed(void *ctx, const struct tt_err *err)
     TT_LOG(TT_LOG_WARN, "agent", "failed to watch persistent volumes", TT_F_ERR(err));
 }
 
+/* ---- node shutdown: first regular pods terminate, then critical ones (ADR 0445) ---- */
+
+static void advance_shutdown(struct agent *agent)
+{
+    struct sync_shutdown *stage = &agent->shutdown;
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    if (!sync_shut_down(agent->sync, *stage) && now_ms < stage->end_ms + EXIT_MARGIN_MS) {
+        return;
+    }
+    if (stage->includes_critical) {
+        tt_loop_stop(agent->loop);
+        return;
+    }
+    *stage = (struct sync_shutdown){now_ms + agent->options.shutdown_critical_s * 1000, true};
+    (void)sync_shut_down(agent->sync, *stage);
+}
+
+static void begin_shutdown(struct agent *agent)
+{
+    const struct agent_options *o = &agent->options;
+    if (agent->shutdown.end_ms != 0) {
+        return;
+    }
+    TT_LOG(TT_LOG_INFO, "agent", "the node is shutting down; terminating its pods");
+    TT_AUTO_FREE char *extension =
+        tt_xasprintf("EXTEND_TIMEOUT_USEC=%llu", (o->shutdown_s + 15) * 1000000ULL);
+    tt_service_notify(extension);
+    agent->shutdown.end_ms =
+        tt_clock_ms(tt_clock_real()) + (o->shutdown_s - o->shutdown_critical_s) * 1000;
+    node_shut_down(agent->node);
+    advance_shutdown(agent);
+}
+
 static void tick_fired(struct tt_timer *timer)
 {
     struct agent *agent = TT_CONTAINER_OF(timer, struct agent, tick);
@@ -263,6 +309,12 @@ static void tick_fired(struct tt_timer *timer)
     if (agent->claims != NULL && agent->client != NULL) {
         claims_tick(agent->claims);
     }
+    if (agent->devices != NULL) {
+        devices_tick(agent->devices);
+    }
+    if (agent->shutdown.end_ms != 0) {
+        advance_shutdown(agent);
+    }
     reload(agent);
     if (++agent->ticks % TRIM_TICKS == 0) {
         (void)malloc_trim(0); /* concurrent pod starts cause a brief memory spike */
@@ -274,6 +326,10 @@ static void on_signal(uv_signal_t *handle, int signum)
     struct agent *agent = handle->data;
     if (signum == SIGHUP) {
         reload(agent);
+        return;
+    }
+    if (signum == SIGUSR1 && agent->options.shutdown_s > 0 && agent->node != NULL) {
+        begin_shutdown(agent);
         return;
     }
     TT_LOG(TT_LOG_INFO, "agent", "stopping", TT_F_I64("signal", signum));
@@ -389,14 +445,58 @@ static void open_sources(struct agent *agent)
     agent->claims = claims_new(&claims);
 }
 
+/* Creates the components that report the node's state and protect it. */
+static void open_node(struct agent *agent, struct sync_limits capacity)
+{
+    const struct agent_options *o = &agent->options;
+    const struct node_config node = {.loop = agent->loop,
+                                     .client = agent->client,
+                                     .events = agent->events,
+                                     .clock = tt_clock_real(),
+                                     .name = o->name,
+                                     .address = o->address,
+                                     .port = o->listen_port,
+                                     .labels = o->node_labels,
+                                     .root = o->root,
+                                     .devices = agent->devices,
+                                     .capacity = capacity,
+                                     .limits = eviction_allocatable(&o->eviction, capacity)};
+    agent->node = node_new(&node);
+    const struct eviction_config eviction = {.loop = agent->loop,
+                                             .clock = tt_clock_real(),
+                                             .sync = agent->sync,
+                                             .node = agent->node,
+                                             .driver = agent->driver,
+                                             .sampler = agent->sampler,
+                                             .root = o->root,
+                                             .options = &o->eviction};
+    agent->eviction = eviction_new(&eviction);
+}
+
+/* Returns the directory in which container logs are published, or NULL. */
+static const char *open_log_dir(const struct agent_options *o)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    if (o->log_dir[0] != '\0' && log_links_open(o->root, o->log_dir, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "agent", "cannot publish container logs; see --log-dir",
+               TT_F_ERR(&err));
+        return NULL;
+    }
+    return o->log_dir[0] != '\0' ? o->log_dir : NULL;
+}
+
 static int open_components(struct agent *agent, struct tt_err *err)
 {
     const struct agent_options *o = &agent->options;
-    struct sync_limits limits;
+    struct sync_limits capacity;
+    agent->devices = devices_new(agent->loop, o->root, o->device_plugin_dir);
     int r = open_client(agent, err);
     if (r == TT_OK) {
-        const struct cri_driver_config runtime = {
-            .endpoint = o->runtime_endpoint, .root = o->root, .pids_limit = o->pids_limit};
+        const struct cri_driver_config runtime = {.endpoint = o->runtime_endpoint,
+                                                  .root = o->root,
+                                                  .pids_limit = o->pids_limit,
+                                                  .devices = agent->devices};
         r = cri_driver_new(agent->loop, &runtime, &agent->driver, err);
     }
     r = r != TT_OK ? r : open_network(agent, err);
@@ -408,7 +508,8 @@ static int open_components(struct agent *agent, struct tt_err *err)
     identity_start_reissue(&agent->identity, agent->loop, o);
     revoked_init(&agent->revoked, agent->client, agent->server_tls, agent->client_tls, o->root);
     revoked_tick(&agent->revoked, tt_clock_ms(tt_clock_real())); /* the port needs the list */
-    node_read_limits(o->root, &limits);
+    node_read_limits(o->root, &capacity);
+    const struct sync_limits limits = eviction_allocatable(&o->eviction, capacity);
     open_sources(agent);
     const struct events_config recorder = {.loop = agent->loop,
                                            .client = agent->client,
@@ -430,23 +531,15 @@ static int open_components(struct agent *agent, struct tt_err *err)
                                      .node_name = o->name,
                                      .host_ip = o->address,
                                      .limits = limits,
-                                     .unsafe_sysctls = o->unsafe_sysctls};
+                                     .unsafe_sysctls = o->unsafe_sysctls,
+                                     .devices = agent->devices,
+                                     .log_dir = open_log_dir(o)};
     agent->sync = sync_new(&sync);
     r = open_port(agent, err);
     if (r != TT_OK) {
         return r;
     }
-    const struct node_config node = {.loop = agent->loop,
-                                     .client = agent->client,
-                                     .events = agent->events,
-                                     .clock = tt_clock_real(),
-                                     .name = o->name,
-                                     .address = o->address,
-                                     .port = o->listen_port,
-                                     .labels = o->node_labels,
-                                     .root = o->root,
-                                     .limits = limits};
-    agent->node = node_new(&node);
+    open_node(agent, capacity);
     const struct rt_events events = {
         .changed = runtime_changed, .condition = runtime_condition, .ctx = agent};
     agent->driver->ops->watch(agent->driver, &events);
@@ -457,7 +550,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
 
 static void open_signals(struct agent *agent)
 {
-    static const int numbers[SIGNALS] = {SIGTERM, SIGINT, SIGHUP};
+    static const int numbers[SIGNALS] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
     for (size_t i = 0; i < SIGNALS; i++) {
         int r = uv_signal_init(tt_loop_uv(agent->loop), &agent->signals[i]);
         TT_ASSERT(r == 0);
@@ -597,6 +690,8 @@ static void loop_stopping(void *ctx)
         uv_close((uv_handle_t *)&agent->signals[i], NULL);
     }
     tt_timer_close(&agent->tick, NULL);
+    eviction_stop(agent->eviction);
+    devices_stop(agent->devices);
     sampler_stop(agent->sampler);
     if (agent->volumes != NULL) {
         tt_informer_close(agent->volumes, volumes_closed, agent);
@@ -653,6 +748,8 @@ void agent_free(struct agent *agent)
     if (agent == NULL) {
         return;
     }
+    eviction_free(agent->eviction);
+    devices_free(agent->devices);
     sampler_free(agent->sampler);
     tokens_free(agent->tokens);
     claims_free(agent->claims);

@@ -6,16 +6,23 @@
 #include <stdlib.h>
 
 #include "base/cidr.h"
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 19,
+    OPTION_COUNT = 29,
+    SHUTDOWN_S = 30,
+    SHUTDOWN_CRITICAL_S = 10,
+    SHUTDOWN_S_MAX = 3600,
     PIDS_DEFAULT = 4096,
     PIDS_MAX = 4194304,
     COMMAND_ONLY = 2,
     DIR_MODE = 0700
 };
+
+#define SYSTEM_ROOT "/var/lib/tutti-agent"
+#define PLUGIN_DIR  "/var/lib/kubelet/device-plugins"
 
 static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -47,12 +54,35 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
         {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
          "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
+        {"eviction-hard", 0, TT_OPTION_STRING, &o->eviction_hard, "SIGNAL<AMOUNT,…",
+         "Thresholds below which pods are evicted, such as nodefs.available<10%; replaces all "
+         "defaults (default: 100Mi of memory, and 10% or at most 1Gi of disk space)"},
+        {"eviction-pressure-transition-period", 0, TT_OPTION_STRING, &o->transition_period,
+         "DURATION", "Time for which a pressure condition outlasts its cause (default: 5m)"},
+        {"system-reserved", 0, TT_OPTION_STRING, &o->system_reserved, "RESOURCE=AMOUNT,…",
+         "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: none)"},
+        {"image-gc-high-threshold", 0, TT_OPTION_U64, &o->eviction.image_high_percent, "PERCENT",
+         "Disk usage above which unused images are removed (default: 85)"},
+        {"image-gc-low-threshold", 0, TT_OPTION_U64, &o->eviction.image_low_percent, "PERCENT",
+         "Disk usage at which the removal of images stops (default: 80)"},
+        {"minimum-image-ttl-duration", 0, TT_OPTION_STRING, &o->image_age, "DURATION",
+         "Time for which an image is kept after a container was created from it (default: 2m)"},
         {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
          "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
          "(default: tutti)"},
         {"ingress-listen", 0, TT_OPTION_STRING, &o->ingress_listen, "ADDRESS",
          "IPv4 address on which to serve Ingresses at ports 80 and 443, or none (default: "
          "0.0.0.0)"},
+        {"log-dir", 0, TT_OPTION_STRING, &o->log_dir, "DIR",
+         "Publish container logs in DIR/pods and DIR/containers, or \"none\" (default: /var/log if "
+         "--data-dir is " SYSTEM_ROOT ")"},
+        {"device-plugin-dir", 0, TT_OPTION_STRING, &o->device_plugin_dir, "DIR",
+         "Directory of device plugin sockets, or \"none\" (default: " PLUGIN_DIR
+         " if --data-dir is " SYSTEM_ROOT ")"},
+        {"shutdown-grace-period", 0, TT_OPTION_U64, &o->shutdown_s, "SECONDS",
+         "Time for all pods to terminate when the node shuts down; 0 disables it (default: 30)"},
+        {"shutdown-grace-period-critical-pods", 0, TT_OPTION_U64, &o->shutdown_critical_s,
+         "SECONDS", "Part of that time reserved for critical pods (default: 10)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
          "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
@@ -74,7 +104,8 @@ void agent_options_help(struct tt_buf *buf)
     tt_buf_c(buf,
              "\nObtain a certificate with \"tuttictl pki issue agent NAME\", or pass a join token\n"
              "with --token-file. The certificate is renewed before it expires.\n"
-             "SIGTERM stops the agent and leaves the containers running.\n");
+             "SIGTERM stops the agent and leaves the containers running. SIGUSR1 first\n"
+             "terminates the pods, for a shutdown of the node.\n");
 }
 
 static int add_endpoint(struct tt_endpoint *endpoints, uint32_t *count,
@@ -163,6 +194,73 @@ static int read_paths(struct agent_options *o, struct tt_err *err)
     return TT_OK;
 }
 
+static bool read_duration(const char *text, uint64_t *ret_ms)
+{
+    int64_t ns = 0;
+    bool is_valid = tt_duration_parse(tt_str_c(text), &ns) && ns >= 0;
+    *ret_ms = (uint64_t)ns / 1000000;
+    return is_valid;
+}
+
+static int read_eviction(struct agent_options *o, struct tt_err *err)
+{
+    struct eviction_options *eviction = &o->eviction;
+    int r = thresholds_parse(o->eviction_hard, eviction->hard, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "--eviction-hard");
+    }
+    r = thresholds_parse_reserved(o->system_reserved, &eviction->reserved, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "--system-reserved");
+    }
+    if (!read_duration(o->transition_period, &eviction->transition_ms)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--eviction-pressure-transition-period must be a duration such as 5m");
+    }
+    if (!read_duration(o->image_age, &eviction->image_age_ms)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--minimum-image-ttl-duration must be a duration such as 2m");
+    }
+    if (eviction->image_low_percent > eviction->image_high_percent ||
+        eviction->image_high_percent > 100) {
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "--image-gc-high-threshold must be between --image-gc-low-threshold and 100");
+    }
+    return TT_OK;
+}
+
+/* Resolves an optional directory. Only one agent per machine can use the standard one. */
+static int choose_dir(const struct agent_options *o, const char **dir, const char *option,
+                      const char *standard, struct tt_err *err)
+{
+    if (*dir == NULL) {
+        *dir = strcmp(o->data_dir, SYSTEM_ROOT) == 0 ? standard : "";
+    } else if (strcmp(*dir, "none") == 0) {
+        *dir = "";
+    } else if ((*dir)[0] != '/') {
+        return TT_FAIL(err, TT_EBADREQUEST, "%s must be an absolute path or \"none\"", option);
+    }
+    return TT_OK;
+}
+
+static int check_host_options(struct agent_options *o, struct tt_err *err)
+{
+    if (o->pids_limit > PIDS_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--container-pids-limit must be at most %d", PIDS_MAX);
+    }
+    if (o->shutdown_s > SHUTDOWN_S_MAX ||
+        (o->shutdown_s > 0 && o->shutdown_critical_s >= o->shutdown_s)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--shutdown-grace-period must be at most %d and exceed "
+                       "--shutdown-grace-period-critical-pods",
+                       SHUTDOWN_S_MAX);
+    }
+    int r = choose_dir(o, &o->log_dir, "--log-dir", "/var/log", err);
+    return r == TT_OK ? choose_dir(o, &o->device_plugin_dir, "--device-plugin-dir", PLUGIN_DIR, err)
+                      : r;
+}
+
 static int check(struct agent_options *o, struct tt_err *err)
 {
     if (o->name == NULL || o->data_dir == NULL) {
@@ -180,9 +278,6 @@ static int check(struct agent_options *o, struct tt_err *err)
         !tt_ipv4_parse(tt_str_c(o->ingress_listen), &ip)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--ingress-listen must be an IPv4 address or none");
     }
-    if (o->pids_limit > PIDS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--container-pids-limit must be at most %d", PIDS_MAX);
-    }
     int r = tt_host_port(o->listen, o->listen_host, sizeof o->listen_host, &o->listen_port, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--listen");
@@ -193,7 +288,10 @@ static int check(struct agent_options *o, struct tt_err *err)
                        sizeof o->address - 1);
     }
     (void)snprintf(o->address, sizeof o->address, "%s", address);
-    r = read_servers(o, err);
+    r = check_host_options(o, err);
+    if (r == TT_OK) {
+        r = read_servers(o, err);
+    }
     return r == TT_OK ? read_paths(o, err) : r;
 }
 
@@ -205,12 +303,23 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
                                 .pod_network = "tutti",
                                 .ingress_listen = "0.0.0.0",
                                 .pids_limit = PIDS_DEFAULT,
+                                .shutdown_s = SHUTDOWN_S,
+                                .shutdown_critical_s = SHUTDOWN_CRITICAL_S,
+                                .eviction_hard = THRESHOLDS_DEFAULT,
+                                .system_reserved = "",
+                                .transition_period = "5m",
+                                .image_age = "2m",
+                                .eviction = {.image_high_percent = 85, .image_low_percent = 80},
                                 .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);
     const struct tt_option_set set = {table, OPTION_COUNT};
     int r = tt_options_parse_daemon(&set, COMMAND_ONLY, argc, argv, &o->config, err);
-    return r != TT_OK || o->help ? r : check(o, err);
+    if (r != TT_OK || o->help) {
+        return r;
+    }
+    r = read_eviction(o, err);
+    return r != TT_OK ? r : check(o, err);
 }
 
 void agent_options_free(struct agent_options *options)

@@ -6,6 +6,7 @@
 #ifndef AGENT_AGENT_OPTIONS_H
 #define AGENT_AGENT_OPTIONS_H
 
+#include "agent/eviction/thresholds.h"
 #include "api/client/kubeconfig.h"
 #include "base/log.h"
 #include "base/options.h"
@@ -25,6 +26,11 @@ struct agent_options {
     const char *pod_network;      /* "tutti", or "runtime" for its own CNI setup */
     const char *ingress_listen;   /* IPv4 address of HAProxy, or "none" */
     uint64_t pids_limit;          /* per container; 0 = unlimited */
+    const char *eviction_hard, *system_reserved, *transition_period, *image_age;
+    const char *log_dir;           /* where logs are published; "" = nowhere */
+    const char *device_plugin_dir; /* "" = no device plugins */
+    uint64_t shutdown_s;           /* for all pods; 0 = a shutdown leaves them running */
+    uint64_t shutdown_critical_s;  /* the part of it that is reserved for critical pods */
     const char *log_level;
     struct tt_option_file config; /* --config file; freed by agent_options_free */
     bool help;                    /* if set, the fields below are not filled in */
@@ -37,6 +43,7 @@ struct agent_options {
     char root[400];    /* absolute path of data_dir, which exists */
     /* Paths as given, or agent.crt, agent.key and ca.crt in root. */
     char cert_path[512], key_path[512], ca_path[512];
+    struct eviction_options eviction;
     enum tt_log_level level; /* parsed log_level */
 };
 

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agent/devices/devices.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
 #include "base/clock.h"
@@ -17,6 +18,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "base/version.h"
 #include "lib/json/json.h"
 #include "model/object/condition.h"
 
@@ -28,20 +30,40 @@ enum {
     TICK_MS = 1000,
     PODS_PER_NODE = 110,
     TEXT_MAX = 64 << 10,
+    STATUS_MAX = 1 << 20,
 };
 #define LEASE_NAMESPACE "kube-node-lease"
-#define AGENT_VERSION   "v0.1.0"
+
+static const struct pressure_text {
+    const char *false_reason, *true_reason;
+    const char *false_event, *true_event;
+    const char *resource;
+} pressure_texts[TT_PRESSURES] = {
+    {"AgentHasSufficientMemory", "AgentHasInsufficientMemory", "NodeHasSufficientMemory",
+     "NodeHasInsufficientMemory", "memory"},
+    {"AgentHasNoDiskPressure", "AgentHasDiskPressure", "NodeHasNoDiskPressure",
+     "NodeHasDiskPressure", "disk space"},
+    {"AgentHasSufficientPID", "AgentHasInsufficientPID", "NodeHasSufficientPID",
+     "NodeHasInsufficientPID", "process IDs"},
+};
+struct pressure_state {
+    bool is_true;
+    char message[192];
+    uint64_t since_ms; /* wall time of the last transition */
+};
 
 struct node {
     struct node_config config; /* copy; its pointers are borrowed */
     struct utsname machine;    /* uname: kernel release, architecture */
     char os_image[128];        /* PRETTY_NAME in os-release; "" if unknown */
     char machine_id[64];       /* from /etc/machine-id; "" if unknown */
+    char system_uuid[64];      /* from the firmware; "" if unknown */
     char boot_id[64];          /* "" if unknown */
     char uid[64];              /* Node UID; "" while unknown */
     char runtime_version[96];  /* "containerd://1.6.20"; "" while unknown */
     char runtime_reason[256];  /* why the runtime is not ready; "" if ready */
     bool runtime_ready;        /* Ready condition; initially false */
+    bool is_shutting_down;     /* overrides runtime_ready */
     bool is_present;           /* the Node object exists */
     bool is_creating;          /* POST in flight */
     bool is_writing;           /* status PATCH in flight */
@@ -56,6 +78,7 @@ struct node {
     int open;                  /* handles (timer, watch) still closing */
     void (*closed)(void *ctx); /* called once closing is complete */
     void *closed_ctx;
+    struct pressure_state pressures[TT_PRESSURES];
 };
 
 void node_read_limits(const char *root, struct sync_limits *ret_limits)
@@ -141,53 +164,63 @@ static void write_object(const struct node *node, struct tt_buf *buf)
     tt_json_object_end(&json);
 }
 
-static void write_resources(const struct node *node, struct tt_json_writer *json, const char *key)
+static void write_resources(const struct node *node, struct tt_json_writer *json, bool is_capacity)
 {
-    const struct sync_limits *limits = &node->config.limits;
+    const struct sync_limits *limits = is_capacity ? &node->config.capacity : &node->config.limits;
     char text[64];
-    tt_json_object(json, key);
+    tt_json_object(json, is_capacity ? "capacity" : "allocatable");
     (void)snprintf(text, sizeof text, "%lldm", (long long)limits->cpu_milli);
     tt_json_c(json, "cpu", text);
     (void)snprintf(text, sizeof text, "%lldKi", (long long)(limits->memory / 1024));
     tt_json_c(json, "memory", text);
     (void)snprintf(text, sizeof text, "%lld", (long long)limits->pods);
     tt_json_c(json, "pods", text);
-    if (limits->storage > 0) {
+    if (node->config.capacity.storage > 0) {
         (void)snprintf(text, sizeof text, "%lldKi", (long long)(limits->storage / 1024));
         tt_json_c(json, "ephemeral-storage", text);
     }
+    devices_write(node->config.devices, is_capacity, json);
     tt_json_object_end(json);
 }
 
-static void write_condition(const struct node *node, struct tt_json_writer *json, const char *type,
-                            bool is_true, const char *reason, const char *message)
+static void write_condition(const struct node *node, struct tt_json_writer *json,
+                            const struct tt_condition *condition, uint64_t since_ms)
 {
     char text[TT_TIME_TEXT_SIZE];
     tt_json_object(json, NULL);
-    tt_json_c(json, "type", type);
-    tt_json_c(json, "status", is_true ? "True" : "False");
+    tt_json_c(json, "type", condition->type);
+    tt_json_c(json, "status", condition->status);
     (void)tt_time_format(wall_ms(node), text);
     tt_json_c(json, "lastHeartbeatTime", text);
-    (void)tt_time_format(node->ready_since_ms, text);
+    (void)tt_time_format(since_ms, text);
     tt_json_c(json, "lastTransitionTime", text);
-    tt_json_c(json, "reason", reason);
-    tt_json_c(json, "message", message);
+    tt_json_c(json, "reason", condition->reason);
+    tt_json_str(json, "message", condition->message);
     tt_json_object_end(json);
 }
 
 static void write_conditions(const struct node *node, struct tt_json_writer *json)
 {
     tt_json_array(json, "conditions");
-    write_condition(node, json, "MemoryPressure", false, "AgentHasSufficientMemory",
-                    "The agent has enough memory.");
-    write_condition(node, json, "DiskPressure", false, "AgentHasNoDiskPressure",
-                    "The agent has enough disk space.");
-    write_condition(node, json, "PIDPressure", false, "AgentHasSufficientPID",
-                    "The agent has enough process IDs.");
-    write_condition(node, json, "Ready", node->runtime_ready,
-                    node->runtime_ready ? "AgentReady" : "ContainerRuntimeNotReady",
-                    node->runtime_ready ? "The agent and its container runtime are ready."
-                                        : node->runtime_reason);
+    for (enum tt_pressure i = 0; i < TT_PRESSURES; i++) {
+        const struct pressure_state *state = &node->pressures[i];
+        const struct tt_condition pressure = {
+            tt_pressure_condition(i), state->is_true ? "True" : "False",
+            state->is_true ? pressure_texts[i].true_reason : pressure_texts[i].false_reason,
+            tt_str_c(state->message)};
+        write_condition(node, json, &pressure, state->since_ms);
+    }
+    const struct tt_condition ready = {"Ready", "True", "AgentReady",
+                                       TT_STR("The agent and its container runtime are ready.")};
+    const struct tt_condition not_ready = {"Ready", "False", "ContainerRuntimeNotReady",
+                                           tt_str_c(node->runtime_reason)};
+    const struct tt_condition stopping = {"Ready", "False", "NodeShutdown",
+                                          TT_STR("node is shutting down")};
+    write_condition(node, json,
+                    node->is_shutting_down ? &stopping
+                    : node->runtime_ready  ? &ready
+                                           : &not_ready,
+                    node->ready_since_ms);
     tt_json_array_end(json);
 }
 
@@ -195,12 +228,12 @@ static void write_info(const struct node *node, struct tt_json_writer *json)
 {
     tt_json_object(json, "nodeInfo");
     tt_json_c(json, "machineID", node->machine_id);
-    tt_json_c(json, "systemUUID", node->machine_id);
+    tt_json_c(json, "systemUUID", node->system_uuid[0] ? node->system_uuid : node->machine_id);
     tt_json_c(json, "bootID", node->boot_id);
     tt_json_c(json, "kernelVersion", node->machine.release);
     tt_json_c(json, "osImage", node->os_image);
     tt_json_c(json, "containerRuntimeVersion", node->runtime_version);
-    tt_json_c(json, "kubeletVersion", AGENT_VERSION);
+    tt_json_c(json, "kubeletVersion", TT_VERSION_TEXT);
     tt_json_c(json, "kubeProxyVersion", "");
     tt_json_c(json, "operatingSystem", "linux");
     tt_json_c(json, "architecture", architecture(node));
@@ -221,8 +254,8 @@ static void write_status(const struct node *node, struct tt_buf *buf)
     tt_json_begin(&json, buf);
     tt_json_object(&json, NULL);
     tt_json_object(&json, "status");
-    write_resources(node, &json, "capacity");
-    write_resources(node, &json, "allocatable");
+    write_resources(node, &json, true);
+    write_resources(node, &json, false);
     write_conditions(node, &json);
     tt_json_array(&json, "addresses");
     write_address(&json, "InternalIP", node->config.address);
@@ -332,7 +365,7 @@ static void status_written(void *ctx, int status, struct tt_str response, const 
 static void send_status(struct node *node)
 {
     TT_AUTO_BUF struct tt_buf body;
-    tt_buf_init(&body, TEXT_MAX);
+    tt_buf_init(&body, STATUS_MAX);
     write_status(node, &body);
     const struct request request = {.method = "PATCH",
                                     .resource = &request_nodes,
@@ -388,12 +421,17 @@ static bool ready_condition_is(yyjson_val *object, bool expected)
     return tt_condition_with_status(object, "Ready", expected ? "True" : "False") != NULL;
 }
 
-/* Reports whether the stored Ready condition and agent port are correct. Servers locate the agent
+/* Reports whether the stored conditions and agent port are correct. Servers locate the agent
  * through this port, and other clients can overwrite it: a patch generated from Kubernetes' own
  * types includes every endpoint, with port 0. */
 static bool is_status_current(const struct node *node, yyjson_val *object)
 {
-    return ready_condition_is(object, node->runtime_ready) &&
+    for (enum tt_pressure i = 0; i < TT_PRESSURES; i++) {
+        if (tt_condition_is_true(object, tt_pressure_condition(i)) != node->pressures[i].is_true) {
+            return false;
+        }
+    }
+    return ready_condition_is(object, node->runtime_ready && !node->is_shutting_down) &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
 }
@@ -414,9 +452,9 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(8 << 10, 8 << 20);
     yyjson_doc *doc = NULL;
-    if (tt_json_read(arena, object->json, &doc, NULL) == TT_OK &&
-        !is_status_current(node, yyjson_doc_get_root(doc))) {
-        node->is_stale = true;
+    if (tt_json_read(arena, object->json, &doc, NULL) == TT_OK) {
+        node->is_stale |= !is_status_current(node, yyjson_doc_get_root(doc));
+        devices_set_node(node->config.devices, yyjson_doc_get_root(doc));
     }
 }
 
@@ -431,6 +469,7 @@ static void tick_fired(struct tt_timer *timer)
 {
     struct node *node = TT_CONTAINER_OF(timer, struct node, tick);
     uint64_t now = now_ms(node);
+    node->is_stale |= !devices_are_reported(node->config.devices);
     if (!node->is_present) {
         if (!node->is_creating) {
             create(node);
@@ -465,6 +504,40 @@ void node_runtime_condition(struct node *node, bool ready, const char *reason, c
     }
 }
 
+void node_shut_down(struct node *node)
+{
+    node->is_shutting_down = true;
+    node->ready_since_ms = wall_ms(node);
+    node->is_stale = true;
+    events_node(node->config.events, node->uid, EVENTS_NORMAL, "Shutdown",
+                "The node is shutting down.");
+    if (node->is_present && !node->is_writing) {
+        send_status(node);
+    }
+}
+
+void node_set_pressure(struct node *node, enum tt_pressure pressure, const char *cause)
+{
+    const struct pressure_text *text = &pressure_texts[pressure];
+    struct pressure_state *state = &node->pressures[pressure];
+    bool is_true = cause[0] != '\0', is_first = state->message[0] == '\0';
+    if (!is_first && is_true == state->is_true) {
+        return;
+    }
+    state->is_true = is_true;
+    state->since_ms = wall_ms(node);
+    (void)snprintf(state->message, sizeof state->message, "The node %s %s%s%s.",
+                   is_true ? "is low on" : "has enough", text->resource, is_true ? ": " : "",
+                   cause);
+    node->is_stale = true;
+    if (is_true || !is_first) {
+        TT_LOG(is_true ? TT_LOG_WARN : TT_LOG_INFO, "node", "a pressure condition changed",
+               TT_F_C("name", tt_pressure_condition(pressure)), TT_F_C("err", cause));
+        events_node(node->config.events, node->uid, is_true ? EVENTS_WARNING : EVENTS_NORMAL,
+                    is_true ? text->true_event : text->false_event, state->message);
+    }
+}
+
 struct node *node_new(const struct node_config *config)
 {
     struct node *node = TT_NEW(struct node);
@@ -476,6 +549,7 @@ struct node *node_new(const struct node_config *config)
     read_line("/etc/os-release", "PRETTY_NAME=\"", node->os_image, sizeof node->os_image);
     node->os_image[strcspn(node->os_image, "\"")] = '\0';
     read_line("/etc/machine-id", "", node->machine_id, sizeof node->machine_id);
+    read_line("/sys/class/dmi/id/product_uuid", "", node->system_uuid, sizeof node->system_uuid);
     read_line("/proc/sys/kernel/random/boot_id", "", node->boot_id, sizeof node->boot_id);
     (void)snprintf(node->runtime_reason, sizeof node->runtime_reason,
                    "The container runtime has not responded yet.");

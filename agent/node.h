@@ -25,7 +25,9 @@ struct node_config {
     uint16_t port;                /* log server port */
     const char *labels;           /* extra labels, "a=b,c=d"; NULL = none */
     const char *root;             /* its file system is the ephemeral storage */
-    struct sync_limits limits;    /* allocatable resources */
+    struct devices *devices;      /* borrowed */
+    struct sync_limits capacity;
+    struct sync_limits limits; /* allocatable resources */
 };
 /* Reads this machine's capacity: online CPUs, total memory and the size of the file system at
  * `root`. Memory and storage are 0 if unreadable. The pod limit is always 110. */
@@ -35,6 +37,10 @@ struct node *node_new(const struct node_config *config);
  * servers asynchronously. `reason` explains why the runtime is not ready; `version` is the
  * runtime's version, or "" if unknown. Both are copied and must not be NULL. */
 void node_runtime_condition(struct node *node, bool ready, const char *reason, const char *version);
+/* Sets a pressure condition. `cause` is copied, and is "" if the condition is false. */
+void node_set_pressure(struct node *node, enum tt_pressure pressure, const char *cause);
+/* Reports the node as not ready from now on, because it is shutting down. */
+void node_shut_down(struct node *node);
 /* Stops maintaining the Node object and its heartbeat; the Node is not deleted. Frees `node` and
  * calls `closed` once its in-flight requests have finished. */
 void node_close(struct node *node, void (*closed)(void *ctx), void *ctx);

@@ -1,6 +1,6 @@
 /* A count scans the keys of one store version, but parses only the objects that changed since the
  * previous count, so finished executions stay on disk. It remembers the other objects by their
- * revision, which is unique, and only if their state is not STATE_READY.
+ * revision, which is unique, and only if they are not STATE_READY or have a flag.
  *
  * The pause between counts keeps their cost near 1% of a core. */
 #include "server/state_metrics.h"
@@ -14,6 +14,7 @@
 #include "base/metrics.h"
 #include "base/work.h"
 #include "model/kinds/area.h"
+#include "model/kinds/workloads/node_pressure.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
 #include "server/cost_metrics.h"
@@ -46,10 +47,14 @@ static const char *const lease_states[STATE_COUNT] = {[STATE_READY] = "Issued",
                                                       [STATE_SOURCE_FAILED] = "Failing",
                                                       [STATE_NOT_REVOKED] = "RevocationFailed"};
 
+/* Properties that are independent of the state. The first are a Node's enum tt_pressure. */
+enum { FLAG_EVICTED = TT_PRESSURES, FLAG_COUNT };
+
 struct kind_count {
     char kind[40];
     uint64_t total;
     uint64_t by_state[STATE_COUNT];
+    uint64_t by_flag[FLAG_COUNT];
     uint64_t not_ready_since_ms; /* Unix time of the earliest transition; 0: unknown */
 };
 struct counts {
@@ -62,7 +67,8 @@ struct counts {
 struct object_state {
     uint64_t revision;
     uint32_t since_s; /* Unix time of the Ready condition's last transition; 0: unknown */
-    enum state state;
+    uint8_t state;    /* enum state */
+    uint8_t flags;    /* one bit for each flag */
 };
 struct object_states {
     struct object_state *items; /* owned; sorted by revision once complete */
@@ -167,6 +173,17 @@ static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjs
     return is_ready ? STATE_READY : STATE_NOT_READY;
 }
 
+static unsigned flags_of(struct tt_str label, yyjson_val *root)
+{
+    bool is_evicted =
+        tt_str_eq_c(label, "Pod") && tt_str_eq_c(tt_json_get_str(root, "status.reason"), "Evicted");
+    unsigned flags = (unsigned)is_evicted << FLAG_EVICTED;
+    for (enum tt_pressure i = 0; i < TT_PRESSURES && tt_str_eq_c(label, "Node"); i++) {
+        flags |= (unsigned)tt_condition_is_true(root, tt_pressure_condition(i)) << i;
+    }
+    return flags;
+}
+
 static int by_revision(const void *a, const void *b)
 {
     const struct object_state *x = a, *y = b;
@@ -210,7 +227,8 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
         yyjson_val *root = yyjson_doc_get_root(doc);
         yyjson_val *ready = tt_condition_find(root, "Ready");
         uint64_t since_ms;
-        object.state = state_of(kind, label, root);
+        object.state = (uint8_t)state_of(kind, label, root);
+        object.flags = (uint8_t)flags_of(label, root);
         if (has_failing_source(object.state)) {
             add_failing_source(count, root);
         }
@@ -229,7 +247,10 @@ static void add_object(struct count *count, struct kind_count *row, struct objec
     uint64_t since_ms = (uint64_t)object.since_s * 1000;
     row->total++;
     row->by_state[object.state]++;
-    if (object.state == STATE_READY) {
+    for (unsigned i = 0; i < FLAG_COUNT; i++) {
+        row->by_flag[i] += ((unsigned)object.flags >> i) & 1;
+    }
+    if (object.state == STATE_READY && object.flags == 0) {
         return;
     }
     if (since_ms != 0 && (row->not_ready_since_ms == 0 || since_ms < row->not_ready_since_ms)) {
@@ -351,6 +372,21 @@ static void write_states(struct tt_buf *buf, const struct tt_metric *metric,
     }
 }
 
+static void write_pressure(struct tt_buf *buf, struct counts *counts)
+{
+    static const struct tt_metric nodes = {"tutti_nodes_under_pressure", "gauge",
+                                           "Nodes whose pressure condition is True.", "condition"};
+    static const struct tt_metric evicted = {"tutti_evicted_pods", "gauge",
+                                             "Stored pods that their node has evicted.", NULL};
+    tt_metric_begin(buf, &nodes);
+    for (enum tt_pressure i = 0; i < TT_PRESSURES; i++) {
+        tt_metric_write(buf, &nodes, tt_pressure_condition(i),
+                        row_of(counts, TT_STR("Node"))->by_flag[i]);
+    }
+    tt_metric_begin(buf, &evicted);
+    tt_metric_write(buf, &evicted, NULL, row_of(counts, TT_STR("Pod"))->by_flag[FLAG_EVICTED]);
+}
+
 void server_state_metrics_write(struct server_state_metrics *collector, struct tt_buf *buf)
 {
     static const struct tt_metric by_kind[] = {
@@ -395,6 +431,7 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
     tt_metric_begin(buf, &unschedulable);
     tt_metric_write(buf, &unschedulable, NULL,
                     row_of(&counts, TT_STR("Pod"))->by_state[STATE_UNSCHEDULABLE]);
+    write_pressure(buf, &counts);
     server_cost_metrics_write(collector->cost, buf);
 }
 

@@ -124,7 +124,7 @@ containerd_clear() {
 # another instance is running.
 containerd_clear_host() {
     ! pgrep --runstates D,R,S,T -x containerd >/dev/null || return 0
-    as_root rmdir /sys/fs/cgroup/{,*/}k8s.io{/ns-*,} /var/lib/cni{/results,} \
+    as_root rmdir /sys/fs/cgroup/{,*/}k8s.io{/ns-*/pod-*,/ns-*,} /var/lib/cni{/results,} \
         /run/containerd{/runc/k8s.io,/runc,/s,/fifo,} 2>/dev/null || true
 }
 

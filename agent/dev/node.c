@@ -27,8 +27,8 @@ static void remove_cgroups(const struct dev_state *state)
     glob_t found = {0};
     int waited_ms = 0;
     bool has_own = false;
-    (void)glob("/sys/fs/cgroup/k8s.io/ns-*/*", GLOB_ONLYDIR, NULL, &found); /* no match is fine */
-    (void)glob("/sys/fs/cgroup/*/k8s.io/ns-*/*", GLOB_ONLYDIR | GLOB_APPEND, NULL, &found);
+    (void)glob("/sys/fs/cgroup/{,*/}k8s.io/ns-*/{pod-*/,}*", GLOB_BRACE | GLOB_ONLYDIR, NULL,
+               &found); /* no match is fine */
     for (size_t i = 0; i < found.gl_pathc; i++) {
         char *path = found.gl_pathv[i];
         char *slash = strrchr(path, '/');
@@ -40,6 +40,8 @@ static void remove_cgroups(const struct dev_state *state)
             (void)poll(NULL, 0, POLL_MS);
             waited_ms += POLL_MS;
         }
+        *slash = '\0';
+        (void)rmdir(path); /* the pod's cgroup, with its last container */
         has_own = true;
     }
     globfree(&found);

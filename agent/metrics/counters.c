@@ -120,8 +120,14 @@ char *counters_find_cgroup(const struct counters_host *host, const char *ns, con
     char base[PATH_SIZE], parent[PIDS_CGROUP_SIZE];
     (void)snprintf(base, sizeof base, "%s" MOUNT "%s", host->root, hierarchy(host, "/memory"));
     pids_limit_cgroup(ns, parent);
-    TT_AUTO_FREE char *path = tt_xasprintf("%s%s/%s", base, parent, id);
-    return access(path, F_OK) == 0 ? tt_xstrdup(path + strlen(base)) : search_cgroup(base, id);
+    /* A container of an earlier version of the agent is not in a pod's cgroup. */
+    TT_AUTO_FREE char *pattern = tt_xasprintf("%s%s{/pod-*,}/%s", base, parent, id);
+    glob_t found = {0};
+    char *cgroup = glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found) == 0
+                       ? tt_xstrdup(found.gl_pathv[0] + strlen(base))
+                       : search_cgroup(base, id);
+    globfree(&found);
+    return cgroup;
 }
 
 static bool read_cpu(const struct counters_host *host, const char *cgroup, struct counters *out)
@@ -210,22 +216,54 @@ struct traffic counters_read_node_traffic(const struct counters_host *host)
     return (struct traffic){0};
 }
 
+uint64_t counters_read_pids(const struct counters_host *host, const char *cgroup)
+{
+    struct text text;
+    uint64_t count = 0;
+    struct tt_str current = read_text(&text, "%s" MOUNT "%s%s/pids.current", host->root,
+                                      hierarchy(host, "/pids"), cgroup);
+    return first_number(current, &count) ? count : 0;
+}
+
+struct counters_supply counters_memory_supply(const char *root)
+{
+    struct text text;
+    uint64_t total = 0, available = 0;
+    struct tt_str memory = read_text(&text, "%s/proc/meminfo", root);
+    bool is_known = find_number(memory, "MemTotal:", &total) &&
+                    find_number(memory, "MemAvailable:", &available) && available <= total;
+    return is_known ? (struct counters_supply){available * 1024, total * 1024}
+                    : (struct counters_supply){0};
+}
+
+struct counters_supply counters_pid_supply(const char *root)
+{
+    struct text text;
+    uint64_t ids = 0, threads = 0, used = 0;
+    struct tt_str load = read_text(&text, "%s/proc/loadavg", root), before;
+    /* The fourth field is RUNNABLE/EXISTING. */
+    bool is_known =
+        tt_str_cut(&load, '/', &before) && load.len > 0 && first_number(load, &used) &&
+        first_number(read_text(&text, "%s/proc/sys/kernel/pid_max", root), &ids) &&
+        first_number(read_text(&text, "%s/proc/sys/kernel/threads-max", root), &threads);
+    uint64_t capacity = is_known ? tt_u64_min(ids, threads) : 0;
+    return (struct counters_supply){capacity - tt_u64_min(capacity, used), capacity};
+}
+
 bool counters_read_node(const struct counters_host *host, struct counters *ret_counters)
 {
     enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, COLUMNS };
     struct text text;
     struct tt_str stat = read_text(&text, "%s/proc/stat", host->root);
-    uint64_t ticks[COLUMNS] = {0}, total = 0, available = 0;
+    uint64_t ticks[COLUMNS] = {0};
     bool is_known = tt_str_eq_c(next_word(&stat), "cpu");
     for (size_t i = 0; i < COLUMNS; i++) {
         is_known = is_known && tt_str_to_u64(next_word(&stat), &ticks[i]);
     }
-    struct tt_str memory = read_text(&text, "%s/proc/meminfo", host->root);
-    is_known = is_known && find_number(memory, "MemTotal:", &total) &&
-               find_number(memory, "MemAvailable:", &available) && available <= total;
+    const struct counters_supply memory = counters_memory_supply(host->root);
     uint64_t busy = ticks[USER] + ticks[NICE] + ticks[SYSTEM] + ticks[IRQ] + ticks[SOFTIRQ];
     *ret_counters =
         (struct counters){.cpu_ns = busy * (1000000000 / (uint64_t)sysconf(_SC_CLK_TCK)),
-                          .memory_bytes = (total - available) * 1024};
-    return is_known;
+                          .memory_bytes = memory.capacity - memory.available};
+    return is_known && memory.capacity > 0;
 }

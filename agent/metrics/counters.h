@@ -36,5 +36,14 @@ struct traffic counters_read_pod_traffic(const struct counters_host *host, const
 bool counters_read_node(const struct counters_host *host, struct counters *ret_counters);
 /* Returns the traffic of the interface that has the default route. */
 struct traffic counters_read_node_traffic(const struct counters_host *host);
+/* Returns the number of processes and threads in the cgroup, or 0 if it is unknown. */
+uint64_t counters_read_pids(const struct counters_host *host, const char *cgroup);
+
+struct counters_supply {
+    uint64_t available, capacity; /* both 0 if unknown */
+};
+/* Returns the node's memory in bytes. Caches that the kernel can reclaim count as available. */
+struct counters_supply counters_memory_supply(const char *root);
+struct counters_supply counters_pid_supply(const char *root);
 
 #endif

@@ -216,6 +216,11 @@ struct sampler *sampler_new(const struct sampler_config *config)
     return sampler;
 }
 
+const struct meter *sampler_meter(const struct sampler *sampler, const char *uid)
+{
+    return tt_map_get(sampler->pods, tt_str_c(uid));
+}
+
 void sampler_stop(struct sampler *sampler)
 {
     if (sampler != NULL) {

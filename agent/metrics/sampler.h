@@ -21,6 +21,9 @@ struct sampler_config {
 struct sampler *sampler_new(const struct sampler_config *config);
 /* Returns the service for /metrics/resource or, if `is_summary`, /stats/summary. */
 struct port_service sampler_service(struct sampler *sampler, bool is_summary);
+struct meter;
+/* Returns the meter of a running pod, borrowed until the loop continues, or NULL. */
+const struct meter *sampler_meter(const struct sampler *sampler, const char *uid);
 /* Stops sampling. Accepts NULL. */
 void sampler_stop(struct sampler *sampler);
 /* Frees the sampler after the loop has ended. Accepts NULL. */

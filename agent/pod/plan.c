@@ -108,7 +108,7 @@ static bool any_busy(const struct plan_input *input)
 
 static void plan_removal(const struct plan_input *input, struct plan *plan)
 {
-    if (stop_all(input, plan) || any_busy(input)) {
+    if (input->eviction == PLAN_NOT_EVICTED && (stop_all(input, plan) || any_busy(input))) {
         return; /* a starting container is stopped once observed */
     }
     for (size_t i = 0; i < input->observed.sandbox_count; i++) {
@@ -366,6 +366,28 @@ static void plan_finished(const struct plan_input *input, struct plan *plan)
     }
 }
 
+bool plan_is_running(const struct rt_pod *observed)
+{
+    bool any = observed->sandbox_count > 0 && observed->sandboxes[0].ready;
+    for (size_t i = 0; i < observed->container_count; i++) {
+        any = any || is_alive(&observed->containers[i]);
+    }
+    return any;
+}
+
+/* Stops a sandbox that has anything running, without waiting for the containers' steps. */
+static void plan_kill(const struct plan_input *input, struct plan *plan)
+{
+    const struct rt_pod *observed = &input->observed;
+    const char *id = observed->sandbox_count > 0 ? observed->sandboxes[0].id : NULL;
+    for (size_t i = 0; i < observed->container_count; i++) {
+        id = is_alive(&observed->containers[i]) ? observed->containers[i].sandbox_id : id;
+    }
+    if (id != NULL) {
+        add(plan, (struct plan_action){.verb = PLAN_STOP_SANDBOX, .id = id, .index = SIZE_MAX});
+    }
+}
+
 void plan_pod(const struct plan_input *input, struct plan *ret_plan)
 {
     ret_plan->count = 0;
@@ -373,7 +395,11 @@ void plan_pod(const struct plan_input *input, struct plan *ret_plan)
     if (input->sandbox_busy) {
         return;
     }
-    if (input->pod == NULL || input->pod->is_deleting) {
+    if (input->eviction == PLAN_EVICTING) {
+        plan_kill(input, ret_plan);
+        return;
+    }
+    if (input->pod == NULL || input->pod->is_deleting || input->eviction == PLAN_PURGING) {
         plan_removal(input, ret_plan);
         return;
     }

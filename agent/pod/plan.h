@@ -50,6 +50,7 @@ struct plan_record {
     const char *unhealthy;      /* instance that failed liveness or startup, or NULL */
     uint64_t unhealthy_grace_s; /* grace period for stopping that instance */
 };
+enum plan_eviction { PLAN_NOT_EVICTED, PLAN_EVICTING, PLAN_PURGING };
 struct plan_input {
     const struct pod *pod;             /* NULL = orphaned */
     struct rt_pod observed;            /* the runtime's state */
@@ -57,6 +58,7 @@ struct plan_input {
     bool sandbox_busy;                 /* a pod-level step is running; start nothing */
     uint64_t sandbox_retry_ms;         /* like retry_ms, for the sandbox */
     bool rejected;                     /* the node rejected the pod, so it has failed */
+    enum plan_eviction eviction;       /* if evicted, `records` is not read */
     bool has_files;                    /* the pod may have directories to remove */
     uint64_t now_ms;                   /* wall time */
 };
@@ -67,6 +69,8 @@ struct plan {
 };
 void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 
+/* Reports whether a sandbox is ready or a container may be running. */
+bool plan_is_running(const struct rt_pod *observed);
 /* Reports whether the terminated instance `ended` is to be restarted, now or after a backoff,
  * according to restartPolicy and its exit code. Sidecars always are; ephemeral containers and
  * successful init containers never are. Does not consider whether the pod is being deleted. */

@@ -200,6 +200,46 @@ struct pod_resources pod_requests(const struct pod *pod)
     return sum;
 }
 
+int64_t pod_limit(const struct pod *pod, enum tt_resource resource)
+{
+    int64_t sum = 0, peak = 0;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        const struct pod_container *container = &pod->containers[i];
+        int64_t limit = container->allocated.limits[resource];
+        if (limit == 0) {
+            return 0;
+        }
+        peak = sum + limit > peak ? sum + limit : peak;
+        sum += container->is_init && !container->is_sidecar ? 0 : limit;
+    }
+    return peak + tt_amount_of(resource, yyjson_obj_get(pod->spec, "overhead"));
+}
+
+/* Reports whether two maps have the same entries in the same order. A mere reordering only causes a
+ * redundant volume refresh. */
+static bool is_same_map(yyjson_val *a, yyjson_val *b)
+{
+    yyjson_obj_iter left = yyjson_obj_iter_with(a);
+    yyjson_obj_iter right = yyjson_obj_iter_with(b);
+    yyjson_val *key;
+    bool same = yyjson_obj_size(a) == yyjson_obj_size(b);
+    while (same && (key = yyjson_obj_iter_next(&left)) != NULL) {
+        yyjson_val *other = yyjson_obj_iter_next(&right);
+        same = tt_str_eq(tt_json_str_of(key), tt_json_str_of(other)) &&
+               tt_str_eq(tt_json_str_of(yyjson_obj_iter_get_val(key)),
+                         tt_json_str_of(yyjson_obj_iter_get_val(other)));
+    }
+    return same;
+}
+
+bool pod_has_same_metadata(const struct pod *a, const struct pod *b)
+{
+    return is_same_map(tt_json_get(a->root, "metadata.labels"),
+                       tt_json_get(b->root, "metadata.labels")) &&
+           is_same_map(tt_json_get(a->root, "metadata.annotations"),
+                       tt_json_get(b->root, "metadata.annotations"));
+}
+
 yyjson_val *pod_security(const struct pod *pod, const struct pod_container *container,
                          const char *name)
 {

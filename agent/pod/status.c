@@ -31,10 +31,18 @@ static const struct rt_container *instance(const struct writer *w, size_t index,
 
 /* ---- containers ---- */
 
-static void write_terminated(struct tt_json_writer *json, const struct rt_container *container)
+static void write_id(struct writer *w, const struct rt_container *container)
 {
-    char id[RT_ID_SIZE + 16];
-    (void)snprintf(id, sizeof id, "containerd://%s", container->id);
+    const char *runtime =
+        w->in->runtime != NULL && w->in->runtime[0] != '\0' ? w->in->runtime : "containerd";
+    TT_AUTO_FREE char *id =
+        container != NULL ? tt_xasprintf("%s://%s", runtime, container->id) : NULL;
+    tt_json_c(&w->json, "containerID", id != NULL ? id : "");
+}
+
+static void write_terminated(struct writer *w, const struct rt_container *container)
+{
+    struct tt_json_writer *json = &w->json;
     tt_json_object(json, "terminated");
     tt_json_i64(json, "exitCode", container->exit_code);
     tt_json_c(json, "reason",
@@ -46,7 +54,7 @@ static void write_terminated(struct tt_json_writer *json, const struct rt_contai
     }
     write_time(json, "startedAt", (uint64_t)container->started_ms);
     write_time(json, "finishedAt", (uint64_t)container->finished_ms);
-    tt_json_c(json, "containerID", id);
+    write_id(w, container);
     tt_json_object_end(json);
 }
 
@@ -96,13 +104,19 @@ static bool init_done(const struct writer *w, struct tt_buf *text)
     return done;
 }
 
-/* Reports whether the terminated instance `ended` will be restarted after a backoff. */
-static bool is_backing_off(const struct writer *w, size_t index, const struct rt_container *ended)
+static bool is_terminal(struct tt_str phase)
+{
+    return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+}
+
+/* Reports whether the terminated instance `ended` waits for a restart, because of a backoff or a
+ * failure. A container that will not be restarted remains terminated. */
+static bool is_waiting(const struct writer *w, size_t index, const struct rt_container *ended)
 {
     const struct pod *pod = w->in->pod;
-    bool again = plan_restarts(pod, &pod->containers[index], ended) &&
-                 plan_outcome_of(pod, &w->in->observed) == PLAN_ACTIVE;
-    return again && !pod->is_deleting && plan_restart_delay_ms(ended) > 0;
+    bool again = plan_restarts(pod, &pod->containers[index], ended) && !pod->is_deleting &&
+                 !is_terminal(tt_str_c(w->phase));
+    return again && (w->in->containers[index].reason != NULL || plan_restart_delay_ms(ended) > 0);
 }
 
 static void write_crash_loop(struct writer *w, size_t index, const struct rt_container *ended)
@@ -123,14 +137,12 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
         tt_json_object(&w->json, "running");
         write_time(&w->json, "startedAt", (uint64_t)newest->started_ms);
         tt_json_object_end(&w->json);
+    } else if (newest != NULL && newest->state == RT_EXITED && !is_waiting(w, index, newest)) {
+        write_terminated(w, newest);
     } else if (known->reason != NULL) {
         write_waiting(&w->json, known->reason, known->message);
     } else if (newest != NULL && newest->state == RT_EXITED) {
-        if (is_backing_off(w, index, newest)) {
-            write_crash_loop(w, index, newest);
-        } else {
-            write_terminated(&w->json, newest);
-        }
+        write_crash_loop(w, index, newest);
     } else {
         bool has_init = w->in->pod->init_count > 0; /* applies to all, as in Kubernetes */
         write_waiting(&w->json, has_init ? "PodInitializing" : "ContainerCreating", NULL);
@@ -143,8 +155,7 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
 static const struct rt_container *last_terminated(const struct writer *w, size_t index,
                                                   const struct rt_container *newest)
 {
-    bool waits = newest != NULL && newest->state == RT_EXITED &&
-                 (w->in->containers[index].reason != NULL || is_backing_off(w, index, newest));
+    bool waits = newest != NULL && newest->state == RT_EXITED && is_waiting(w, index, newest);
     const struct rt_container *end = waits ? newest : instance(w, index, 1);
     return end != NULL && end->state == RT_EXITED ? end : NULL;
 }
@@ -185,23 +196,19 @@ static void write_container(struct writer *w, size_t index)
     const struct pod_container *container = &w->in->pod->containers[index];
     const struct rt_container *newest = instance(w, index, 0);
     const struct rt_container *end = last_terminated(w, index, newest);
-    char id[RT_ID_SIZE + 16] = "";
-    if (newest != NULL) {
-        (void)snprintf(id, sizeof id, "containerd://%s", newest->id);
-    }
     tt_json_object(&w->json, NULL);
     tt_json_c(&w->json, "name", container->name);
     write_state(w, index, newest);
     tt_json_object(&w->json, "lastState");
     if (end != NULL) {
-        write_terminated(&w->json, end);
+        write_terminated(w, end);
     }
     tt_json_object_end(&w->json);
     tt_json_bool(&w->json, "ready", is_ready(w, index));
     tt_json_u64(&w->json, "restartCount", newest != NULL ? newest->attempt : 0);
     tt_json_c(&w->json, "image", container->image);
     tt_json_c(&w->json, "imageID", newest != NULL ? newest->image_ref : "");
-    tt_json_c(&w->json, "containerID", id);
+    write_id(w, newest);
     tt_json_bool(&w->json, "started",
                  newest != NULL && newest->state == RT_RUNNING && w->in->containers[index].started);
     write_size(w, index);
@@ -222,17 +229,46 @@ static void write_containers(struct writer *w, const char *key, size_t first, si
 
 /* ---- phase and conditions ---- */
 
+/* Returns the outcome of the pod. No container of a deleted pod restarts, so it ends with the last
+ * one, and has succeeded only if all regular containers have. */
+static enum plan_outcome outcome_of(const struct writer *w)
+{
+    const struct pod *pod = w->in->pod;
+    enum plan_outcome outcome = plan_outcome_of(pod, &w->in->observed);
+    if (outcome != PLAN_ACTIVE || !w->in->is_settled) {
+        return outcome;
+    }
+    outcome = PLAN_SUCCEEDED;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        const struct rt_container *newest = instance(w, i, 0);
+        if (newest != NULL && (newest->state == RT_RUNNING || newest->state == RT_UNKNOWN)) {
+            return PLAN_ACTIVE;
+        }
+        bool has_succeeded = newest != NULL && newest->state == RT_EXITED && newest->exit_code == 0;
+        outcome = i < pod->init_count || has_succeeded ? outcome : PLAN_FAILED;
+    }
+    return outcome;
+}
+
+/* Returns the terminal phase that has been reported, which never changes, or NULL. */
+static const char *final_phase(const struct writer *w)
+{
+    const struct pod *pod = w->in->pod;
+    struct tt_str phase =
+        tt_json_get_str(pod->is_finished ? pod->status : w->in->previous, "phase");
+    return !is_terminal(phase) ? NULL : tt_str_eq_c(phase, "Failed") ? "Failed" : "Succeeded";
+}
+
 static const char *phase_of(const struct writer *w)
 {
     const struct pod *pod = w->in->pod;
     if (w->in->rejected_reason != NULL) {
         return "Failed";
     }
-    if (pod->is_finished) {
-        return tt_str_eq_c(tt_json_get_str(pod->status, "phase"), "Succeeded") ? "Succeeded"
-                                                                               : "Failed";
+    if (final_phase(w) != NULL) {
+        return final_phase(w);
     }
-    switch (plan_outcome_of(pod, &w->in->observed)) {
+    switch (outcome_of(w)) {
     case PLAN_SUCCEEDED:
         return "Succeeded";
     case PLAN_FAILED:
@@ -343,7 +379,8 @@ static void write_other_conditions(struct writer *w)
     yyjson_val *condition;
     yyjson_arr_foreach(tt_json_get(w->in->pod->status, "conditions"), index, count, condition)
     {
-        bool is_own = false;
+        bool is_own = w->in->is_disrupted &&
+                      tt_str_eq_c(tt_json_get_str(condition, "type"), "DisruptionTarget");
         for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
             is_own = is_own || tt_str_eq_c(tt_json_get_str(condition, "type"), own[i]);
         }
@@ -404,6 +441,10 @@ static void write_conditions(struct writer *w)
     bool sandbox = w->in->observed.sandbox_count > 0 && w->in->observed.sandboxes[0].ready;
     tt_json_array(&w->json, "conditions");
     write_other_conditions(w);
+    if (w->in->is_disrupted) {
+        write_condition(w, "DisruptionTarget", true, "TerminationByKubelet",
+                        w->in->rejected_message);
+    }
     write_condition(w, "PodReadyToStartContainers", sandbox, NULL, NULL);
     bool done = init_done(w, &waiting) || completed;
     write_condition(w, "Initialized", done, done ? NULL : "ContainersNotInitialized",

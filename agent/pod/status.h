@@ -26,13 +26,16 @@ struct status_input {
     const struct pod *pod;                     /* borrowed */
     struct rt_pod observed;                    /* the runtime's state */
     const struct status_container *containers; /* one per container of the pod */
-    const char *host_ip;                       /* borrowed */
-    const char *rejected_reason;               /* e.g. "OutOfcpu"; NULL if admitted */
-    const char *rejected_message;              /* used only with rejected_reason */
-    const struct status_resize *resize;        /* NULL = none */
-    yyjson_val *previous;                      /* previous status; preserves transition times */
-    uint64_t start_ms;                         /* wall time; startTime if there is none yet */
-    uint64_t now_ms;                           /* wall time; for new transitions */
+    bool is_settled;              /* the pod is being deleted, and no step can start a container */
+    const char *runtime;          /* the prefix of container IDs; NULL or "" = containerd */
+    const char *host_ip;          /* borrowed */
+    const char *rejected_reason;  /* e.g. "OutOfcpu"; NULL if admitted */
+    const char *rejected_message; /* used only with rejected_reason */
+    bool is_disrupted;            /* the node failed the pod for its own sake */
+    const struct status_resize *resize; /* NULL = none */
+    yyjson_val *previous;               /* previous status; preserves transition times */
+    uint64_t start_ms;                  /* wall time; startTime if there is none yet */
+    uint64_t now_ms;                    /* wall time; for new transitions */
 };
 void status_write(const struct status_input *input, struct tt_buf *buf);
 

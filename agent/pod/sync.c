@@ -6,7 +6,7 @@
  * orphaned sandbox or directory gets an entry without a pod and is removed the same way, but only
  * after the servers have listed all desired pods. */
 #include "agent/pod/pod_cache.h"
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -99,6 +99,7 @@ static void pod_free(void *value)
     pod_unref(sp->pod);
     tt_share_release(sp->share);
     tt_free(sp->containers);
+    tt_free(sp->final_status);
     tt_buf_fini(&sp->sent);
     tt_arena_free(sp->arena);
     tt_free(sp);
@@ -125,32 +126,6 @@ static struct sync_pod *entry_of(struct sync *sync, struct tt_str uid)
     return sp;
 }
 
-/* Reports whether two maps have the same entries in the same order. A mere reordering only causes a
- * redundant volume refresh. */
-static bool is_same_map(yyjson_val *a, yyjson_val *b)
-{
-    yyjson_obj_iter left = yyjson_obj_iter_with(a);
-    yyjson_obj_iter right = yyjson_obj_iter_with(b);
-    yyjson_val *key;
-    bool same = yyjson_obj_size(a) == yyjson_obj_size(b);
-    while (same && (key = yyjson_obj_iter_next(&left)) != NULL) {
-        yyjson_val *other = yyjson_obj_iter_next(&right);
-        same = tt_str_eq(tt_json_str_of(key), tt_json_str_of(other)) &&
-               tt_str_eq(tt_json_str_of(yyjson_obj_iter_get_val(key)),
-                         tt_json_str_of(yyjson_obj_iter_get_val(other)));
-    }
-    return same;
-}
-
-/* Reports whether labels and annotations, the mutable inputs of downward API volumes, are equal. */
-static bool has_same_metadata(const struct pod *a, const struct pod *b)
-{
-    return is_same_map(tt_json_get(a->root, "metadata.labels"),
-                       tt_json_get(b->root, "metadata.labels")) &&
-           is_same_map(tt_json_get(a->root, "metadata.annotations"),
-                       tt_json_get(b->root, "metadata.annotations"));
-}
-
 static void clear_backoff(struct sync_slot *slot, const char *reason)
 {
     if (slot->is_waiting || (strcmp(slot->reason, reason) == 0 && !slot->is_permanent)) {
@@ -172,7 +147,7 @@ static void inputs_changed(struct sync_pod *sp)
 
 static void set_pod(struct sync_pod *sp, struct pod *pod)
 {
-    if (pod != NULL && sp->pod != NULL && !has_same_metadata(sp->pod, pod)) {
+    if (pod != NULL && sp->pod != NULL && !pod_has_same_metadata(sp->pod, pod)) {
         inputs_changed(sp);
     }
     if (pod != NULL && sp->container_count < pod->container_count) {
@@ -188,6 +163,7 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     pod_unref(sp->pod);
     sp->pod = pod;
     sp->pod_changes++;
+    sp->is_unparsed = false;
     sp->sync->refs_stale = true;
 }
 
@@ -211,6 +187,23 @@ static struct sync_pod *entry_of_pod(struct sync *sync, const struct pod *pod)
     return sp;
 }
 
+/* Protects the containers of a pod that failed to parse from being removed as orphans. */
+static void keep_unparsed(struct sync *sync, struct tt_str json)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(8 << 10, 64 << 20);
+    yyjson_doc *doc = NULL;
+    struct sync_pod *sp =
+        tt_json_read(arena, json, &doc, NULL) == TT_OK
+            ? entry_of(sync, tt_json_get_str(yyjson_doc_get_root(doc), "metadata.uid"))
+            : NULL;
+    if (sp != NULL) {
+        sp->is_unparsed = true;
+        sp->is_cached = false;
+    } else {
+        sync->has_unparsed_pod = true;
+    }
+}
+
 static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
 {
     struct pod *pod;
@@ -222,7 +215,9 @@ static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
     if (pod_new(json, &pod, &err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "sync", "failed to parse a pod; its containers are left unchanged",
                TT_F_ERR(&err));
-        sync->has_unparsed_pod = sync->has_unparsed_pod || !is_cached;
+        if (!is_cached) {
+            keep_unparsed(sync, json);
+        }
         return;
     }
     struct sync_pod *sp = entry_of_pod(sync, pod);
@@ -369,6 +364,7 @@ static void listed(struct rt_call *call, const struct tt_err *err)
         sync->snapshot_seq = sync->list_seq;
         if (!sync->closing) {
             adopt_unknown(sync);
+            sync_link_logs(sync);
         }
     } else {
         TT_LOG(TT_LOG_DEBUG, "sync", "failed to list the runtime's sandboxes and containers",
@@ -456,8 +452,7 @@ static void mark_refs(struct sync *sync)
     sync->refs_stale = refs_end(sync->config.refs);
 }
 
-/* Marks the pod as permanently failed. sp->rejected_message must already be set. */
-static void reject(struct sync_pod *sp, const char *reason)
+void sync_reject(struct sync_pod *sp, const char *reason)
 {
     (void)snprintf(sp->rejected_reason, sizeof sp->rejected_reason, "%s", reason);
     TT_LOG(TT_LOG_WARN, "sync", "pod rejected", TT_F_C("namespace", sp->pod->namespace),
@@ -472,7 +467,7 @@ static void reject_out_of(struct sync_pod *sp, const char *reason, const char *w
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Node didn't have enough resource: %s, requested: %lld, free: %lld", what,
                    (long long)requested, (long long)left);
-    reject(sp, reason);
+    sync_reject(sp, reason);
 }
 
 /* Enforces activeDeadlineSeconds, measured from status.startTime regardless of who set it. */
@@ -497,7 +492,18 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     }
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Pod was active on the node longer than the specified deadline");
-    reject(sp, "DeadlineExceeded");
+    sync_reject(sp, "DeadlineExceeded");
+}
+
+static bool is_new(const struct sync_pod *sp)
+{
+    return sync_observed(sp->sync, sp).sandbox_count == 0 && !sp->pod->is_finished &&
+           !sp->pod->is_deleting;
+}
+
+static bool is_excluded(struct sync_pod *sp)
+{
+    return sync_reject_under_pressure(sp) || sync_reject_out_of_extended(sp);
 }
 
 /* Rejects the pod if it does not fit alongside those already admitted. Runs once per pod; a pod
@@ -513,7 +519,7 @@ static void admit(struct sync_pod *sp)
     bool has_port_conflict = false;
     int64_t slots = tt_pod_slots_per_namespace(sync->config.limits.pods);
     sp->is_admitted = true;
-    if (sync_observed(sync, sp).sandbox_count > 0 || sp->pod->is_finished || sp->pod->is_deleting) {
+    if (!is_new(sp) || is_excluded(sp)) {
         return;
     }
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
@@ -543,7 +549,7 @@ static void admit(struct sync_pod *sp)
         (void)snprintf(
             sp->rejected_message, sizeof sp->rejected_message,
             "Predicate NodePorts failed: another pod on the node uses a requested host port");
-        reject(sp, "NodePorts");
+        sync_reject(sp, "NodePorts");
     }
 }
 
@@ -573,7 +579,8 @@ static void record_backoff(struct sync_pod *sp, uint64_t now_ms)
 {
     const struct pod *pod = sp->pod;
     const struct rt_pod observed = sync_observed(sp->sync, sp);
-    bool is_active = !pod->is_deleting && plan_outcome_of(pod, &observed) == PLAN_ACTIVE;
+    bool is_active = !pod->is_deleting && sp->eviction == PLAN_NOT_EVICTED &&
+                     plan_outcome_of(pod, &observed) == PLAN_ACTIVE;
     for (size_t i = 0; i < pod->container_count && is_active; i++) {
         const struct rt_container *newest =
             rt_pod_container(&observed, tt_str_c(pod->containers[i].name), 0);
@@ -591,18 +598,20 @@ static void record_backoff(struct sync_pod *sp, uint64_t now_ms)
     }
 }
 
-static void plan_one(struct sync *sync, struct sync_pod *sp)
+/* Does the work of a pass that precedes the plan. */
+static void before_plan(struct sync_pod *sp, struct plan_record *records)
 {
-    struct plan_record records[POD_CONTAINERS_MAX];
-    struct plan *plan = tt_xcalloc(1, sizeof *plan);
-    if (sp->pod == NULL || sp->pod->is_deleting) {
+    sync_advance_eviction(sp);
+    sync_apply_shutdown(sp);
+    sync_release_resources(sp);
+    if (sp->pod == NULL || sp->pod->is_deleting || sp->eviction != PLAN_NOT_EVICTED) {
         sync_detach_hooks(sp);
     }
-    if (sp->pod != NULL) {
+    if (sp->pod != NULL && sp->eviction == PLAN_NOT_EVICTED) {
         if (!sp->is_admitted) {
             admit(sp);
         }
-        check_deadline(sp, sync_wall_ms(sync));
+        check_deadline(sp, sync_wall_ms(sp->sync));
         if (sp->volumes_stale && !sp->pod->is_deleting) {
             sync_refresh_volumes(sp);
         }
@@ -610,17 +619,35 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
         sync_resize_pod(sp);
         fill_records(sp, records);
     }
+}
+
+static void plan_one(struct sync *sync, struct sync_pod *sp)
+{
+    struct plan_record records[POD_CONTAINERS_MAX];
+    struct plan *plan = tt_xcalloc(1, sizeof *plan);
+    before_plan(sp, records);
+    TT_AUTO_FREE struct rt_container *recalled = NULL;
+    bool is_removed = sp->pod == NULL || sp->pod->is_deleting || sp->eviction != PLAN_NOT_EVICTED;
+    if (sp->pod != NULL && sp->pod->is_deleting && !sp->is_status_failing) {
+        sync_report(sp); /* the final status precedes the deletion */
+    }
     const struct plan_input input = {.pod = sp->pod,
-                                     .observed = sync_observed(sync, sp),
+                                     .observed = is_removed ? sync_observed(sync, sp)
+                                                            : sync_recalled(sp, &recalled),
                                      .records = records,
                                      .sandbox_busy = sync_slot_busy(sync, &sp->sandbox),
                                      .sandbox_retry_ms = sp->sandbox.retry_ms,
                                      .rejected = sp->rejected_reason[0] != '\0',
+                                     .eviction = sp->eviction,
                                      .has_files = sp->has_files,
                                      .now_ms = sync_wall_ms(sync)};
     plan_pod(&input, plan);
     for (size_t i = 0; i < plan->count; i++) {
-        sync_step(sp, &plan->actions[i]);
+        plan->actions[i].grace_s = sync_limit_grace_s(sync, plan->actions[i].grace_s);
+        if (plan->actions[i].verb != PLAN_REMOVE_SANDBOX || !sp->sending ||
+            sp->eviction != PLAN_NOT_EVICTED) {
+            sync_step(sp, &plan->actions[i]); /* exit codes are reported before they are removed */
+        }
     }
     if (plan->wake_ms > 0) {
         sync_requeue(sp, plan->wake_ms > input.now_ms ? plan->wake_ms - input.now_ms : 1);
@@ -654,7 +681,7 @@ static void sync_due_pods(struct sync *sync, bool all)
     uint64_t next_ms = 0;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         struct sync_pod *sp = value;
-        if (!is_due(sp, now_ms, &next_ms) && !all) {
+        if ((!is_due(sp, now_ms, &next_ms) && !all) || (sp->is_unparsed && sp->pod == NULL)) {
             continue;
         }
         if (is_cleaned_up(sync, sp)) {

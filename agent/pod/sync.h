@@ -18,9 +18,11 @@
 #include "agent/runtime/runtime.h"
 #include "agent/volumes/claims.h"
 #include "base/loop.h"
+#include "model/kinds/workloads/node_pressure.h"
 
 struct sync;
 struct network;
+struct devices;
 struct sync_limits {   /* the node's allocatable resources */
     int64_t cpu_milli; /* millicores */
     int64_t memory;    /* bytes */
@@ -44,6 +46,8 @@ struct sync_config {
     const char *host_ip;        /* this node's advertised address */
     struct sync_limits limits;  /* new pods beyond these are rejected */
     const char *unsafe_sysctls; /* borrowed allowlist (guards.h); NULL = none */
+    struct devices *devices;    /* borrowed; NULL = no extended resources (tests) */
+    const char *log_dir;        /* borrowed; see log_links.h; NULL = no links */
 };
 struct sync *sync_new(const struct sync_config *config);
 /* Stops the pod sync loop from starting new operations. It frees itself and calls `closed` once the
@@ -59,7 +63,7 @@ void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
 /* Signals that the list of desired pods is complete, so any other pod in the runtime is an orphan.
  * Drops the pods known only from the on-disk cache and requeues all pods; later calls also resend
- * the pod statuses. Does nothing if any pod from the servers has ever failed to parse. */
+ * the pod statuses. Does nothing if the servers have sent a pod whose UID could not be read. */
 void sync_pods_complete(struct sync *sync);
 /* Schedules a new list of the container runtime's sandboxes and containers, after which all pods
  * are synced. Call when the runtime reports a change. The list is repeated several times over 2.5
@@ -114,5 +118,29 @@ void sync_each_running(const struct sync *sync,
                                     const struct rt_pod *observed),
                        void *ctx);
 size_t sync_pod_count(const struct sync *sync);
+
+/* Calls `each` for every desired pod that has a sandbox, a container or files on this node. */
+void sync_each_present(const struct sync *sync,
+                       void (*each)(void *ctx, struct pod *pod, const struct rt_pod *observed),
+                       void *ctx);
+/* Reports whether the pod has a sandbox, a container or files on this node. */
+bool sync_is_present(const struct sync *sync, const char *uid);
+/* Kills a pod and removes its containers, volumes and logs. Unless it has finished, it fails with
+ * the reason Evicted and `message`. `is_disruption` means that the node, not a limit of the pod,
+ * is the cause. Ignores an unknown pod and one that is already evicted. */
+void sync_evict(struct sync *sync, const char *uid, const char *message, bool is_disruption);
+/* Evicts the running pods whose objects are deleted. Returns true if there was any. */
+bool sync_evict_orphans(struct sync *sync);
+/* Sets a pressure condition, which rejects new pods that do not tolerate its taint. */
+void sync_set_pressure(struct sync *sync, enum tt_pressure pressure, bool is_true);
+
+/* A stage of a node shutdown. */
+struct sync_shutdown {
+    uint64_t end_ms;        /* monotonic; containers are killed then; 0 = no shutdown */
+    bool includes_critical; /* also terminates the pods of the system priority classes */
+};
+/* Rejects new pods and terminates those of `stage`. Returns true once their containers have exited
+ * and their statuses are sent; call it repeatedly. */
+bool sync_shut_down(struct sync *sync, struct sync_shutdown stage);
 
 #endif

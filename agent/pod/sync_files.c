@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "agent/runtime/pod_cgroup.h"
+#include "agent/volumes/mounts.h"
+#include "agent/volumes/unmount.h"
 #include "base/log.h"
 
 enum { CLEAN_RETRY_MS = 10000, PROJECT_RETRY_MS = 10000, PASS_WORK_MAX = BUDGET_WORK / 4 };
@@ -93,6 +96,9 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct env_context context = sync_env_context(sp);
     uint64_t now_ms = sync_mono_ms(sp->sync);
     tt_err_init(&err);
+    if (sp->is_unmounted) {
+        return;
+    }
     if (now_ms < sp->volumes_retry_ms) {
         sync_requeue(sp, sp->volumes_retry_ms - now_ms);
         return;
@@ -116,6 +122,38 @@ void sync_refresh_volumes(struct sync_pod *sp)
 
 /* ---- cleanup ---- */
 
+static int unmount_volumes(struct files_job *job, struct tt_err *err)
+{
+    const struct work *work = job->ctx;
+    char path[VOLUMES_PATH_SIZE];
+    int r = volumes_pod_path(work->sp->sync->root, job->pod, path, err);
+    if (r == TT_OK) {
+        r = unmount_all_below(path, err);
+    }
+    return r == TT_OK ? mounts_remove(work->sp->sync->root, job->pod, err) : r;
+}
+
+static void unmounted(struct files_job *job, const struct tt_err *err)
+{
+    if (err != NULL) { /* the pod's deletion tries again */
+        TT_LOG(TT_LOG_WARN, "sync", "failed to unmount a finished pod's volumes",
+               TT_F_C("name", job->pod), TT_F_ERR(err));
+    }
+    work_free(job->ctx);
+}
+
+void sync_unmount(struct sync_pod *sp)
+{
+    if (sp->is_unmounted || !sp->has_files || sp->sync->closing) {
+        return;
+    }
+    struct work *work = work_new(sp);
+    sp->is_unmounted = true;
+    work->job.work = unmount_volumes;
+    work->job.done = unmounted;
+    files_run(&sp->sync->files, &work->job);
+}
+
 static int remove_files(struct files_job *job, struct tt_err *err)
 {
     struct work *work = job->ctx;
@@ -133,6 +171,7 @@ static void removed(struct files_job *job, const struct tt_err *err)
         sp->clean_retry_ms = sync_mono_ms(sp->sync) + CLEAN_RETRY_MS;
     } else {
         sp->has_files = false;
+        pod_cgroup_remove(POD_CGROUP_MOUNT, sp->uid);
     }
     work_free(work);
 }

@@ -67,25 +67,32 @@ struct sync_pod {
     size_t check_count;           /* how many of those are probes */
     uint64_t next_sync_ms;        /* monotonic time of the next sync; 0 = none */
     bool is_cached;               /* known only from the on-disk cache */
+    bool is_unparsed;             /* its latest version failed to parse; not an orphan */
     bool is_deleted;              /* the servers reported its deletion */
     bool has_files;               /* may have directories to remove */
+    bool is_unmounted;            /* it has finished, and its in-memory volumes are released */
     bool is_cleaning;             /* its files are being removed */
     uint64_t clean_retry_ms;      /* monotonic; earliest cleanup retry */
     uint64_t object_changes;      /* counts possible changes to referenced objects */
     bool volumes_stale;           /* volumes need to be refreshed */
     uint64_t volumes_retry_ms;    /* monotonic; earliest refresh retry */
     bool is_admitted;             /* admission has run, with either result */
-    char rejected_reason[32];     /* e.g. "OutOfcpu"; "" if admitted */
-    char rejected_message[160];   /* detail for rejected_reason */
+    char rejected_reason[128];    /* e.g. "OutOfcpu"; "" if admitted */
+    char rejected_message[320];   /* detail for rejected_reason */
     uint64_t start_ms;            /* wall time of the entry's creation */
     uint64_t pod_changes;         /* counts replacements of pod */
     struct status_resize resize;  /* progress of an in-place resize */
+    enum plan_eviction eviction;  /* see sync_evict.c */
+    bool is_disrupted;            /* it was evicted for the node's sake */
     /* Status reporting: */
+    char *final_status;       /* owned; as of before the purge; NULL = none */
     uint64_t sent_hash;       /* hash of the inputs of `sent`; 0 = unknown */
     struct tt_buf sent;       /* latest status written or in flight */
     struct tt_arena *arena;   /* holds `previous` */
     yyjson_val *previous;     /* sent, parsed */
     bool sending;             /* a status PATCH is in flight */
+    bool is_status_failing;   /* the last one failed */
+    bool is_conditional;      /* the last one had a resourceVersion */
     bool deleting;            /* a DELETE is in flight */
     uint64_t status_retry_ms; /* monotonic */
 };
@@ -104,10 +111,13 @@ struct sync {
     uint64_t list_began_ms;       /* monotonic */
     uint64_t list_due_ms;         /* monotonic; earliest start of the next list */
     bool list_running;
-    bool list_pending;         /* another snapshot is needed */
-    bool is_complete;          /* all desired pods are known */
-    bool has_unparsed_pod;     /* a pod failed to parse; remove no orphans */
-    bool refs_stale;           /* pods changed, so their references may have */
+    bool list_pending;     /* another snapshot is needed */
+    bool is_complete;      /* all desired pods are known */
+    bool has_unparsed_pod; /* a pod has no readable UID; remove no orphans */
+    bool refs_stale;       /* pods changed, so their references may have */
+    bool has_pressure[TT_PRESSURES];
+    struct sync_shutdown shutdown;
+    uint64_t links_hash;       /* of the containers that have log links */
     struct tt_timer pass;      /* runs the next pass */
     struct tt_timer resync;    /* periodic relist */
     struct tt_timer settle;    /* relists after a runtime event */
@@ -130,6 +140,9 @@ struct sync {
 void sync_requeue(struct sync_pod *sp, uint64_t delay_ms);
 void sync_requeue_all(struct sync *sync);
 struct rt_pod sync_observed(const struct sync *sync, const struct sync_pod *sp);
+/* Returns sync_observed plus the containers that only the status remembers (recall.h). The caller
+ * frees *ret_storage. sp->pod must not be NULL. */
+struct rt_pod sync_recalled(const struct sync_pod *sp, struct rt_container **ret_storage);
 bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot);
 void sync_request_list(struct sync *sync);
 void sync_free_when_done(struct sync *sync);
@@ -211,11 +224,21 @@ void sync_checks_cancel(struct sync *sync);
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
 /* Starts writing the pod's status to the API server if it changed. Does nothing during another
- * request for the pod or a retry backoff, or if the pod is finished or being deleted and has no
+ * request for the pod or a retry backoff, or if the pod is finished and has no
  * sandbox or container left. */
 void sync_report(struct sync_pod *sp);
 /* Starts deleting the Pod object from the API server, with no grace period and its UID as a
  * precondition. Does nothing during another request for the pod or a retry backoff. */
 void sync_delete_object(struct sync_pod *sp);
+/* Marks the pod as permanently failed. sp->rejected_message must already be set. */
+void sync_reject(struct sync_pod *sp, const char *reason);
+/* Rejects a new pod if a pressure condition excludes it. Returns true if it did. */
+bool sync_reject_under_pressure(struct sync_pod *sp);
+/* Moves an evicted pod to the next stage of its eviction. */
+void sync_advance_eviction(struct sync_pod *sp);
+/* Saves the current status as sp->final_status, which is the only one reported from then on. */
+void sync_freeze_status(struct sync_pod *sp);
+/* Starts releasing the in-memory volumes of a finished pod, once. */
+void sync_unmount(struct sync_pod *sp);
 
 #endif

@@ -5,10 +5,17 @@
 
 #include "agent/pod/sync_internal.h"
 #include "agent/request.h"
+#include "agent/runtime/recall.h"
 #include "base/json.h"
 #include "base/log.h"
 
-enum { STATUS_MAX = 1 << 20, RETRY_MS = 1000, ARENA_CHUNK = 1 << 10, ARENA_MAX = 16 << 20 };
+enum {
+    STATUS_MAX = 1 << 20,
+    RETRY_MS = 1000,
+    CONFLICT_MS = 200,
+    ARENA_CHUNK = 1 << 10,
+    ARENA_MAX = 16 << 20
+};
 
 static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
@@ -19,6 +26,13 @@ static void report_done(void *ctx, int status, struct tt_str response, const str
     sync->requests--;
     if (sync->closing) {
         sync_free_when_done(sync);
+        return;
+    }
+    sp->is_status_failing = err != NULL;
+    if (status == 409 && sp->is_conditional) {
+        tt_buf_reset(&sp->sent);
+        sp->status_retry_ms = sync_mono_ms(sync) + CONFLICT_MS;
+        sync_requeue(sp, CONFLICT_MS);
         return;
     }
     if (err != NULL && status != 404 && status != 409) {
@@ -52,8 +66,14 @@ static bool send_status(struct sync_pod *sp, struct tt_str status)
     tt_err_init(&err);
     tt_buf_init(&body, STATUS_MAX + 1024);
     /* The UID makes the patch fail on a different pod with the same name. */
-    tt_buf_printf(&body, "{\"metadata\":{\"uid\":\"%s\"},\"status\":%.*s}", sp->uid,
-                  TT_STR_ARG(status));
+    tt_buf_printf(&body, "{\"metadata\":{\"uid\":\"%s\"", sp->uid);
+    /* The patch replaces all conditions, so it must not overwrite a newer readiness gate. */
+    sp->is_conditional = yyjson_arr_size(yyjson_obj_get(sp->pod->spec, "readinessGates")) > 0;
+    if (sp->is_conditional) {
+        struct tt_str version = tt_json_get_str(sp->pod->root, "metadata.resourceVersion");
+        tt_buf_printf(&body, ",\"resourceVersion\":\"%.*s\"", TT_STR_ARG(version));
+    }
+    tt_buf_printf(&body, "},\"status\":%.*s}", TT_STR_ARG(status));
     const struct request request = {.method = "PATCH",
                                     .resource = &request_pods,
                                     .namespace = tt_str_c(sp->pod->namespace),
@@ -132,38 +152,77 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
 {
     const struct sync *sync = sp->sync;
     bool nothing = observed->sandbox_count == 0 && observed->container_count == 0;
-    bool is_over = sp->pod->is_deleting || sp->pod->is_finished;
+    bool is_over = sp->pod->is_finished && sp->final_status == NULL;
     return sync->config.client != NULL && !sp->sending && !sp->deleting &&
            sync_mono_ms(sync) >= sp->status_retry_ms && !(nothing && is_over);
 }
 
-void sync_report(struct sync_pod *sp)
+struct rt_pod sync_recalled(const struct sync_pod *sp, struct rt_container **ret_storage)
 {
-    struct sync *sync = sp->sync;
-    const struct rt_pod observed = sync_observed(sync, sp);
+    return recall_containers(sp->pod, sp->previous != NULL ? sp->previous : sp->pod->status,
+                             sync_observed(sp->sync, sp), sync_wall_ms(sp->sync), ret_storage);
+}
+
+/* Reports whether the pod is being deleted and no step can start a container. */
+static bool is_settled(const struct sync_pod *sp)
+{
+    bool is_busy = sync_slot_busy(sp->sync, &sp->sandbox);
+    for (size_t i = 0; i < sp->container_count; i++) {
+        is_busy |= sync_slot_busy(sp->sync, &sp->containers[i]);
+    }
+    return sp->pod->is_deleting && !is_busy;
+}
+
+static void write_status(const struct sync_pod *sp, struct tt_buf *status)
+{
+    const struct sync *sync = sp->sync;
     struct status_container containers[POD_CONTAINERS_MAX];
-    if (!may_report(sp, &observed)) {
-        return;
-    }
-    uint64_t hash = hash_inputs(sp, &observed);
-    if (hash == sp->sent_hash && sp->sent.len > 0) {
-        return;
-    }
     fill_containers(sp, containers);
-    TT_AUTO_BUF struct tt_buf status;
-    tt_buf_init(&status, STATUS_MAX);
+    TT_AUTO_FREE struct rt_container *recalled = NULL;
     const struct status_input input = {
         .pod = sp->pod,
-        .observed = observed,
+        .observed = sync_recalled(sp, &recalled),
+        .is_settled = is_settled(sp),
         .containers = containers,
+        .runtime = sync->config.driver->name,
         .host_ip = sync->host_ip,
         .rejected_reason = sp->rejected_reason[0] != '\0' ? sp->rejected_reason : NULL,
         .rejected_message = sp->rejected_message,
+        .is_disrupted = sp->is_disrupted,
         .resize = &sp->resize,
         .previous = sp->previous != NULL ? sp->previous : sp->pod->status,
         .start_ms = sp->start_ms,
         .now_ms = sync_wall_ms(sync)};
-    status_write(&input, &status);
+    status_write(&input, status);
+}
+
+void sync_freeze_status(struct sync_pod *sp)
+{
+    TT_AUTO_BUF struct tt_buf status;
+    tt_buf_init(&status, STATUS_MAX);
+    write_status(sp, &status);
+    sp->final_status = tt_buf_ok(&status) ? tt_str_xdup(tt_buf_view(&status)) : NULL;
+}
+
+void sync_report(struct sync_pod *sp)
+{
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    if (!may_report(sp, &observed)) {
+        return;
+    }
+    if (sp->eviction == PLAN_PURGING) {
+        if (sp->final_status != NULL && !tt_str_eq_c(tt_buf_view(&sp->sent), sp->final_status)) {
+            (void)send_status(sp, tt_str_c(sp->final_status)); /* the next pass retries */
+        }
+        return;
+    }
+    uint64_t hash = hash_inputs(sp, &observed) ^ (uint64_t)is_settled(sp) << 1;
+    if (hash == sp->sent_hash && sp->sent.len > 0) {
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf status;
+    tt_buf_init(&status, STATUS_MAX);
+    write_status(sp, &status);
     bool is_sent = tt_str_eq(tt_buf_view(&status), tt_buf_view(&sp->sent));
     if (tt_buf_ok(&status) && !is_sent) {
         is_sent = send_status(sp, tt_buf_view(&status));

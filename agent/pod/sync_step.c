@@ -106,6 +106,9 @@ static void step_free(struct step *step)
     if (!step->is_detached) {
         release_slot(step);
     }
+    if (sp->eviction == PLAN_PURGING && step->volumes != NULL) {
+        sp->has_files = true; /* it may have written them after the purge */
+    }
     sp->steps--;
     sync->steps--;
     pod_unref(step->pod);
@@ -702,6 +705,7 @@ static void begin_simple(struct step *step, enum rt_verb verb)
     const struct pod *pod = step->pod;
     step->call = (struct rt_call){.verb = verb,
                                   .id = step->id,
+                                  .pod_uid = step->sp->uid,
                                   .grace_s = step->action.grace_s,
                                   .done = simple_done,
                                   .ctx = step};

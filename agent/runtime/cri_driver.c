@@ -1,6 +1,6 @@
 /* Each operation of the driver interface is a short chain of CRI calls:
  *   prepare  Status -> RunPodSandbox
- *   start    CreateContainer -> StartContainer
+ *   start    device plugins -> CreateContainer -> StartContainer
  *   resize   UpdateContainerResources
  *   stop     StopContainer
  *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
@@ -36,6 +36,9 @@ enum {
 void cri_op_end(struct cri_op *op, const struct tt_err *err)
 {
     struct rt_call *call = op->call;
+    if (call->verb == RT_IMAGE && err == NULL) {
+        cri_image_resolved(op->driver, call->found.id);
+    }
     if (op->has_intent) {
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
@@ -43,6 +46,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
     }
     tt_unary_fini(&op->cri);
+    allocation_free(op->devices);
     tt_share_release(op->share);
     tt_free(op);
     call->done(call, err);
@@ -125,8 +129,8 @@ static void prepared(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, NULL);
 }
 
-/* Limits the processes of the namespace `ns`, and places the pod in that namespace's cgroup. */
-static void set_cgroup_parent(struct cri_op *op, const char *ns,
+/* Limits the processes of the pod's namespace, and places the pod in a cgroup of its own. */
+static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
                               Tutti__Cri__PodSandboxConfig *config)
 {
     struct cri_driver *driver = op->driver;
@@ -137,13 +141,16 @@ static void set_cgroup_parent(struct cri_op *op, const char *ns,
                 ? TT_FAIL(&cause, TT_EUNAVAILABLE, "the runtime is not containerd")
                 : TT_OK;
     if (r == TT_OK) {
-        pids_limit_cgroup(ns, op->cgroup);
-        config->linux_->cgroup_parent = op->cgroup;
-        r = pids_limit_prepare(driver->is_unified, op->cgroup, &cause);
+        pids_limit_cgroup(pod->namespace, op->cgroup);
+        pod_cgroup_path(pod, op->pod_cgroup);
+        config->linux_->cgroup_parent = op->pod_cgroup;
+        r = pod_cgroup_apply(POD_CGROUP_MOUNT, driver->is_unified, pod, &cause);
+        int pids = pids_limit_prepare(driver->is_unified, op->cgroup, r == TT_OK ? &cause : NULL);
+        r = r != TT_OK ? r : pids;
     }
     if (r != TT_OK && !driver->has_cgroup_warning) {
         driver->has_cgroup_warning = true;
-        TT_LOG(TT_LOG_WARN, "agent", "cannot limit the total number of processes of pods",
+        TT_LOG(TT_LOG_WARN, "agent", "cannot apply the limits of a pod or of its namespace",
                TT_F_ERR(&cause));
     }
 }
@@ -155,7 +162,7 @@ static int run_sandbox(struct cri_op *op, struct tt_err *err)
     tutti__cri__run_pod_sandbox_request__init(&request);
     request.config = cri_sandbox_config(arena, op->call->pod, op->driver->base.name_server,
                                         op->call->attempt, op->call->log_directory);
-    set_cgroup_parent(op, op->call->pod->namespace, request.config);
+    set_cgroup_parent(op, op->call->pod, request.config);
     request.runtime_handler = cri_text(op->call->handler);
     op->next = prepared;
     return cri_op_first(op, CRI_RUNTIME "RunPodSandbox", &request.base,
@@ -213,7 +220,8 @@ static void started(struct cri_op *op, const struct tt_err *err)
     struct tt_err cause;
     tt_err_init(&cause);
     if (err == NULL && driver->pids_limit[0] != '\0' && !driver->is_unified &&
-        pids_limit_write_v1(op->cgroup, op->call->new_id, driver->pids_limit, &cause) != TT_OK &&
+        pids_limit_write_v1(op->pod_cgroup, op->call->new_id, driver->pids_limit, &cause) !=
+            TT_OK &&
         !driver->has_pids_warning) {
         driver->has_pids_warning = true;
         TT_LOG(TT_LOG_WARN, "agent",
@@ -239,7 +247,7 @@ static void created(struct cri_op *op, const struct tt_err *err)
                 STEP_MS);
 }
 
-static int start_container(struct cri_op *op, struct tt_err *err)
+static int create_container(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_container_config *config = op->call->container;
@@ -247,6 +255,9 @@ static int start_container(struct cri_op *op, struct tt_err *err)
     tutti__cri__create_container_request__init(&request);
     request.pod_sandbox_id = cri_text(config->sandbox_id);
     request.config = cri_container_config(arena, config);
+    if (op->devices != NULL) {
+        allocation_apply(op->devices, arena, request.config);
+    }
     Tutti__Cri__StringPair pids, *unified = &pids;
     tutti__cri__string_pair__init(&pids);
     pids.key = cri_text("pids.max");
@@ -257,10 +268,44 @@ static int start_container(struct cri_op *op, struct tt_err *err)
     }
     request.sandbox_config = cri_sandbox_config(arena, config->pod, op->driver->base.name_server, 0,
                                                 config->log_directory);
-    set_cgroup_parent(op, config->pod->namespace, request.sandbox_config);
+    set_cgroup_parent(op, config->pod, request.sandbox_config);
     op->next = created;
     return cri_op_first(op, CRI_RUNTIME "CreateContainer", &request.base,
                         &tutti__cri__container_id__descriptor, STEP_MS, err);
+}
+
+static void devices_allocated(void *ctx, const struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err != NULL || create_container(ctx, &cause) != TT_OK) {
+        cri_op_end(ctx, err != NULL ? err : &cause);
+    }
+}
+
+static int start_container(struct cri_op *op, struct tt_err *err)
+{
+    const struct rt_container_config *container = op->call->container;
+    const struct allocation_config config = {container->pod, container->index, devices_allocated,
+                                             op};
+    struct devices *devices = op->driver->devices;
+    int r = devices != NULL ? devices_allocate(devices, &config, &op->devices, err) : TT_OK;
+    return r != TT_OK || op->devices != NULL ? r : create_container(op, err);
+}
+
+/* Applies the allocated sizes to the pod's cgroup. Succeeds on a node without such cgroups. */
+static int resize_pod(const struct cri_op *op, struct tt_err *err)
+{
+    const struct pod *pod = op->call->container->pod;
+    int r = pod_cgroup_apply(POD_CGROUP_MOUNT, op->driver->is_unified, pod, err);
+    return op->driver->has_cgroup_warning ? TT_OK : r;
+}
+
+static void resized(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    cri_op_end(op, err == NULL && resize_pod(op, &cause) != TT_OK ? &cause : err);
 }
 
 static int start_resize(struct cri_op *op, struct tt_err *err)
@@ -272,7 +317,8 @@ static int start_resize(struct cri_op *op, struct tt_err *err)
     request.container_id = op->id;
     request.linux_ = cri_resources(arena, pod, &pod->containers[op->call->container->index]);
     pids_limit_cgroup(pod->namespace, op->cgroup); /* its CPU weight is the containers' sum */
-    op->next = cri_op_end;
+    (void)resize_pod(op, NULL); /* an increase must precede the container's, a decrease follow it */
+    op->next = resized;
     return cri_op_first(op, CRI_RUNTIME "UpdateContainerResources", &request.base,
                         &tutti__cri__empty__descriptor, QUICK_MS, err);
 }
@@ -326,12 +372,20 @@ static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
                 STEP_MS);
 }
 
+static void pod_finished(struct cri_op *op, const struct tt_err *err)
+{
+    if (op->call->pod_uid != NULL) {
+        pod_cgroup_remove(POD_CGROUP_MOUNT, op->call->pod_uid);
+    }
+    done_ignore_missing(op, err);
+}
+
 static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
 {
     Tutti__Cri__SandboxId request;
     tutti__cri__sandbox_id__init(&request);
     request.id = op->id;
-    op->next = op->call->verb == RT_STOP_SANDBOX ? done_ignore_missing : sandbox_stopped;
+    op->next = op->call->verb == RT_STOP_SANDBOX ? pod_finished : sandbox_stopped;
     return cri_op_first(op, CRI_RUNTIME "StopPodSandbox", &request.base,
                         &tutti__cri__empty__descriptor, STEP_MS, err);
 }
@@ -564,6 +618,10 @@ static int start_op(struct cri_op *op, struct tt_err *err)
         return start_by_id(op, CRI_RUNTIME "ReopenContainerLog", err);
     case RT_SESSION:
         return cri_session_start(op, err);
+    case RT_STORAGE:
+        return cri_storage_start(op, err);
+    case RT_COLLECT_IMAGE:
+        return cri_collect_image_start(op, err);
     case RT_RECOVER:
         break;
     }
@@ -608,6 +666,7 @@ static void driver_free(struct cri_driver *driver)
 {
     pull_records_free(driver->records);
     tt_map_free(driver->details);
+    tt_map_free(driver->image_uses);
     tt_share_pool_free(driver->execs);
     tt_share_pool_free(driver->stops);
     tt_share_pool_free(driver->pulls);
@@ -691,6 +750,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     struct cri_driver *driver = TT_NEW(struct cri_driver);
     driver->base.ops = &ops;
     driver->loop = loop;
+    driver->devices = config->devices;
     driver->is_unified = pids_limit_is_unified();
     if (config->pids_limit > 0) {
         (void)tt_u64_digits(config->pids_limit, driver->pids_limit);
@@ -708,6 +768,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->stops = tt_share_pool_new(STOPS_MAX);
     driver->pulls = tt_share_pool_new(PULLS_MAX);
     driver->details = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_details_free);
+    driver->image_uses = tt_map_new((size_t)4 * RT_SNAPSHOT_COUNT_MAX, tt_free);
     *ret_driver = &driver->base;
     return TT_OK;
 }

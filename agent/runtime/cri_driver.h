@@ -9,10 +9,12 @@
 #include "agent/runtime/runtime.h"
 #include "base/loop.h"
 
+struct devices;
 struct cri_driver_config {
-    const char *endpoint; /* a unix:// URL or an absolute socket path */
-    const char *root;     /* the agent's data directory */
-    uint64_t pids_limit;  /* processes and threads per container; 0 = unlimited */
+    const char *endpoint;    /* a unix:// URL or an absolute socket path */
+    const char *root;        /* the agent's data directory */
+    uint64_t pids_limit;     /* processes and threads per container; 0 = unlimited */
+    struct devices *devices; /* borrowed, and stopped before the driver closes; NULL = none */
 };
 
 /* Creates a container runtime driver that uses CRI. Copies `config`. Free the driver with its

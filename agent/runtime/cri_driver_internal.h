@@ -6,10 +6,12 @@
 #ifndef AGENT_RUNTIME_CRI_DRIVER_INTERNAL_H
 #define AGENT_RUNTIME_CRI_DRIVER_INTERNAL_H
 
+#include "agent/devices/devices.h"
 #include "agent/runtime/cri.h"
 #include "agent/runtime/cri_config.h"
 #include "agent/runtime/cri_driver.h"
 #include "agent/runtime/pids_limit.h"
+#include "agent/runtime/pod_cgroup.h"
 #include "agent/runtime/pull_records.h"
 #include "base/map.h"
 #include "base/share.h"
@@ -22,12 +24,16 @@ struct cri_driver {
     struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
     struct tt_http_client *event_client;         /* separate connection for the event stream */
     struct pull_records *records;                /* owned */
+    struct devices *devices;                     /* borrowed; may be NULL */
     char pids_limit[TT_U64_DIGITS_MAX + 1];      /* decimal; "" = unlimited */
     bool is_unified;                             /* the runtime applies pids_limit */
     bool has_pids_warning;                       /* a failure to apply it was logged */
     bool has_cgroup_warning;                     /* a failure to limit a namespace was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
     uint64_t round;                              /* recover counter, for evicting details */
+    struct tt_map *image_uses;                   /* by image ID (cri_storage.c) */
+    uint64_t image_round;                        /* counts image collections */
+    char sandbox_image[320];                     /* as last reported by the runtime, or "" */
     struct rt_events events;                     /* all NULL until watch is called */
     struct tt_unary version_call;                /* health poll; one at a time */
     struct tt_unary event_call;                  /* event stream; only its grpc field is used */
@@ -48,15 +54,17 @@ struct cri_driver {
 
 /* A running rt_call, executed as a chain of CRI calls. */
 struct cri_op {
-    struct tt_unary cri;       /* the current CRI call */
-    struct cri_driver *driver; /* borrowed; closing it ends the op */
-    struct tt_share *share;    /* held during a call on long_client, or NULL */
-    bool has_intent;           /* pull_records_end is due */
-    bool is_settled;           /* the pull has left no unrecorded image */
-    struct rt_call *call;      /* the caller's; completed by cri_op_end */
+    struct tt_unary cri;        /* the current CRI call */
+    struct cri_driver *driver;  /* borrowed; closing it ends the op */
+    struct tt_share *share;     /* held during a call on long_client, or NULL */
+    struct allocation *devices; /* owned; of the container that starts, or NULL */
+    bool has_intent;            /* pull_records_end is due */
+    bool is_settled;            /* the pull has left no unrecorded image */
+    struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
-    char cgroup[PIDS_CGROUP_SIZE]; /* of the namespace whose containers change, or "" */
+    char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
+    char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
 
 /* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. `path`
@@ -78,6 +86,12 @@ int cri_recover_start(struct cri_driver *driver, struct rt_call *call,
 void cri_details_free(void *detail);
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Starts the RT_STORAGE operation `op`. */
+int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Starts the RT_COLLECT_IMAGE operation `op`. */
+int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Records that a container is about to use the image `id`, which defers its removal. */
+void cri_image_resolved(struct cri_driver *driver, const char *id);
 /* Starts monitoring the container runtime, and reports changes of its state and health to `events`.
  * Call at most once. */
 void cri_watch(struct rt_driver *base, const struct rt_events *events);

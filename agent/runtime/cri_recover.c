@@ -24,6 +24,7 @@ enum {
 struct detail {
     int32_t state;       /* state when the status was fetched */
     uint64_t round;      /* last round that listed the item */
+    bool is_gone;        /* removed between the list and its status call */
     bool valid;          /* the fields below are set */
     int64_t started_ms;  /* Unix time; 0 if not started or a sandbox */
     int64_t finished_ms; /* Unix time; 0 if not exited or a sandbox */
@@ -161,8 +162,8 @@ static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
                           const Tutti__Cri__Container *item)
 {
     const struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
-    if (!is_managed_container(item)) {
-        return;
+    if (!is_managed_container(item) || (detail != NULL && detail->is_gone)) {
+        return; /* without its status, an exited container would appear to have succeeded */
     }
     struct rt_container *out = &snapshot->containers[snapshot->container_count++];
     *out = (struct rt_container){
@@ -236,10 +237,10 @@ static void store_container(struct detail *detail, const Tutti__Cri__ContainerSt
         bool log = status->exit_code != 0 && lookup(status->annotations, status->n_annotations,
                                                     CRI_ANNOT_MESSAGE_LOG) != NULL;
         detail->message = termination_message_read(file, log ? status->log_path : NULL);
-        /* The runtime may still be writing the log of a container that just exited: refetch. */
+        /* Just after the exit, the runtime may still write the log or learn of an OOM kill. */
         bool is_fresh =
             tt_clock_wall_ms(tt_clock_real()) < (uint64_t)detail->finished_ms + LOG_SETTLES_MS;
-        detail->state = log && is_fresh ? STATE_REFETCH : state;
+        detail->state = status->exit_code != 0 && is_fresh ? STATE_REFETCH : state;
     }
     if (detail->message == NULL) {
         detail->message = short_text(status->message);
@@ -268,7 +269,9 @@ static void status_done(struct tt_unary *cri, const struct tt_err *err)
         if (reply->status != NULL) {
             store_sandbox(status->detail, reply->status);
         }
-    } else if (cri->grpc.status != TT_GRPC_NOT_FOUND && recover->err.code == TT_OK) {
+    } else if (cri->grpc.status == TT_GRPC_NOT_FOUND) {
+        status->detail->is_gone = true;
+    } else if (recover->err.code == TT_OK) {
         recover->err = *err;
     }
     tt_unary_fini(cri);

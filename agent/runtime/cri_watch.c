@@ -101,6 +101,8 @@ static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusRespons
             tt_json_read(arena, tt_str_c(reply->info[i]->value), &doc, NULL) != TT_OK) {
             continue;
         }
+        (void)snprintf(driver->sandbox_image, sizeof driver->sandbox_image, "%.*s",
+                       TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "sandboxImage")));
         yyjson_val *cni = tt_json_get(yyjson_doc_get_root(doc), "cni");
         (void)snprintf(driver->network_dirs.plugins, sizeof driver->network_dirs.plugins, "%.*s",
                        TT_STR_ARG(tt_json_get_str(cni, "binDir")));
@@ -156,6 +158,7 @@ static void version_done(struct tt_unary *cri, const struct tt_err *err)
     const Tutti__Cri__VersionResponse *reply = (const void *)cri->reply;
     (void)snprintf(driver->version, sizeof driver->version, "%s://%s", reply->runtime_name,
                    reply->runtime_version);
+    (void)snprintf(driver->base.name, sizeof driver->base.name, "%s", reply->runtime_name);
     tt_unary_fini(cri);
     if (driver->ready) {
         report_ready(driver);

@@ -18,9 +18,8 @@
 enum {
     PATH_SIZE = 320,
     RESERVED_PERCENT = 20, /* of the node's process IDs, for processes outside pods */
-    NAMESPACES_KEPT = 256,
-    WEIGHT_MAX = 10000,  /* cpu.weight of cgroup v2 */
-    SHARES_MAX = 262144, /* cpu.shares of cgroup v1 */
+    WEIGHT_MAX = 10000,    /* cpu.weight of cgroup v2 */
+    SHARES_MAX = 262144,   /* cpu.shares of cgroup v1 */
 };
 
 /* Returns the start of a file, stored in `text`, or "" if it cannot be read. */
@@ -76,22 +75,6 @@ void pids_limit_cgroup(const char *ns, char out[PIDS_CGROUP_SIZE])
     (void)snprintf(out, PIDS_CGROUP_SIZE, PODS "/ns-%s", ns);
 }
 
-/* Removes the empty cgroups of namespaces once there are many. Removing them sooner would often
- * race with the runtime, which may be about to create a child. */
-static void prune(bool is_unified)
-{
-    glob_t found = {0};
-    (void)glob(is_unified ? MOUNT PODS "/ns-*" : MOUNT "/pids" PODS "/ns-*", GLOB_NOSORT, NULL,
-               &found); /* no match is fine */
-    if (found.gl_pathc > NAMESPACES_KEPT) {
-        (void)glob(MOUNT "/*" PODS "/ns-*", GLOB_NOSORT | GLOB_APPEND, NULL, &found);
-        for (size_t i = 0; i < found.gl_pathc; i++) {
-            (void)rmdir(found.gl_pathv[i]); /* succeeds only if it is empty */
-        }
-    }
-    globfree(&found);
-}
-
 static int create_limited(bool is_unified, const char *parent, const char *dir, uint64_t limit,
                           struct tt_err *err)
 {
@@ -115,9 +98,6 @@ int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err)
     uint64_t ids = read_number("/proc/sys/kernel/pid_max", fallback);
     uint64_t threads = read_number("/proc/sys/kernel/threads-max", fallback);
     uint64_t total = (ids < threads ? ids : threads) * (100 - RESERVED_PERCENT) / 100;
-    if (access(own, F_OK) != 0) {
-        prune(is_unified);
-    }
     int r = create_limited(is_unified, root, pods, total, err);
     if (r != TT_OK) {
         return r;

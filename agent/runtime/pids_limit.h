@@ -1,7 +1,7 @@
 /* Limits the processes and threads of each container, each namespace and all pods together. The
- * runtime creates a container's cgroup as /k8s.io/ns-NAMESPACE/ID, and the agent configures the two
- * parents. CRI has no field for a container's limit, but passes cgroup v2 settings through. With
- * cgroup v1, the agent writes that limit too. See ADR 0367.
+ * runtime creates a container's cgroup as /k8s.io/ns-NAMESPACE/pod-UID/ID; the agent configures
+ * the parents. CRI has no field for a container's limit, but passes cgroup v2 settings through.
+ * With cgroup v1, the agent writes that limit too. See ADR 0367.
  *
  * Ownership: arguments are borrowed.
  * Thread: any; only files below /sys/fs/cgroup and /proc/sys are accessed.
@@ -19,7 +19,7 @@ bool pids_limit_is_unified(void);
 void pids_limit_cgroup(const char *ns, char out[PIDS_CGROUP_SIZE]);
 /* Creates the namespace's `cgroup` if necessary, and sets its limit and that of all pods. */
 int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err) TT_MUST_USE;
-/* Sets the CPU weight of the namespace's `cgroup` to the sum of its containers' weights, so that
+/* Sets the CPU weight of the namespace's `cgroup` to the sum of its pods' weights, so that
  * CPU requests keep their proportions across namespaces. Does nothing without a cpu controller. */
 void pids_limit_sum_weights(bool is_unified, const char *cgroup);
 /* Sets pids.max in the cgroup v1 that containerd's cgroupfs driver creates for a started container.

@@ -135,6 +135,19 @@ bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Im
            look_up(records, grant_of(image, auth)) == 0 || is_preloaded(records, image);
 }
 
+bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
+                             const char *sandbox_image)
+{
+    char repository[REPOSITORY_SIZE];
+    repository_of(sandbox_image, repository);
+    bool may_remove =
+        !is_in(image, repository) && look_up(records, (struct record){"pulled", {image->id}}) == 0;
+    for (size_t i = 0; may_remove && repository_at(image, i, repository); i++) {
+        may_remove = look_up(records, (struct record){"pulled", {image->id, repository}}) == 0;
+    }
+    return may_remove;
+}
+
 static int put_pulled(const struct pull_records *records, const Tutti__Cri__Image *image,
                       const char *repository, struct tt_err *err)
 {

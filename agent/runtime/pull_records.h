@@ -20,6 +20,10 @@ void pull_records_free(struct pull_records *records);
 /* Reports whether a pod with the credentials `auth` may use `image` without pulling it. */
 bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Image *image,
                         const struct rt_auth *auth);
+/* Reports whether `image` can be pulled again after its removal: the agent pulled it under all of
+ * its names, and it is not in the repository of `sandbox_image`. */
+bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
+                             const char *sandbox_image);
 /* Records the intent to pull the image `name`. `present` lists the node's images. On success, the
  * caller must call pull_records_end. */
 int pull_records_begin(struct pull_records *records, const char *name,

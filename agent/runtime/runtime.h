@@ -61,6 +61,17 @@ struct rt_auth {
     const char *password; /* secret */
 };
 
+/* A container's writable layer, as the runtime last measured it. */
+struct rt_layer {
+    int64_t bytes, inodes;
+    uint64_t time_ms; /* Unix time; 0 = not measured yet */
+};
+struct tt_map;
+struct rt_storage {
+    char image_fs[512];    /* a directory on the file system of images and layers, or "" */
+    struct tt_map *layers; /* receives struct rt_layer by container ID; NULL = not requested */
+};
+
 enum rt_verb {
     RT_RECOVER,          /* -> snapshot */
     RT_PREPARE,          /* pod, attempt, log_directory, handler -> new_id */
@@ -74,6 +85,8 @@ enum rt_verb {
     RT_REOPEN_LOG,       /* id: after its log file was renamed */
     RT_RESIZE,           /* id, container (its pod and index): applies the allocated size */
     RT_SESSION,          /* id, session, command -> single-use url */
+    RT_STORAGE,          /* -> storage */
+    RT_COLLECT_IMAGE,    /* image_age_ms -> found.id: removes the longest unused image, if any */
 };
 /* The kind of a streaming session. The runtime opens only the requested streams. */
 enum rt_session_kind {
@@ -94,6 +107,7 @@ enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS 
 struct rt_call {
     enum rt_verb verb;
     const char *id;                              /* sandbox or container ID */
+    const char *pod_uid;                         /* RT_STOP_SANDBOX */
     const struct pod *pod;                       /* RT_PREPARE */
     uint32_t attempt;                            /* RT_PREPARE */
     const char *log_directory;                   /* RT_PREPARE */
@@ -107,6 +121,8 @@ struct rt_call {
     const char *image;           /* RT_IMAGE */
     enum rt_image_policy policy; /* RT_IMAGE */
     struct rt_auth auth;         /* RT_IMAGE */
+    uint64_t image_age_ms;       /* RT_COLLECT_IMAGE: images resolved since are kept */
+    struct rt_storage *storage;  /* RT_STORAGE: the caller's */
     /* RT_EXEC, RT_STOP, RT_IMAGE: the pod's namespace; NULL if unknown. Pods decide how long these
      * calls take, so they fail with TT_EBUSY beyond the namespace's share (ADR 0346). */
     const char *namespace;
@@ -152,6 +168,7 @@ struct rt_driver_ops {
 struct rt_driver {
     const struct rt_driver_ops *ops; /* static; drivers embed this struct */
     const char *name_server;         /* static; cluster DNS address; NULL = none */
+    char name[32];                   /* of the runtime, such as "containerd"; "" while unknown */
 };
 static inline int rt_start(struct rt_driver *driver, struct rt_call *call, struct tt_err *err)
 {

@@ -97,14 +97,16 @@ static bool ends_line(int fd, int64_t offset, struct tt_str cached)
 int64_t log_tail_offset(int fd, uint64_t lines)
 {
     struct stat st;
-    if (fstat(fd, &st) != 0) {
-        return -1;
-    }
+    return fstat(fd, &st) == 0 ? log_tail_offset_within(fd, st.st_size, lines) : -1;
+}
+
+int64_t log_tail_offset_within(int fd, int64_t log_size, uint64_t lines)
+{
     TT_AUTO_FREE char *block = tt_xmalloc(BLOCK);
-    uint64_t ends = 0;               /* complete lines after the position */
-    int64_t record_end = st.st_size; /* end of the current record */
-    for (int64_t end = st.st_size; end > 0;) {
-        if (st.st_size - end >= TAIL_SIZE_MAX) {
+    uint64_t ends = 0;             /* complete lines after the position */
+    int64_t record_end = log_size; /* end of the current record */
+    for (int64_t end = log_size; end > 0;) {
+        if (log_size - end >= TAIL_SIZE_MAX) {
             return record_end; /* the search blocks the loop */
         }
         int64_t begin = end > BLOCK ? end - BLOCK : 0;
@@ -113,7 +115,7 @@ int64_t log_tail_offset(int fd, uint64_t lines)
             return -1;
         }
         for (int64_t i = end - 1; i >= begin; i--) {
-            if (block[i - begin] != '\n' || i == st.st_size - 1) {
+            if (block[i - begin] != '\n' || i == log_size - 1) {
                 continue; /* the final newline starts no record */
             }
             ends += ends_line(fd, i + 1, tt_str(block + (i + 1 - begin), (size_t)(end - i - 1)))
@@ -126,6 +128,6 @@ int64_t log_tail_offset(int fd, uint64_t lines)
         }
         end = begin;
     }
-    ends += st.st_size > 0 && ends_line(fd, 0, TT_STR("")) ? 1 : 0;
+    ends += log_size > 0 && ends_line(fd, 0, TT_STR("")) ? 1 : 0;
     return ends > lines ? record_end : 0;
 }

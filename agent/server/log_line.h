@@ -43,5 +43,7 @@ bool log_filter_is_full(const struct log_filter *filter);
  * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error.
  * Searches only the last 16 MiB. */
 int64_t log_tail_offset(int fd, uint64_t lines);
+/* Returns what log_tail_offset would for the first `log_size` bytes of the log. */
+int64_t log_tail_offset_within(int fd, int64_t log_size, uint64_t lines);
 
 #endif

@@ -50,6 +50,7 @@ struct stream {
     struct tt_buf in;    /* read, not yet filtered */
     struct tt_buf out;   /* filtered, not yet written */
     uint64_t tail_lines; /* UINT64_MAX = all */
+    uint64_t read_left;  /* bytes up to the end of the response; UINT64_MAX = unbounded */
     int fd;              /* the open log; -1 = none */
     bool follow;         /* wait for more data at the end */
     bool previous;       /* read the instance before the newest */
@@ -71,11 +72,12 @@ static int open_beneath(struct log_server *server, const char *path)
     return (int)syscall(SYS_openat2, server->logs_fd, path, &how, sizeof how);
 }
 
-/* Opens the current log file. Returns false if it is missing or not a regular file. */
-static bool open_log(struct stream *stream)
+/* Opens the log file with `suffix`. Returns false if it is missing or not a regular file. */
+static bool open_log(struct stream *stream, const char *suffix)
 {
     struct stat st;
-    stream->fd = open_beneath(stream->server, stream->path);
+    TT_AUTO_FREE char *path = tt_xasprintf("%s%s", stream->path, suffix);
+    stream->fd = open_beneath(stream->server, path);
     if (stream->fd >= 0 && (fstat(stream->fd, &st) != 0 || !S_ISREG(st.st_mode))) {
         (void)close(stream->fd);
         stream->fd = -1;
@@ -84,13 +86,14 @@ static bool open_log(struct stream *stream)
     return stream->fd >= 0;
 }
 
-/* Reports whether the log's path now refers to a different file. */
-static bool is_rotated(const struct stream *stream)
+/* Reports whether the log's path with `suffix` refers to a file other than the open one. */
+static bool is_other_file(const struct stream *stream, const char *suffix)
 {
+    TT_AUTO_FREE char *path = tt_xasprintf("%s%s", stream->path, suffix);
     struct stat opened;
     struct stat named;
     return fstat(stream->fd, &opened) == 0 &&
-           fstatat(stream->server->logs_fd, stream->path, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+           fstatat(stream->server->logs_fd, path, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
            (opened.st_ino != named.st_ino || opened.st_dev != named.st_dev);
 }
 
@@ -134,11 +137,14 @@ static bool flush(struct stream *stream)
 static size_t fill(struct stream *stream)
 {
     char *at = tt_buf_reserve(&stream->in, BLOCK);
-    ssize_t size = at != NULL ? read(stream->fd, at, BLOCK) : 0;
+    ssize_t size = at != NULL ? read(stream->fd, at,
+                                     stream->read_left < BLOCK ? (size_t)stream->read_left : BLOCK)
+                              : 0;
     if (size <= 0) {
         return 0;
     }
     stream->in.len += (size_t)size;
+    stream->read_left -= (uint64_t)size;
     return (size_t)size;
 }
 
@@ -165,7 +171,7 @@ enum at_end { AT_END_STOP, AT_END_WAIT, AT_END_READ };
  * switches to the new one, so it is closed only if it is still at EOF on the next poll. */
 static enum at_end at_end(struct stream *stream, bool more)
 {
-    if (!stream->follow || !is_rotated(stream)) {
+    if (!stream->follow || !is_other_file(stream, "")) {
         return more ? AT_END_WAIT : AT_END_STOP;
     }
     if (!stream->is_rotating) {
@@ -173,8 +179,9 @@ static enum at_end at_end(struct stream *stream, bool more)
         return AT_END_WAIT;
     }
     stream->is_rotating = false;
+    const char *next = is_other_file(stream, ".1") ? ".1" : ""; /* rotated again meanwhile */
     (void)close(stream->fd);
-    return open_log(stream) ? AT_END_READ : AT_END_STOP;
+    return open_log(stream, next) ? AT_END_READ : AT_END_STOP;
 }
 
 /* Returns the number of blocks without output after which a stream yields to the loop. A full
@@ -303,7 +310,10 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
     const char *directory = strrchr(stream->log.directory, '/');
     TT_ASSERT(directory != NULL);
     (void)snprintf(stream->path, sizeof stream->path, "%s/%s", directory + 1, file);
-    return open_log(stream) ? TT_OK : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
+    /* During a rotation, only the rotated file exists. */
+    return open_log(stream, "") || open_log(stream, ".1")
+               ? TT_OK
+               : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
 }
 
 static void begin(struct stream *stream)
@@ -311,9 +321,13 @@ static void begin(struct stream *stream)
     static const struct tt_http_header headers[] = {
         {{"content-type", 12}, {"text/plain", 10}},
     };
-    if (stream->tail_lines != UINT64_MAX) {
-        int64_t offset = log_tail_offset(stream->fd, stream->tail_lines);
-        (void)lseek(stream->fd, offset > 0 ? offset : 0, SEEK_SET); /* a regular file */
+    struct stat st;
+    stream->read_left = UINT64_MAX;
+    if (stream->tail_lines != UINT64_MAX && fstat(stream->fd, &st) == 0) {
+        int64_t offset = log_tail_offset_within(stream->fd, st.st_size, stream->tail_lines);
+        offset = offset > 0 ? offset : 0;
+        (void)lseek(stream->fd, offset, SEEK_SET); /* a regular file */
+        stream->read_left = stream->follow ? UINT64_MAX : (uint64_t)(st.st_size - offset);
     }
     tt_http_set_user(stream->ex, stream);
     tt_http_stream_begin(stream->ex, 200, headers, 1, drained);

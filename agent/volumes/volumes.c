@@ -173,7 +173,7 @@ static int plan_projected(struct volumes *plan, const struct env_context *contex
     return r;
 }
 
-static void plan_empty(yyjson_val *source, struct item *item)
+static void plan_empty(const struct pod *pod, yyjson_val *source, struct item *item)
 {
     struct tt_quantity size;
     int64_t bytes = 0;
@@ -182,6 +182,10 @@ static void plan_empty(yyjson_val *source, struct item *item)
     if (tt_quantity_parse(tt_json_get_str(source, "sizeLimit"), &size) &&
         tt_quantity_value(&size, &bytes) && bytes > 0) {
         item->size_max = (uint64_t)bytes;
+    }
+    uint64_t limit = (uint64_t)pod_limit(pod, TT_MEMORY);
+    if (limit > 0 && (item->size_max == 0 || item->size_max > limit)) {
+        item->size_max = limit;
     }
 }
 
@@ -210,7 +214,7 @@ static int plan_volume(struct volumes *plan, const char *root, const struct env_
     if (collect_source(volume) != NULL) {
         r = plan_projected(plan, context, volume, item, err);
     } else if ((source = yyjson_obj_get(volume, "emptyDir")) != NULL) {
-        plan_empty(source, item);
+        plan_empty(context->pod, source, item);
         item->group = pod_fs_group(context->pod);
     } else if ((yyjson_obj_get(volume, "persistentVolumeClaim") != NULL ||
                 yyjson_obj_get(volume, "ephemeral") != NULL) &&

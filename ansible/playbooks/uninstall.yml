@@ -93,6 +93,15 @@
       changed_when: false
       when: tutti_delete_data | default(false) | bool
 
+    - name: Remove the published container logs
+      ansible.builtin.shell:
+        cmd: |
+          set -e
+          [ /var/log/pods -ef /var/lib/tutti-agent/logs ] || exit 0
+          umount --lazy /var/log/pods
+          find /var/log/containers -maxdepth 1 -lname '/var/log/pods/*' -delete
+      changed_when: false
+
     - name: Remove the data
       ansible.builtin.file:
         path: "{{ item }}"

@@ -27,7 +27,6 @@ static const struct tt_field_warning pod_spec_warnings[] = {
     {"containers.lifecycle.postStart.tcpSocket", NULL, TT_WARN_NO_EFFECT},
     {"containers.lifecycle.preStop.tcpSocket", NULL, TT_WARN_NO_EFFECT},
     {"containers.resources.claims", NULL, TT_WARN_NO_EFFECT},
-    {"containers.resources.limits.ephemeral-storage", NULL, TT_WARN_NO_LIMIT},
     {"containers.securityContext.appArmorProfile.type", "Localhost", BY_NODE},
     {"containers.securityContext.seLinuxOptions.level", NULL, BY_SELINUX},
     {"containers.securityContext.seccompProfile.type", "Localhost", BY_NODE},
@@ -159,26 +158,6 @@ static void warn_amounts(struct matcher *ctx, yyjson_mut_val *spec,
     }
 }
 
-/* Warns about emptyDir.sizeLimit, which is enforced only for the Memory medium. */
-static void warn_size_limits(struct matcher *ctx, yyjson_mut_val *spec,
-                             const struct tt_field_path *path)
-{
-    static const struct tt_field_warning row = {"sizeLimit", NULL, TT_WARN_NO_LIMIT};
-    const struct tt_field_path list = {.parent = path, .name = TT_STR("volumes")};
-    struct tt_field_path item_at = {.parent = &list};
-    const struct tt_field_path here = {.parent = &item_at, .name = TT_STR("emptyDir")};
-    size_t count;
-    yyjson_mut_val *volume;
-    ctx->row = &row;
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "volumes"), item_at.index, count, volume)
-    {
-        yyjson_mut_val *empty = yyjson_mut_obj_get(volume, "emptyDir");
-        if (!matches_value(yyjson_mut_obj_get(empty, "medium"), "Memory")) {
-            match(ctx, empty, tt_str_c(row.path), &here);
-        }
-    }
-}
-
 /* Warns about violations of the namespace's Pod Security warn level. */
 static void warn_security(struct matcher *ctx, yyjson_mut_val *spec)
 {
@@ -197,7 +176,6 @@ static void warn_pod(struct matcher *ctx, yyjson_mut_val *spec, const struct tt_
     warn_security(ctx, spec);
     match_table(ctx, pod_spec_warnings, spec, path);
     warn_amounts(ctx, spec, path);
-    warn_size_limits(ctx, spec, path);
 }
 
 enum { TEMPLATE_DEPTH = 5 };

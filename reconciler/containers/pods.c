@@ -218,7 +218,7 @@ bool has_labels(yyjson_val *labels, yyjson_val *selector)
     {
         struct tt_str has =
             tt_json_str_of(yyjson_obj_getn(labels, yyjson_get_str(key), yyjson_get_len(key)));
-        if (!tt_str_eq(has, tt_json_str_of(value))) {
+        if (has.ptr == NULL || !tt_str_eq(has, tt_json_str_of(value))) {
             return false;
         }
     }

@@ -107,6 +107,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod}
             exp_annotations: {summary: 2 Budgets of tutti-prod are spent.}
+  - name: a node stays under pressure
+    interval: 1m
+    input_series:
+      - {series: 'tutti_nodes_under_pressure{job="tutti-prod", instance="s1", condition="DiskPressure"}', values: 2x10}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: TuttiNodePressure, exp_alerts: []}
+      - eval_time: 3m
+        alertname: TuttiNodePressure
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod, condition: DiskPressure}
+            exp_annotations: {summary: 2 nodes of tutti-prod report DiskPressure.}
   - name: a credential source keeps failing
     interval: 1m
     input_series:

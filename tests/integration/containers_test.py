@@ -380,8 +380,8 @@ class ContainersTest(unittest.TestCase):
         wait_for("some lines", lambda: self.ctl.ok("logs", "counter").count("\n") > 5)
         lines = self.ctl.ok("logs", "counter").splitlines()
         self.assertEqual(lines, [f"line {i + 1}" for i in range(len(lines))])
-        tail = wait_for("two lines, with none appended during the request", lambda: len(
-            found := self.ctl.ok("logs", "counter", "--tail=2").splitlines()) == 2 and found)
+        tail = self.ctl.ok("logs", "counter", "--tail=2").splitlines()
+        self.assertEqual(len(tail), 2)
         self.assertGreaterEqual(int(tail[0].split()[1]), len(lines) - 1)
         self.assertIn("previous terminated container", self.ctl.fails(2, "logs", "counter", "-p"))
         for name, command in zip(COUNTERS, self.clients()):

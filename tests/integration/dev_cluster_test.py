@@ -167,7 +167,7 @@ class NodeTest(Case):
             status = json.loads(self.ctl("get", "pod", "web", "-o", "json"))["status"]
             name = status["containerStatuses"][0].get("containerID", "none").split("/")[-1]
             return [path for parent in ("", "*/")
-                    for path in glob.glob(f"/sys/fs/cgroup/{parent}k8s.io/*/{name}")]  # fmt: skip
+                    for path in glob.glob(f"/sys/fs/cgroup/{parent}k8s.io/*/*/{name}")]  # fmt: skip
 
         return wait_for("the container's status", cgroups, step_s=0.2)
 

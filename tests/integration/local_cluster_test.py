@@ -168,8 +168,8 @@ class LocalCluster(unittest.TestCase):
         self.assert_host_is_unchanged()
         self.assertEqual(len(containers.stdout.split()), 2)
         for container in containers.stdout.split():
-            self.assertEqual(lan.sh(f"""ls -d /sys/fs/cgroup/k8s.io/*/{container} \
-                /sys/fs/cgroup/*/k8s.io/*/{container} /var/lib/cni/results/*{container}* \
+            self.assertEqual(lan.sh(f"""ls -d /sys/fs/cgroup/k8s.io/*/*/{container} \
+                /sys/fs/cgroup/*/k8s.io/*/*/{container} /var/lib/cni/results/*{container}* \
                 /run/containerd/runc/k8s.io/{container} 2>/dev/null || true"""), "")
 
     def test_failed_start_leaves_nothing(self):

@@ -105,6 +105,8 @@ class Agent:
     def __init__(self, node):
         self.node = node
         self.process = None
+        # For the next start. By default, images do not depend on how full the host's disk is.
+        self.options = ["--image-gc-high-threshold", "100"]
 
     def command(self):
         node, cluster = self.node, self.node.cluster
@@ -116,7 +118,7 @@ class Agent:
             "--ca", f"{cluster.pki}/ca.crt", "--data-dir", node.data_dir,
             "--runtime-endpoint", f"unix://{node.socket}",
             "--listen", f"{node.address}:{node.port}",
-            "--pod-network", node.pod_network, "--log-level", cluster.log_level,
+            "--pod-network", node.pod_network, "--log-level", cluster.log_level, *self.options,
         ]  # fmt: skip
 
     def start(self):
@@ -276,11 +278,15 @@ class Nodes(dict):
         for i in range(self.count):
             name = f"n{i + 1}"
             self[name] = Node(self.cluster, name, self.lan and self.lan.add(name))
+            self.prepare(self[name])
         starters = {name: node.begin_containerd() for name, node in self.items()}
         for name, starter in starters.items():
             self[name].start_containerd(starter)
         for node in self.values():
             node.agent.start()
+
+    def prepare(self, node):
+        """Lets a subclass change a node before anything runs on it."""
 
     def stop(self):
         """Kills the agents, triggers the cleanup process and waits for it to exit."""

@@ -224,7 +224,7 @@ class TenantPodsTest(unittest.TestCase):
         ids = min(number(f"/proc/sys/kernel/{name}") for name in ("pid_max", "threads-max"))
         self.assertEqual(number(f"{pods}/pids.max"), ids * 4 // 5)
         self.assertEqual(number(f"{pods}/ns-tenant/pids.max"), ids * 4 // 5 * 3 // 4)
-        self.assertGreater(number(f"{pods}/ns-tenant/{container}/pids.current"), 0)
+        self.assertGreater(number(f"{pods}/ns-tenant/pod-*/{container}/pids.current"), 0)
         # Without CPU requests, the namespace weighs less than a cgroup does by default.
         weight = "cpu/k8s.io/ns-tenant/cpu.shares" if is_v1 else "k8s.io/ns-tenant/cpu.weight"
         self.assertLess(number(f"/sys/fs/cgroup/{weight}"), 1024 if is_v1 else 100)

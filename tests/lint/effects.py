@@ -147,8 +147,6 @@ READ_WITHOUT_EFFECT = {
     "PodSpec.containers.resources.claims": "read only to reject a resize",
     "PodSpec.resources": "those of containers are read",
     "PodSpec.containers.lifecycle.postStart.tcpSocket": "that of probes is read",
-    "PodSpec.containers.resources.limits.ephemeral-storage": "exposed to containers, not enforced",
-    "PodSpec.sizeLimit": "kept in memory only",
 }
 # The user guide, and the heading after which it lists the fields that produce a warning.
 PAGE = "docs/guides/containers/containers.md"

@@ -122,6 +122,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} pods of {{ $labels.job }} fit on no node."
+      - alert: TuttiNodePressure
+        expr: max by (job, condition) (tutti_nodes_under_pressure) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes of {{ $labels.job }} report {{ $labels.condition }}."
       - alert: TuttiBudgetExceeded
         expr: max by (job) (tutti_budgets{state="Exceeded"}) > 0
         for: 5m

@@ -126,8 +126,7 @@ bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old)
     return false;
 }
 
-/* Returns 0 for the QoS class BestEffort, 1 for Burstable and 2 for Guaranteed. */
-static int qos_of(yyjson_mut_val *pod)
+const char *tt_pod_qos_class(yyjson_mut_val *pod)
 {
     bool has_any = false, is_guaranteed = true;
     for (size_t list = 0; list < 2; list++) {
@@ -136,13 +135,17 @@ static int qos_of(yyjson_mut_val *pod)
         yyjson_mut_arr_foreach(list_of(pod, list), i, n, container)
         {
             struct tt_size size = tt_size_of_mut(container);
+            /* A missing request defaults to the limit. */
+            yyjson_mut_val *requests = tt_json_mut_get(container, "resources.requests");
             for (enum tt_resource k = 0; k < TT_RESOURCES; k++) {
                 has_any |= size.requests[k] > 0 || size.limits[k] > 0;
-                is_guaranteed &= size.limits[k] > 0 && size.limits[k] == size.requests[k];
+                is_guaranteed &= size.limits[k] > 0 &&
+                                 (size.limits[k] == size.requests[k] ||
+                                  yyjson_mut_obj_get(requests, tt_resource_name(k)) == NULL);
             }
         }
     }
-    return is_guaranteed ? 2 : has_any;
+    return !has_any ? "BestEffort" : is_guaranteed ? "Guaranteed" : "Burstable";
 }
 
 /* Returns a copy of the container's requests or limits without CPU and memory. */
@@ -213,7 +216,7 @@ void tt_pod_validate_resize(struct tt_issues *causes, yyjson_mut_val *pod, yyjso
 {
     struct rule_check ctx = {.causes = causes, .arena = causes->arena, .root = pod};
     const struct tt_field_path spec = {.name = TT_STR("spec")};
-    if (qos_of(pod) != qos_of(old)) {
+    if (strcmp(tt_pod_qos_class(pod), tt_pod_qos_class(old)) != 0) {
         rule_cause(&ctx, TT_ISSUE_FORBIDDEN, NULL, "spec",
                    "Forbidden: Pod QOS Class may not change as a result of resizing");
     }

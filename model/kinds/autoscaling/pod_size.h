@@ -35,6 +35,8 @@ bool tt_size_equal(const struct tt_size *a, const struct tt_size *b);
 /* Reports whether the container's resizePolicy requires a restart to go from size `a` to `b`. */
 bool tt_size_needs_restart(yyjson_val *container, const struct tt_size *a, const struct tt_size *b);
 
+/* Returns "BestEffort", "Burstable" or "Guaranteed". */
+const char *tt_pod_qos_class(yyjson_mut_val *pod);
 /* Reports whether any container of two versions of a pod differs in its resources. */
 bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old);
 /* Validates the resize of the stored pod `old` to `pod`, and adds a cause for each error. */

@@ -1,6 +1,7 @@
 /* Defaulting and validation of pods and pod templates as a whole: references between their parts,
  * and which fields may change after creation. The parts are validated in validate_container.c,
  * validate_volume.c, validate_resources.c and validate_scheduling.c. Source: Kubernetes 1.32. */
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
 #include "model/schema/name_set.h"
@@ -405,27 +406,11 @@ static bool default_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
     return ok;
 }
 
-/* Defaults host ports, tolerations and the QoS class: BestEffort, Guaranteed (cpu and memory limits
- * equal requests in every container) or Burstable. */
+/* Defaults host ports, tolerations and the QoS class. */
 static bool default_pod(struct rule_default *ctx, yyjson_mut_val *val)
 {
-    static const char *const names[] = {"cpu", "memory"};
-    yyjson_mut_val *status = yyjson_mut_obj_get(val, "status"), *container;
-    size_t i, n, any = 0;
-    bool guaranteed = true;
-    yyjson_mut_arr_foreach(tt_json_mut_get(val, "spec.containers"), i, n, container)
-    {
-        yyjson_mut_val *resources = yyjson_mut_obj_get(container, "resources");
-        yyjson_mut_val *limits = yyjson_mut_obj_get(resources, "limits");
-        yyjson_mut_val *requests = yyjson_mut_obj_get(resources, "requests");
-        any += yyjson_mut_obj_size(limits) + yyjson_mut_obj_size(requests);
-        for (size_t k = 0; k < 2; k++) {
-            yyjson_mut_val *limit = yyjson_mut_obj_get(limits, names[k]);
-            yyjson_mut_val *request = yyjson_mut_obj_get(requests, names[k]);
-            guaranteed &= limit != NULL && (request == NULL || tt_json_equal(limit, request));
-        }
-    }
-    const char *class = any == 0 ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
+    yyjson_mut_val *status = yyjson_mut_obj_get(val, "status");
+    const char *class = tt_pod_qos_class(val);
     return (status == NULL || put_default(ctx, status, "qosClass", class)) &&
            kinds_default_service_links(ctx->doc, yyjson_mut_obj_get(val, "spec")) &&
            default_host_ports(ctx, yyjson_mut_obj_get(val, "spec")) &&

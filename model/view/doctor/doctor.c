@@ -384,7 +384,17 @@ static void check_node(struct findings *findings, yyjson_val *node)
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(node, "status.conditions"), i, n, condition)
     {
-        if (!tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready")) {
+        struct tt_str type = tt_json_get_str(condition, "type");
+        if (tt_str_ends(type, TT_STR("Pressure")) &&
+            tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+            add_finding(findings,
+                        "node %.*s reports %.*s, so it evicts pods and accepts none: %.*s",
+                        TT_STR_ARG(name), TT_STR_ARG(type),
+                        TT_STR_ARG(tt_json_get_str(condition, "message")));
+            add_hint(findings, "tuttictl describe node %.*s; on the node: df -h; df -i; free -h",
+                     TT_STR_ARG(name));
+        }
+        if (!tt_str_eq_c(type, "Ready")) {
             continue;
         }
         if (tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {

@@ -4,6 +4,7 @@
  *   lease renewed, runtime ready   no lifecycle taint
  *   lease renewed, Ready=False     taint not-ready:NoExecute
  *   lease expired                  Ready=Unknown, taint unreachable:NoExecute
+ *   a pressure condition           its NoSchedule taint
  *   no Node for MISSING_MS         remove its pods; a live agent registers the Node again
  *
  * Any NoExecute taint evicts each pod that does not tolerate it, or whose toleration has expired
@@ -18,6 +19,7 @@
 #include "base/map.h"
 #include "base/siphash.h"
 #include "lib/json/build.h"
+#include "model/kinds/workloads/node_pressure.h"
 #include "model/object/deletion.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/nodes/nodes.h"
@@ -31,7 +33,6 @@ enum {
     PODS_MAX = 1 << 20,
     LEASE_SECONDS_DEFAULT = 10,
     EVICT_MAX = 100,
-    TAINTS_MAX = 64,      /* per node; further taints are not enforced */
     RECHECK_MS = 5000,    /* for an unhealthy node */
     SUSPENDED_MS = 30000, /* a longer gap between passes: this server was suspended */
     MISSING_MS = 40000,
@@ -58,11 +59,11 @@ struct taint {
     bool is_lifecycle; /* one of taint_keys */
 };
 struct node_pass {
-    struct node_controller *self;    /* borrowed */
-    struct tt_pass *pass;            /* borrowed */
-    struct tt_view node;             /* item NULL: the Node is deleted */
-    struct tt_str name;              /* borrowed; the key */
-    struct taint taints[TAINTS_MAX]; /* those with effect NoExecute */
+    struct node_controller *self;          /* borrowed */
+    struct tt_pass *pass;                  /* borrowed */
+    struct tt_view node;                   /* item NULL: the Node is deleted */
+    struct tt_str name;                    /* borrowed; the key */
+    struct taint taints[NODES_TAINTS_MAX]; /* those with effect NoExecute */
     size_t taint_count;
     bool is_partitioned; /* lifecycle taints do not evict */
     size_t evicted;      /* in this pass; at most EVICT_MAX */
@@ -104,8 +105,10 @@ static enum problem tainted_problem(const struct tt_view *node, uint64_t *ret_si
     return tainted;
 }
 
-/* Replaces the lifecycle taints with the one for `problem`. Returns false if the arena is full. */
-static bool put_taint(struct tt_object *object, enum problem problem, uint64_t now_ms)
+/* Removes the taints with this key, and appends one with `effect` unless that is NULL. Returns
+ * false if the arena is full. */
+static bool put_taint(struct tt_object *object, const char *key, const char *effect,
+                      uint64_t now_ms)
 {
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(now_ms, text));
@@ -118,16 +121,72 @@ static bool put_taint(struct tt_object *object, enum problem problem, uint64_t n
     }
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(taints);
     for (yyjson_mut_val *taint; (taint = yyjson_mut_arr_iter_next(&it)) != NULL;) {
-        if (problem_of(tt_json_mut_get_str(taint, "key")) != PROBLEM_NONE) {
+        if (tt_str_eq_c(tt_json_mut_get_str(taint, "key"), key)) {
             tt_json_remove_item(&it);
         }
     }
-    if (problem == PROBLEM_NONE) {
+    if (effect == NULL) {
         return yyjson_mut_arr_size(taints) > 0 || tt_json_remove_path(object->root, "spec.taints");
     }
-    return yyjson_mut_arr_append(
-        taints, TT_JSON_BUILD(object->doc, "{key: %, effect: %, timeAdded: %}",
-                              TT_IN(taint_keys[problem]), TT_IN("NoExecute"), TT_IN(now)));
+    return yyjson_mut_arr_append(taints,
+                                 TT_JSON_BUILD(object->doc, "{key: %, effect: %, timeAdded: %}",
+                                               TT_IN(key), TT_IN(effect), TT_IN(now)));
+}
+
+/* Replaces the lifecycle taints with the one for `problem`. The conditions of an unreachable node
+ * become Unknown; the agent sets every other state. Returns false if the arena is full. */
+static bool put_problem(struct tt_object *object, enum problem problem, uint64_t now_ms)
+{
+    struct tt_condition unknown = {"Ready", "Unknown", "NodeStatusUnknown",
+                                   TT_STR("The node's agent stopped renewing its lease.")};
+    bool ok = true;
+    for (enum problem i = PROBLEM_NOT_READY; ok && i < PROBLEM_COUNT; i++) {
+        ok = put_taint(object, taint_keys[i], i == problem ? "NoExecute" : NULL, now_ms);
+    }
+    if (!ok || problem != PROBLEM_UNREACHABLE) {
+        return ok;
+    }
+    ok = tt_object_set_condition(object, &unknown, now_ms, false);
+    for (enum tt_pressure i = 0; ok && i < TT_PRESSURES; i++) {
+        unknown.type = tt_pressure_condition(i);
+        ok = tt_object_condition(object, unknown.type) == NULL ||
+             tt_object_set_condition(object, &unknown, now_ms, false);
+    }
+    return ok;
+}
+
+/* Returns the first pressure whose condition and NoSchedule taint disagree, or TT_PRESSURES. */
+static enum tt_pressure find_stale_pressure(const struct tt_view *node)
+{
+    for (enum tt_pressure i = 0; i < TT_PRESSURES; i++) {
+        size_t index, count;
+        yyjson_val *taint;
+        bool is_tainted = false;
+        yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), index, count, taint)
+        {
+            is_tainted |= yyjson_equals_str(yyjson_obj_get(taint, "key"), tt_pressure_taint(i)) &&
+                          yyjson_equals_str(yyjson_obj_get(taint, "effect"), "NoSchedule");
+        }
+        if (is_tainted != tt_view_condition_true(node, tt_pressure_condition(i), NULL)) {
+            return i;
+        }
+    }
+    return TT_PRESSURES;
+}
+
+static int update_pressure(struct node_pass *rec, enum tt_pressure pressure, struct tt_err *err)
+{
+    struct tt_object object;
+    bool is_true = tt_view_condition_true(&rec->node, tt_pressure_condition(pressure), NULL);
+    int r = tt_pass_edit(rec->pass, &rec->node, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!put_taint(&object, tt_pressure_taint(pressure), is_true ? "NoSchedule" : NULL,
+                   rec->pass->now_ms)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "taint node: memory limit exceeded");
+    }
+    return tt_pass_replace(rec->pass, &rec->node, &object, err);
 }
 
 static void report_problem(struct node_pass *rec, enum problem problem)
@@ -151,15 +210,7 @@ static int update_taint(struct node_pass *rec, enum problem problem, const struc
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_condition condition = {
-        .type = "Ready",
-        .status = "Unknown",
-        .reason = "NodeStatusUnknown",
-        .message = TT_STR("The node's agent stopped renewing its lease.")};
-    /* The agent sets every other state of the Ready condition. */
-    if (!put_taint(&object, problem, rec->pass->now_ms) ||
-        (problem == PROBLEM_UNREACHABLE &&
-         !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false))) {
+    if (!put_problem(&object, problem, rec->pass->now_ms)) {
         return TT_FAIL(err, TT_ETOOLARGE, "taint node: memory limit exceeded");
     }
     report_problem(rec, problem);
@@ -172,7 +223,7 @@ static int update_taint(struct node_pass *rec, enum problem problem, const struc
 /* Reads the node's NoExecute taints and their ages. */
 static void read_taints(struct node_pass *rec)
 {
-    uint64_t ids[TAINTS_MAX];
+    uint64_t ids[NODES_TAINTS_MAX];
     uint64_t now_ms = rec->pass->monotonic_ms;
     uint64_t stable_ms = nodes_since_partition_ms(rec->self->nodes, now_ms);
     size_t index;
@@ -181,7 +232,7 @@ static void read_taints(struct node_pass *rec)
     yyjson_arr_foreach(tt_json_get(rec->node.root, "spec.taints"), index, count, taint)
     {
         struct tt_str key = tt_json_str_of(yyjson_obj_get(taint, "key"));
-        if (rec->taint_count < TAINTS_MAX &&
+        if (rec->taint_count < NODES_TAINTS_MAX &&
             tt_str_eq(tt_json_str_of(yyjson_obj_get(taint, "effect")), TT_STR("NoExecute"))) {
             ids[rec->taint_count] =
                 tt_str_hash(key) ^ ~tt_str_hash(tt_json_str_of(yyjson_obj_get(taint, "value")));
@@ -442,8 +493,15 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
     if (r != TT_OK) {
         return r;
     }
-    return rec.node.item == NULL ? reconcile_missing(&rec, err)
-                                 : reconcile_present(&rec, &lease, err);
+    if (rec.node.item == NULL) {
+        return reconcile_missing(&rec, err);
+    }
+    r = reconcile_present(&rec, &lease, err);
+    /* After another write, the next heartbeat or change enqueues the node again. */
+    enum tt_pressure stale = find_stale_pressure(&rec.node);
+    return r == TT_OK && pass->write_count == 0 && stale < TT_PRESSURES
+               ? update_pressure(&rec, stale, err)
+               : r;
 }
 
 /* ---- observing ---- */

@@ -9,7 +9,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { TAINTS_MAX = 16, MISSING_MAX = 1 << 20, FAILURE_WINDOW_MS = 10 * 60 * 1000 };
+enum { MISSING_MAX = 1 << 20, FAILURE_WINDOW_MS = 10 * 60 * 1000 };
 
 struct taint_record {
     uint64_t id;
@@ -17,14 +17,14 @@ struct taint_record {
 };
 enum health { HEALTH_UNKNOWN, HEALTH_OK, HEALTH_FAILED };
 struct node_record {
-    uint64_t revision;                      /* of the lease */
-    uint64_t seen_ms;                       /* monotonic; when that revision was first observed */
-    bool is_watched;                        /* revision and seen_ms are set */
-    bool is_renewed;                        /* the lease was renewed under this leader */
-    enum health health;                     /* as last set by the controller */
-    uint64_t failed_ms;                     /* wall time of the failure */
-    bool is_reported;                       /* the partition was reported for this failure */
-    struct taint_record taints[TAINTS_MAX]; /* further taints always have age 0 */
+    uint64_t revision;  /* of the lease */
+    uint64_t seen_ms;   /* monotonic; when that revision was first observed */
+    bool is_watched;    /* revision and seen_ms are set */
+    bool is_renewed;    /* the lease was renewed under this leader */
+    enum health health; /* as last set by the controller */
+    uint64_t failed_ms; /* wall time of the failure */
+    bool is_reported;   /* the partition was reported for this failure */
+    struct taint_record taints[NODES_TAINTS_MAX]; /* further taints always have age 0 */
     size_t taint_count;
 };
 struct nodes {
@@ -194,7 +194,7 @@ uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id
             return now_ms - record->taints[i].seen_ms;
         }
     }
-    if (record->taint_count < TAINTS_MAX) {
+    if (record->taint_count < NODES_TAINTS_MAX) {
         record->taints[record->taint_count++] = (struct taint_record){id, now_ms};
     }
     return 0;

@@ -13,6 +13,8 @@
 
 #include "base/str.h"
 
+enum { NODES_TAINTS_MAX = 64 }; /* NoExecute taints per node; further ones are not enforced */
+
 struct nodes;
 struct nodes *nodes_new(size_t count_max);
 void nodes_free(struct nodes *nodes); /* accepts NULL */
@@ -60,8 +62,8 @@ uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms);
 /* Discards the recorded ages of all the node's taints except those whose hashes are in `ids`. */
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count);
 /* Returns how long this leader has observed the taint with the hash `id` on the node, at the
- * monotonic time now_ms. The first call starts the measurement and returns 0. Tracks at most 16
- * taints per node and returns 0 for any others. */
+ * monotonic time now_ms. The first call starts the measurement and returns 0. Tracks at most
+ * NODES_TAINTS_MAX taints per node and returns 0 for any others. */
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms);
 /* Records that the Node is missing from the store, which discards its lease, health and taint
  * history. Returns the time from the first such call to the monotonic time now_ms;

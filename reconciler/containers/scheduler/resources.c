@@ -66,11 +66,10 @@ static void add_counts(struct tt_map **sum, const struct tt_map *part, int sign)
     }
 }
 
-/* Reports whether `name` is an extended resource. ephemeral-storage is ignored, because agents do
- * not measure it yet. */
+/* Reports whether `name` is counted in `extras`. */
 static bool is_extra(const char *name)
 {
-    static const char *const known[] = {"cpu", "memory", "pods", "ephemeral-storage"};
+    static const char *const known[] = {"cpu", "memory", "pods"};
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (strcmp(name, known[i]) == 0) {
             return false;
@@ -203,6 +202,9 @@ void resources_of_node(const struct tt_view *node, struct resources *ret_res)
     yyjson_val *allocatable = tt_json_get(node->root, "status.allocatable");
     *ret_res = (struct resources){.cpu_milli = 0};
     read_resources(allocatable, ret_res);
+    if (yyjson_obj_get(allocatable, "ephemeral-storage") == NULL) {
+        set_count(&ret_res->extras, TT_STR("ephemeral-storage"), INT64_MAX);
+    }
     ret_res->pods = amount_of(yyjson_obj_get(allocatable, "pods"), false);
     if (ret_res->pods == 0) {
         ret_res->pods = PODS_PER_NODE_DEFAULT;

@@ -18,16 +18,17 @@ struct resources {
     tt_i128 cpu_milli;     /* thousandths of a core */
     tt_i128 memory;        /* bytes */
     tt_i128 pods;          /* a count; 1 for one pod */
-    struct tt_map *extras; /* extended resources (devices, huge pages); may be NULL */
+    struct tt_map *extras; /* ephemeral-storage, devices, huge pages; may be NULL */
     struct tt_map *ports;  /* use count per host port; may be NULL */
 };
 /* Computes a pod's requests. Each resource is the sum over its containers and sidecars or, if
  * larger, the peak of an init container plus the sidecars started before it; the pod's overhead is
- * then added. Includes its host ports and a pod count of 1, but not ephemeral-storage. Invalid and
+ * then added. Includes its host ports and a pod count of 1. Invalid and
  * negative amounts count as 0. The caller frees *ret_res with resources_fini. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-/* Reads a Node's status.allocatable, except ephemeral-storage, into *ret_res, which the caller
- * frees with resources_fini. A missing or zero pod limit becomes 110. */
+/* Reads a Node's status.allocatable into *ret_res, which the caller frees with resources_fini. A
+ * missing or zero pod limit becomes 110. Missing ephemeral-storage, as in the template of a pool,
+ * is unlimited. */
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 /* Frees the maps of `res`, leaving it empty and reusable. */
 void resources_fini(struct resources *res);

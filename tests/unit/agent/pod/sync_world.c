@@ -182,6 +182,8 @@ static void sim_run(struct sim *sim, struct rt_call *call)
     case RT_IMAGE:
     case RT_REOPEN_LOG:
     case RT_RESIZE:
+    case RT_STORAGE:
+    case RT_COLLECT_IMAGE:
         break;
     }
     call->done(call, NULL);

@@ -676,6 +676,25 @@ static void daemon_set_validation_is_ratcheted(void **state)
     }
 }
 
+static void qos_class_considers_cpu_and_memory_of_all_containers(void **state)
+{
+    static const char *const cases[][3] = {
+        {"\"cpu\":\"1\",\"memory\":\"1\"", "\"cpu\":\"1\",\"memory\":\"1\"", "Guaranteed"},
+        {"", "\"cpu\":\"1\",\"memory\":\"1\"", "Burstable"},
+        {"\"cpu\":\"1\"", "", "Burstable"},
+        {"", "\"ephemeral-storage\":\"1\"", "BestEffort"}};
+    struct fixture *f = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"initContainers\":[{\"name\":\"i\","
+            "\"image\":\"i\",\"resources\":{\"limits\":{%s}}}],\"containers\":[{\"name\":\"c\","
+            "\"image\":\"i\",\"resources\":{\"limits\":{%s}}}]}}",
+            cases[i][0], cases[i][1]);
+        struct tt_object pod = created(f, kind_of(f, "v1", "Pod"), json);
+        assert_true(tt_str_eq_c(tt_json_mut_get_str(pod.root, "status.qosClass"), cases[i][2]));
+    }
+}
+
 static void only_some_pod_fields_are_mutable(void **state)
 {
     struct fixture *f = *state;
@@ -758,6 +777,7 @@ int main(void)
         T(placement_validation_is_ratcheted),
         T(state_machine_validation_is_ratcheted),
         T(failover_with_local_replicas_needs_count),
+        T(qos_class_considers_cpu_and_memory_of_all_containers),
         T(only_some_pod_fields_are_mutable),
         T(status_is_spliced_into_stored_form),
     };

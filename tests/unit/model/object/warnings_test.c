@@ -88,7 +88,7 @@ static void each_field_without_effect_is_named(void **state)
     assert_string_equal(text.ptr, expected_text.ptr);
 }
 
-static void unenforced_limits_warn(void **state)
+static void storage_limits_do_not_warn(void **state)
 {
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
@@ -100,10 +100,7 @@ static void unenforced_limits_warn(void **state)
         "\"sizeLimit\":\"1Mi\"}}],\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{"
         "\"limits\":{\"memory\":\"1Mi\",\"ephemeral-storage\":\"1Mi\"}}}]}}",
         &text);
-    assert_string_equal(
-        text.ptr, "spec.containers[0].resources.limits.ephemeral-storage: not supported yet: this "
-                  "limit is not enforced\nspec.volumes[1].emptyDir.sizeLimit: not supported yet: "
-                  "this limit is not enforced\n");
+    assert_int_equal(text.len, 0);
 }
 
 int main(void)
@@ -111,7 +108,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ordinary_pod_has_no_warnings),
         cmocka_unit_test(each_field_without_effect_is_named),
-        cmocka_unit_test(unenforced_limits_warn),
+        cmocka_unit_test(storage_limits_do_not_warn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,6 +127,21 @@ static void oversized_node_affinity_is_not_evaluated(void **state)
     world_free(world);
 }
 
+static void empty_selector_value_needs_the_label(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_labelled_node(world, "n0", "\"zone\":\"a\"", "");
+    add_pod(world, "p", "", "\"nodeSelector\":{\"role\":\"\"},");
+    world_run(world);
+    assert_string_equal(node_of(world, "p"), "");
+    add_labelled_node(world, "n1", "\"role\":\"\"", "");
+    world_run(world);
+    assert_string_equal(node_of(world, "p"), "n1");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +149,7 @@ int main(void)
         cmocka_unit_test(short_attempts_use_idle_time_in_priority_order),
         cmocka_unit_test(observed_pods_are_charged_and_anti_affinity_holds),
         cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
+        cmocka_unit_test(empty_selector_value_needs_the_label),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,513 @@
+/* Every second, the manager reads the signals and updates the node's conditions. While a threshold
+ * is met, it reclaims the resource in this order, and reads the signals again after each step:
+ *
+ *   1. stop the containers of force-deleted pods
+ *   2. disk: remove unused images, one at a time
+ *   3. disk: remove the containers, volumes and logs of finished pods
+ *   4. evict one pod, and wait until it is gone
+ *
+ * Disk usage comes from a scan: the runtime reports the writable layers, and the pool measures the
+ * files. Without disk pressure, a scan covers only the pods that have storage limits. */
+#include "agent/eviction/eviction.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "agent/eviction/usage.h"
+#include "agent/metrics/meter.h"
+#include "base/intmath.h"
+#include "base/log.h"
+#include "base/map.h"
+
+enum {
+    TICK_MS = 1000,
+    SCAN_MS = 10000,        /* between scans without disk pressure */
+    SCAN_PAUSE_FACTOR = 10, /* the same, as a multiple of the last scan's duration */
+    CLEANUP_MS = 30000,     /* longest wait for an evicted pod to disappear */
+    SETTLE_MS = 3000,       /* the runtime frees layers asynchronously */
+    LAYERS_MS = 25000,      /* longest wait for the runtime to measure the layers again */
+    IMAGES_MS = 30000,      /* between searches that find no unused image */
+    LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
+};
+
+static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
+    TT_PRESSURE_MEMORY, TT_PRESSURE_PID,  TT_PRESSURE_DISK,
+    TT_PRESSURE_DISK,   TT_PRESSURE_DISK, TT_PRESSURE_DISK};
+static const char *const resource_of[EVICTION_SIGNALS] = {
+    "memory", "pids", "ephemeral-storage", "inodes", "ephemeral-storage", "inodes"};
+
+struct usages {
+    struct eviction *eviction;
+    struct pod_usage *items; /* owned */
+    size_t count;
+};
+struct pressure {
+    enum eviction_signal signal; /* the first that is met; EVICTION_SIGNALS = none */
+    uint64_t onset_ms;           /* wall time since which one has been met */
+    uint64_t until_ms;           /* monotonic; the condition is true until then */
+    uint64_t resume_ms;          /* monotonic; nothing is reclaimed until then */
+    char awaited[64];            /* UID of the last evicted pod, until it is gone */
+    bool has_purged;             /* the last step removed finished pods */
+};
+struct eviction {
+    struct eviction_config config;
+    struct counters_host host;
+    struct tt_timer tick;
+    atomic_bool is_stopped;
+    struct observation observed[EVICTION_SIGNALS];
+    struct pressure pressures[TT_PRESSURES];
+    bool is_busy; /* `call` or `work` is running */
+    struct rt_call call;
+    struct rt_storage storage;
+    /* Image garbage collection: */
+    bool is_collecting;     /* usage has passed the high threshold, and not yet the low one */
+    uint64_t images_due_ms; /* monotonic */
+    /* The scan: */
+    uv_work_t work;
+    struct usages scanned; /* the pool thread's while `work` runs */
+    bool scans_all;        /* it began under disk pressure */
+    uint64_t layers_ms;    /* wall time of the oldest measurement of a running container's layer */
+    uint64_t scan_began_ms, scan_due_ms; /* monotonic */
+};
+
+static uint64_t now_ms(const struct eviction *eviction)
+{
+    return tt_clock_ms(eviction->config.clock);
+}
+
+static int64_t threshold_of(const struct eviction *eviction, enum eviction_signal signal)
+{
+    return thresholds_value(&eviction->config.options->hard[signal],
+                            eviction->observed[signal].capacity);
+}
+
+static int64_t without(int64_t amount, int64_t part)
+{
+    return amount > part ? amount - part : 0;
+}
+
+struct sync_limits eviction_allocatable(const struct eviction_options *options,
+                                        struct sync_limits capacity)
+{
+    struct sync_limits left = capacity;
+    left.cpu_milli = without(capacity.cpu_milli, options->reserved.cpu_milli);
+    left.memory = without(without(capacity.memory, options->reserved.memory),
+                          thresholds_value(&options->hard[EVICTION_MEMORY], capacity.memory));
+    left.storage = without(without(capacity.storage, options->reserved.storage),
+                           thresholds_value(&options->hard[EVICTION_NODEFS], capacity.storage));
+    return left;
+}
+
+static struct pod_usage *usages_add(struct usages *usages, struct pod *pod)
+{
+    usages->items = tt_xrealloc(usages->items, (usages->count + 1) * sizeof *usages->items);
+    usages->items[usages->count] = (struct pod_usage){.pod = pod_ref(pod)};
+    return &usages->items[usages->count++];
+}
+
+static void usages_clear(struct usages *usages)
+{
+    while (usages->count > 0) {
+        usage_fini(&usages->items[--usages->count]);
+    }
+    tt_free(TT_TAKE(usages->items));
+}
+
+/* ---- signals and conditions ---- */
+
+static const char *format_amount(enum eviction_signal signal, int64_t amount, char out[32])
+{
+    bool is_bytes =
+        signal == EVICTION_MEMORY || signal == EVICTION_NODEFS || signal == EVICTION_IMAGEFS;
+    (void)snprintf(out, 32, "%" PRId64 "%s", is_bytes ? amount / 1024 : amount,
+                   is_bytes ? "Ki" : "");
+    return out;
+}
+
+static void list_running(void *ctx, struct pod *pod, const struct rt_pod *observed)
+{
+    struct usages *usages = ctx;
+    const struct eviction *eviction = usages->eviction;
+    const struct meter *meter = sampler_meter(eviction->config.sampler, pod->uid);
+    if (meter == NULL || observed->sandbox_count == 0 || !observed->sandboxes[0].ready) {
+        return;
+    }
+    struct pod_usage *usage = usages_add(usages, pod);
+    for (size_t i = 0; i < meter->part_count; i++) {
+        const char *cgroup = meter->parts[i].cgroup;
+        struct counters counters;
+        if (cgroup != NULL && counters_read_cgroup(&eviction->host, cgroup, &counters)) {
+            usage->memory += (int64_t)counters.memory_bytes;
+            usage->pids += (int64_t)counters_read_pids(&eviction->host, cgroup);
+        }
+    }
+}
+
+static void subtract_memory(void *ctx, struct pod *pod, const struct rt_pod *observed)
+{
+    struct eviction *eviction = ctx;
+    const struct meter *meter = sampler_meter(eviction->config.sampler, pod->uid);
+    int64_t *available = &eviction->observed[EVICTION_MEMORY].available;
+    bool is_running = observed->sandbox_count > 0 && observed->sandboxes[0].ready;
+    for (size_t i = 0; is_running && meter != NULL && i < meter->part_count; i++) {
+        *available =
+            without(*available, (int64_t)meter->parts[i].counters[METER_CURRENT].memory_bytes);
+    }
+}
+
+/* Lowers the available memory to what pods have left of the memory that is not reserved. */
+static void apply_reservation(struct eviction *eviction)
+{
+    struct observation *memory = &eviction->observed[EVICTION_MEMORY];
+    int64_t reserved = eviction->config.options->reserved.memory, of_node = memory->available;
+    if (reserved > 0) {
+        memory->available = without(memory->capacity, reserved);
+        sync_each_present(eviction->config.sync, subtract_memory, eviction);
+        memory->available = of_node < memory->available ? of_node : memory->available;
+    }
+}
+
+static void update_pressure(struct eviction *eviction, enum tt_pressure kind)
+{
+    const struct eviction_options *options = eviction->config.options;
+    struct pressure *pressure = &eviction->pressures[kind];
+    enum eviction_signal signal = 0;
+    char cause[128] = "", amount[32];
+    while (signal < EVICTION_SIGNALS &&
+           (pressure_of[signal] != kind ||
+            !thresholds_is_met(&options->hard[signal], eviction->observed[signal]))) {
+        signal++;
+    }
+    if (signal < EVICTION_SIGNALS && pressure->signal == EVICTION_SIGNALS) {
+        pressure->onset_ms = tt_clock_wall_ms(eviction->config.clock);
+        pressure->has_purged = false;
+        eviction->images_due_ms = 0;
+    }
+    pressure->signal = signal;
+    if (signal < EVICTION_SIGNALS) {
+        pressure->until_ms = now_ms(eviction) + options->transition_ms;
+        /* The cause omits the current amount, which would cause a write every second. */
+        (void)snprintf(cause, sizeof cause, "%s fell below %s", thresholds_signal_name(signal),
+                       format_amount(signal, threshold_of(eviction, signal), amount));
+    } else if (now_ms(eviction) < pressure->until_ms) {
+        return;
+    }
+    node_set_pressure(eviction->config.node, kind, cause);
+    sync_set_pressure(eviction->config.sync, kind, cause[0] != '\0');
+}
+
+static void observe(struct eviction *eviction)
+{
+    thresholds_observe(eviction->config.root, eviction->storage.image_fs, eviction->observed);
+    apply_reservation(eviction);
+    for (enum tt_pressure kind = 0; kind < TT_PRESSURES; kind++) {
+        update_pressure(eviction, kind);
+    }
+}
+
+/* ---- eviction ---- */
+
+/* Reports whether a threshold is met and the previous step has had time to take effect. */
+static bool must_reclaim(struct eviction *eviction, struct pressure *pressure)
+{
+    uint64_t now = now_ms(eviction);
+    if (pressure->awaited[0] != '\0' &&
+        !sync_is_present(eviction->config.sync, pressure->awaited)) {
+        pressure->awaited[0] = '\0';
+        pressure->resume_ms = now + SETTLE_MS;
+    }
+    if (pressure->signal == EVICTION_SIGNALS || now < pressure->resume_ms) {
+        return false;
+    }
+    if (sync_evict_orphans(eviction->config.sync)) {
+        pressure->resume_ms = now + SETTLE_MS;
+    }
+    return now >= pressure->resume_ms;
+}
+
+static void evict(struct eviction *eviction, const struct pod_usage *usage,
+                  struct usage_query query)
+{
+    enum eviction_signal signal = query.signal;
+    struct pressure *pressure = &eviction->pressures[pressure_of[signal]];
+    char message[USAGE_MESSAGE_SIZE], text[4][32];
+    (void)snprintf(message, sizeof message,
+                   "The node was low on resource: %s. Threshold quantity: %s, available: %s. The "
+                   "pod was using %s, request is %s. ",
+                   resource_of[signal],
+                   format_amount(signal, threshold_of(eviction, signal), text[0]),
+                   format_amount(signal, eviction->observed[signal].available, text[1]),
+                   format_amount(signal, usage_of(usage, query), text[2]),
+                   format_amount(signal, usage_request(usage->pod, signal), text[3]));
+    /* A pod that is already being evicted is awaited too. */
+    sync_evict(eviction->config.sync, usage->pod->uid, message, true);
+    (void)snprintf(pressure->awaited, sizeof pressure->awaited, "%s", usage->pod->uid);
+    pressure->resume_ms = now_ms(eviction) + CLEANUP_MS;
+    pressure->has_purged = false;
+}
+
+static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kind)
+{
+    const struct usage_query query = {eviction->pressures[kind].signal, false};
+    struct usages usages = {.eviction = eviction};
+    if (!must_reclaim(eviction, &eviction->pressures[kind])) {
+        return;
+    }
+    sync_each_present(eviction->config.sync, list_running, &usages);
+    const struct pod_usage *chosen = usage_choose(usages.items, usages.count, query);
+    if (chosen != NULL) {
+        evict(eviction, chosen, query);
+    }
+    usages_clear(&usages);
+}
+
+static bool is_one_fs(const struct eviction *eviction)
+{
+    struct stat node, images;
+    return stat(eviction->config.root, &node) == 0 &&
+           stat(eviction->storage.image_fs, &images) == 0 && node.st_dev == images.st_dev;
+}
+
+/* Reports whether the pressure concerns the file system of images and layers. */
+static bool concerns_images(const struct eviction *eviction, enum eviction_signal signal)
+{
+    return signal < EVICTION_SIGNALS && (signal >= EVICTION_IMAGEFS || is_one_fs(eviction));
+}
+
+/* Removes what finished pods occupy. Returns true if there was anything. */
+static bool purge_finished(struct eviction *eviction, struct usage_query query)
+{
+    bool any = false;
+    for (size_t i = 0; i < eviction->scanned.count; i++) {
+        const struct pod_usage *usage = &eviction->scanned.items[i];
+        if (usage->pod->is_finished && usage_of(usage, query) > 0) {
+            sync_evict(eviction->config.sync, usage->pod->uid, "", false);
+            any = true;
+        }
+    }
+    return any;
+}
+
+static void reclaim_disk(struct eviction *eviction)
+{
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
+    const struct usage_query query = {pressure->signal, is_one_fs(eviction)};
+    /* Purges do not take turn after turn, or a stream of finished pods would shield a pod. */
+    if (purge_finished(eviction, query) && !pressure->has_purged) {
+        pressure->has_purged = true;
+        pressure->resume_ms = now_ms(eviction) + 2 * SETTLE_MS;
+        return;
+    }
+    const struct pod_usage *chosen =
+        usage_choose(eviction->scanned.items, eviction->scanned.count, query);
+    /* The cause may be a layer that has grown since the runtime measured it. */
+    bool awaits_layers = concerns_images(eviction, query.signal) &&
+                         eviction->layers_ms < pressure->onset_ms &&
+                         tt_clock_wall_ms(eviction->config.clock) - pressure->onset_ms < LAYERS_MS;
+    if (chosen != NULL &&
+        (!awaits_layers || usage_of(chosen, query) >= threshold_of(eviction, query.signal))) {
+        evict(eviction, chosen, query);
+    }
+}
+
+/* ---- the scan ---- */
+
+static void measure(uv_work_t *work)
+{
+    struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, work);
+    for (size_t i = 0; i < eviction->scanned.count; i++) {
+        usage_measure_files(&eviction->scanned.items[i], eviction->config.root,
+                            &eviction->is_stopped);
+    }
+}
+
+static void enforce_limits(struct eviction *eviction)
+{
+    char message[USAGE_MESSAGE_SIZE];
+    for (size_t i = 0; i < eviction->scanned.count; i++) {
+        const struct pod_usage *usage = &eviction->scanned.items[i];
+        if (!usage->pod->is_finished && !usage_is_critical(usage->pod) &&
+            usage_exceeds_limits(usage, message)) {
+            sync_evict(eviction->config.sync, usage->pod->uid, message, false);
+        }
+    }
+}
+
+static void measured(uv_work_t *work, int status)
+{
+    struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, work);
+    uint64_t now = now_ms(eviction);
+    TT_ASSERT(status == 0); /* the work is never canceled */
+    eviction->is_busy = false;
+    eviction->scan_due_ms =
+        now + tt_u64_max(SCAN_MS, SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms));
+    if (!eviction->is_stopped) {
+        enforce_limits(eviction);
+        observe(eviction);
+        if (eviction->scans_all && must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK])) {
+            reclaim_disk(eviction);
+        }
+    }
+    usages_clear(&eviction->scanned);
+}
+
+static bool is_scanned(const struct eviction *eviction, const struct pod *pod)
+{
+    return eviction->scans_all || (!pod->is_finished && usage_has_limits(pod));
+}
+
+static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observed)
+{
+    struct eviction *eviction = ctx;
+    if (!is_scanned(eviction, pod)) {
+        return;
+    }
+    struct pod_usage *usage = usages_add(&eviction->scanned, pod);
+    for (size_t i = 0; i < observed->container_count; i++) {
+        const struct rt_container *container = &observed->containers[i];
+        const struct rt_layer none = {0};
+        const struct rt_layer *layer =
+            tt_map_get(eviction->storage.layers, tt_str_c(container->id));
+        size_t index = pod_find(pod, tt_str_c(container->name));
+        layer = layer != NULL ? layer : &none;
+        usage->layers.bytes += layer->bytes;
+        usage->layers.inodes += layer->inodes;
+        if (container->state == RT_RUNNING && index < pod->container_count) {
+            usage->container_bytes[index] = layer->bytes;
+            eviction->layers_ms = tt_u64_min(eviction->layers_ms, layer->time_ms);
+        }
+    }
+}
+
+/* Continues the scan even after a failure, because the files alone may exceed a limit. */
+static void storage_read(struct rt_call *call, const struct tt_err *err)
+{
+    struct eviction *eviction = call->ctx;
+    if (err != NULL) {
+        TT_LOG(TT_LOG_DEBUG, "eviction", "failed to read the runtime's disk usage", TT_F_ERR(err));
+    }
+    eviction->layers_ms = UINT64_MAX;
+    if (!eviction->is_stopped && eviction->storage.layers != NULL) {
+        sync_each_present(eviction->config.sync, list_scanned, eviction);
+    }
+    tt_map_free(TT_TAKE(eviction->storage.layers));
+    eviction->scan_began_ms = now_ms(eviction);
+    eviction->is_busy = eviction->scanned.count > 0;
+    if (eviction->is_busy) {
+        int r =
+            uv_queue_work(tt_loop_uv(eviction->config.loop), &eviction->work, measure, measured);
+        TT_ASSERT(r == 0); /* fails only without a callback */
+    }
+}
+
+static void prepare_layers(void *ctx, struct pod *pod, const struct rt_pod *observed)
+{
+    struct eviction *eviction = ctx;
+    (void)observed;
+    if (eviction->storage.layers == NULL && is_scanned(eviction, pod)) {
+        eviction->storage.layers = tt_map_new(LAYERS_MAX, tt_free);
+    }
+}
+
+static void start_scan(struct eviction *eviction, bool scans_all)
+{
+    eviction->scans_all = scans_all;
+    eviction->scan_due_ms = now_ms(eviction) + SCAN_MS;
+    sync_each_present(eviction->config.sync, prepare_layers, eviction);
+    if (eviction->storage.layers == NULL && eviction->storage.image_fs[0] != '\0') {
+        return;
+    }
+    eviction->call = (struct rt_call){
+        .verb = RT_STORAGE, .storage = &eviction->storage, .done = storage_read, .ctx = eviction};
+    eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;
+    if (!eviction->is_busy) {
+        tt_map_free(TT_TAKE(eviction->storage.layers));
+    }
+}
+
+/* ---- images ---- */
+
+static void image_removed(struct rt_call *call, const struct tt_err *err)
+{
+    struct eviction *eviction = call->ctx;
+    eviction->is_busy = false;
+    if (eviction->is_stopped) {
+        return;
+    }
+    if (err == NULL) {
+        TT_LOG(TT_LOG_INFO, "eviction", "removed an unused image", TT_F_C("name", call->found.id));
+        tt_timer_start(&eviction->tick, 1, TICK_MS);
+        return;
+    }
+    eviction->images_due_ms = now_ms(eviction) + IMAGES_MS;
+    if (err->code != TT_ENOTFOUND) {
+        TT_LOG(TT_LOG_WARN, "eviction", "failed to remove an unused image", TT_F_ERR(err));
+    }
+}
+
+/* Starts removing an image if space is needed. Returns false if it does not. */
+static bool collect_image(struct eviction *eviction)
+{
+    const struct eviction_options *options = eviction->config.options;
+    const struct observation fs = eviction->observed[EVICTION_IMAGEFS];
+    uint64_t percent =
+        eviction->is_collecting ? options->image_low_percent : options->image_high_percent;
+    eviction->is_collecting =
+        (tt_i128)(fs.capacity - fs.available) * 100 > (tt_i128)fs.capacity * percent;
+    if (now_ms(eviction) < eviction->images_due_ms ||
+        !(eviction->is_collecting ||
+          concerns_images(eviction, eviction->pressures[TT_PRESSURE_DISK].signal))) {
+        return false;
+    }
+    eviction->call = (struct rt_call){.verb = RT_COLLECT_IMAGE,
+                                      .image_age_ms = options->image_age_ms,
+                                      .done = image_removed,
+                                      .ctx = eviction};
+    eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;
+    return eviction->is_busy;
+}
+
+/* ---- lifecycle ---- */
+
+static void tick_fired(struct tt_timer *timer)
+{
+    struct eviction *eviction = TT_CONTAINER_OF(timer, struct eviction, tick);
+    observe(eviction);
+    reclaim_from_running(eviction, TT_PRESSURE_MEMORY);
+    reclaim_from_running(eviction, TT_PRESSURE_PID);
+    if (eviction->is_busy || collect_image(eviction)) {
+        return;
+    }
+    bool lacks_disk = must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK]);
+    if (lacks_disk || now_ms(eviction) >= eviction->scan_due_ms) {
+        start_scan(eviction, lacks_disk);
+    }
+}
+
+struct eviction *eviction_new(const struct eviction_config *config)
+{
+    struct eviction *eviction = TT_NEW(struct eviction);
+    eviction->config = *config;
+    eviction->host = counters_host("");
+    for (size_t i = 0; i < TT_PRESSURES; i++) {
+        eviction->pressures[i].signal = EVICTION_SIGNALS;
+    }
+    observe(eviction);
+    tt_timer_init(&eviction->tick, config->loop, tick_fired);
+    tt_timer_start(&eviction->tick, TICK_MS, TICK_MS);
+    return eviction;
+}
+
+void eviction_stop(struct eviction *eviction)
+{
+    if (eviction != NULL) {
+        eviction->is_stopped = true;
+        tt_timer_close(&eviction->tick, NULL);
+    }
+}
+
+void eviction_free(struct eviction *eviction)
+{
+    tt_free(eviction);
+}

@@ -1,0 +1,62 @@
+/* The settings with which a node protects itself, and the signals that it compares them with.
+ * Source: Kubernetes, "Node-pressure Eviction" and "Reserve Compute Resources for System Daemons".
+ *
+ * Ownership: plain values; strings are borrowed.
+ * Thread: any.
+ * Errors: TT_EBADREQUEST for invalid text. A signal that cannot be read is unknown. */
+#ifndef AGENT_EVICTION_THRESHOLDS_H
+#define AGENT_EVICTION_THRESHOLDS_H
+
+#include "base/err.h"
+#include "base/str.h"
+
+/* The amounts keep a large disk usable when it is 90% full (ADR 0436). */
+#define THRESHOLDS_DEFAULT                                                                         \
+    "memory.available<100Mi,nodefs.available<10%,nodefs.available<1Gi,"                            \
+    "nodefs.inodesFree<5%,nodefs.inodesFree<50k,imagefs.available<15%,imagefs.available<1Gi,"      \
+    "imagefs.inodesFree<5%,imagefs.inodesFree<50k,pid.available<10%,pid.available<1k"
+
+enum eviction_signal {
+    EVICTION_MEMORY,
+    EVICTION_PIDS,
+    EVICTION_NODEFS, /* the file system of the agent's data directory */
+    EVICTION_NODEFS_INODES,
+    EVICTION_IMAGEFS, /* the file system of images and writable layers */
+    EVICTION_IMAGEFS_INODES,
+    EVICTION_SIGNALS
+};
+struct threshold {
+    int64_t amount; /* bytes, inodes or process IDs; negative = unset */
+    int64_t ppm;    /* millionths of the capacity; negative = unset */
+};
+struct reserved {
+    int64_t cpu_milli, memory, storage;
+};
+struct eviction_options {
+    struct threshold hard[EVICTION_SIGNALS];
+    struct reserved reserved;
+    uint64_t transition_ms;                         /* how long a condition outlasts its cause */
+    uint64_t image_high_percent, image_low_percent; /* usage that starts and ends a collection */
+    uint64_t image_age_ms;                          /* younger images are kept */
+};
+struct observation {
+    int64_t available;
+    int64_t capacity; /* 0 = unknown */
+};
+
+/* Parses a list such as "memory.available<100Mi,nodefs.available<10%". */
+int thresholds_parse(const char *text, struct threshold ret_hard[EVICTION_SIGNALS],
+                     struct tt_err *err) TT_MUST_USE;
+/* Parses a list such as "cpu=500m,memory=1Gi". */
+int thresholds_parse_reserved(const char *text, struct reserved *ret_reserved,
+                              struct tt_err *err) TT_MUST_USE;
+const char *thresholds_signal_name(enum eviction_signal signal);
+/* Returns the lower of the threshold's amount and its share of `capacity`, or 0 if it is unset. */
+int64_t thresholds_value(const struct threshold *threshold, int64_t capacity);
+/* Reports whether less is available than the threshold requires. An unknown signal meets none. */
+bool thresholds_is_met(const struct threshold *threshold, struct observation observed);
+/* Reads all signals of this machine. `image_fs` is "" while it is unknown. */
+void thresholds_observe(const char *node_fs, const char *image_fs,
+                        struct observation ret_observed[EVICTION_SIGNALS]);
+
+#endif

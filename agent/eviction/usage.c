@@ -1,0 +1,277 @@
+/* The pod controls the trees that are measured, so the walk follows no symbolic link, enters no
+ * mount and does not depend on the length of paths. Messages have Kubernetes' wording. */
+#include "agent/eviction/usage.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/volumes/volumes.h"
+#include "model/schema/quantity.h"
+
+#define STORAGE "ephemeral-storage"
+/* Counted for a directory that is nested too deeply, so that nothing can be hidden in one. */
+#define UNMEASURED_BYTES (INT64_C(1) << 50)
+
+enum {
+    DEPTH_MAX = 256,
+    BLOCK_BYTES = 512,
+    CRITICAL_PRIORITY = 2000000000,
+    BYTES_MIN = 1 << 20,
+    INODES_MIN = 100,
+    PIDS_MIN = 10,
+};
+
+void usage_fini(struct pod_usage *usage)
+{
+    pod_unref(TT_TAKE(usage->pod));
+}
+
+static int64_t add_capped(int64_t a, int64_t b)
+{
+    int64_t sum;
+    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+}
+
+/* ---- measuring ---- */
+
+static DIR *open_dir(int parent, const char *name, int flags)
+{
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    if (fd >= 0 && dir == NULL) {
+        (void)close(fd); /* read-only */
+    }
+    return dir;
+}
+
+/* Adds a directory entry to `sum`. Returns true if it is a directory to enter. */
+static bool count_entry(DIR *dir, const char *name, struct disk_usage *sum)
+{
+    struct statx st;
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
+        statx(dirfd(dir), name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
+              STATX_TYPE | STATX_NLINK | STATX_BLOCKS, &st) != 0 ||
+        (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) {
+        return false;
+    }
+    uint64_t links = S_ISDIR(st.stx_mode) || st.stx_nlink == 0 ? 1 : st.stx_nlink;
+    sum->bytes = add_capped(sum->bytes, (int64_t)(st.stx_blocks * BLOCK_BYTES / links));
+    sum->inodes++;
+    return S_ISDIR(st.stx_mode);
+}
+
+/* Adds the tree at `path` to usage->files, and returns its size. */
+static int64_t add_tree(struct pod_usage *usage, const char *path, const atomic_bool *cancel)
+{
+    struct disk_usage sum = {0};
+    DIR *stack[DEPTH_MAX] = {open_dir(AT_FDCWD, path, 0)};
+    size_t depth = stack[0] != NULL;
+    while (depth > 0) {
+        DIR *dir = stack[depth - 1];
+        const struct dirent *entry = atomic_load(cancel) ? NULL : readdir(dir);
+        if (entry == NULL) {
+            (void)closedir(stack[--depth]);
+        } else if (!count_entry(dir, entry->d_name, &sum)) {
+            continue;
+        } else if (depth == DEPTH_MAX) {
+            sum.bytes = add_capped(sum.bytes, UNMEASURED_BYTES);
+        } else {
+            stack[depth] = open_dir(dirfd(dir), entry->d_name, O_NOFOLLOW);
+            depth += stack[depth] != NULL;
+        }
+    }
+    usage->files.bytes = add_capped(usage->files.bytes, sum.bytes);
+    usage->files.inodes += sum.inodes;
+    return sum.bytes;
+}
+
+static bool is_on_disk(yyjson_val *volume)
+{
+    yyjson_val *source = yyjson_obj_get(volume, "emptyDir");
+    return source != NULL && !tt_str_eq_c(tt_json_get_str(source, "medium"), "Memory");
+}
+
+/* Returns the sizeLimit of an emptyDir volume on disk, or 0. */
+static int64_t size_limit(yyjson_val *volume)
+{
+    struct tt_quantity quantity;
+    int64_t bytes = 0;
+    bool has_limit = is_on_disk(volume) &&
+                     tt_quantity_parse(tt_json_get_str(volume, "emptyDir.sizeLimit"), &quantity) &&
+                     tt_quantity_value(&quantity, &bytes);
+    return has_limit && bytes > 0 ? bytes : 0;
+}
+
+void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel)
+{
+    const struct pod *pod = usage->pod;
+    char dir[VOLUMES_PATH_SIZE], path[2 * VOLUMES_PATH_SIZE];
+    size_t index, count;
+    yyjson_val *volume;
+    yyjson_arr_foreach(yyjson_obj_get(pod->spec, "volumes"), index, count, volume)
+    {
+        if (is_on_disk(volume) &&
+            volumes_path(root, pod, tt_json_get_str(volume, "name"), dir, NULL) == TT_OK) {
+            int64_t bytes = add_tree(usage, dir, cancel), limit = size_limit(volume);
+            usage->full_volume = limit > 0 && bytes > limit ? volume : usage->full_volume;
+        }
+    }
+    if (volumes_pod_path(root, pod->uid, dir, NULL) == TT_OK) {
+        (void)snprintf(path, sizeof path, "%s/parts", dir); /* has files that containers write */
+        (void)add_tree(usage, path, cancel);
+    }
+    if (volumes_log_path(root, pod->namespace, pod->name, pod->uid, dir, NULL) != TT_OK) {
+        return;
+    }
+    for (size_t i = 0; i < pod->container_count; i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", dir, pod->containers[i].name);
+        usage->container_bytes[i] =
+            add_capped(usage->container_bytes[i], add_tree(usage, path, cancel));
+    }
+}
+
+/* ---- limits ---- */
+
+/* Returns the container's ephemeral-storage "requests" or "limits", or 0. */
+static int64_t container_storage(const struct pod_container *container, const char *kind)
+{
+    int64_t bytes = 0;
+    return pod_quantity(container, kind, STORAGE, &bytes) && bytes > 0 ? bytes : 0;
+}
+
+/* Returns the pod's effective ephemeral-storage "requests" or "limits", or 0. */
+static int64_t pod_storage(const struct pod *pod, const char *kind)
+{
+    int64_t sum = 0, peak = 0;
+    for (size_t i = 0; i < pod->main_end; i++) {
+        const struct pod_container *container = &pod->containers[i];
+        int64_t total = add_capped(sum, container_storage(container, kind));
+        peak = total > peak ? total : peak;
+        sum = container->is_init && !container->is_sidecar ? sum : total;
+    }
+    return peak;
+}
+
+bool usage_has_limits(const struct pod *pod)
+{
+    size_t index, count;
+    yyjson_val *volume;
+    yyjson_arr_foreach(yyjson_obj_get(pod->spec, "volumes"), index, count, volume)
+    {
+        if (size_limit(volume) > 0) {
+            return true;
+        }
+    }
+    return pod_storage(pod, "limits") > 0;
+}
+
+bool usage_exceeds_limits(const struct pod_usage *usage, char message[USAGE_MESSAGE_SIZE])
+{
+    const struct pod *pod = usage->pod;
+    if (usage->full_volume != NULL) {
+        (void)snprintf(message, USAGE_MESSAGE_SIZE,
+                       "Usage of EmptyDir volume \"%.*s\" exceeds the limit \"%.*s\". ",
+                       TT_STR_ARG(tt_json_get_str(usage->full_volume, "name")),
+                       TT_STR_ARG(tt_json_get_str(usage->full_volume, "emptyDir.sizeLimit")));
+        return true;
+    }
+    int64_t limit = pod_storage(pod, "limits");
+    if (limit > 0 && add_capped(usage->files.bytes, usage->layers.bytes) > limit) {
+        const struct tt_quantity quantity = {limit * TT_QUANTITY_ONE, TT_QUANTITY_BINARY};
+        char text[TT_QUANTITY_TEXT_SIZE];
+        (void)tt_quantity_format(&quantity, text);
+        (void)snprintf(message, USAGE_MESSAGE_SIZE,
+                       "Pod ephemeral local storage usage exceeds the total limit of containers "
+                       "%s. ",
+                       text);
+        return true;
+    }
+    for (size_t i = 0; i < pod->main_end; i++) {
+        const struct pod_container *container = &pod->containers[i];
+        limit = container_storage(container, "limits");
+        if (limit > 0 && usage->container_bytes[i] > limit) {
+            (void)snprintf(
+                message, USAGE_MESSAGE_SIZE,
+                "Container %s exceeded its local ephemeral storage limit \"%.*s\". ",
+                container->name,
+                TT_STR_ARG(tt_json_get_str(container->spec, "resources.limits." STORAGE)));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- ranking ---- */
+
+static int64_t at_least(int64_t amount, int64_t minimum)
+{
+    return amount >= minimum ? amount : 0;
+}
+
+int64_t usage_of(const struct pod_usage *usage, struct usage_query query)
+{
+    const struct disk_usage none = {0};
+    if (query.signal == EVICTION_MEMORY) {
+        return at_least(usage->memory, BYTES_MIN);
+    }
+    if (query.signal == EVICTION_PIDS) {
+        return at_least(usage->pids, PIDS_MIN);
+    }
+    bool is_images = query.signal >= EVICTION_IMAGEFS;
+    struct disk_usage files = query.is_one_fs || !is_images ? usage->files : none;
+    struct disk_usage layers = query.is_one_fs || is_images ? usage->layers : none;
+    return query.signal == EVICTION_NODEFS || query.signal == EVICTION_IMAGEFS
+               ? at_least(add_capped(files.bytes, layers.bytes), BYTES_MIN)
+               : at_least(add_capped(files.inodes, layers.inodes), INODES_MIN);
+}
+
+int64_t usage_request(const struct pod *pod, enum eviction_signal signal)
+{
+    if (signal == EVICTION_MEMORY) {
+        return pod_requests(pod).memory;
+    }
+    bool is_space = signal == EVICTION_NODEFS || signal == EVICTION_IMAGEFS;
+    return is_space ? pod_storage(pod, "requests") : 0;
+}
+
+bool usage_is_critical(const struct pod *pod)
+{
+    return tt_json_get_i64(pod->spec, "priority", 0) >= CRITICAL_PRIORITY;
+}
+
+struct rank {
+    tt_i128 excess; /* usage minus request */
+    int64_t priority;
+};
+
+static bool goes_before(struct rank a, struct rank b)
+{
+    if ((a.excess > 0) != (b.excess > 0)) {
+        return a.excess > 0;
+    }
+    return a.priority != b.priority ? a.priority < b.priority : a.excess > b.excess;
+}
+
+const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
+                                     struct usage_query query)
+{
+    const struct pod_usage *chosen = NULL;
+    struct rank first = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct pod *pod = usages[i].pod;
+        int64_t used = usage_of(&usages[i], query);
+        if (used == 0 || pod->is_finished || usage_is_critical(pod)) {
+            continue;
+        }
+        const struct rank rank = {(tt_i128)used - usage_request(pod, query.signal),
+                                  tt_json_get_i64(pod->spec, "priority", 0)};
+        if (chosen == NULL || goes_before(rank, first)) {
+            chosen = &usages[i];
+            first = rank;
+        }
+    }
+    return chosen;
+}

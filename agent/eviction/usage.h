@@ -1,0 +1,52 @@
+/* What a pod uses, whether that exceeds its storage limits, and which pod to evict first.
+ *
+ * Ownership: a pod_usage holds a reference to its pod until usage_fini.
+ * Thread: the loop thread, except usage_measure_files, which blocks.
+ * Errors: files that cannot be read are not counted. */
+#ifndef AGENT_EVICTION_USAGE_H
+#define AGENT_EVICTION_USAGE_H
+
+#include <stdatomic.h>
+
+#include "agent/eviction/thresholds.h"
+#include "agent/pod/pod.h"
+
+enum { USAGE_MESSAGE_SIZE = 320 };
+
+struct disk_usage {
+    int64_t bytes, inodes;
+};
+struct pod_usage {
+    struct pod *pod;
+    struct disk_usage files;                     /* emptyDir volumes on disk, logs, messages */
+    struct disk_usage layers;                    /* the containers' writable layers */
+    int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
+    yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
+    int64_t memory, pids;
+};
+void usage_fini(struct pod_usage *usage);
+/* Reports whether the pod has an ephemeral-storage limit, or a sizeLimit on a volume on disk. */
+bool usage_has_limits(const struct pod *pod);
+/* Adds the pod's files below the data directory `root`. Returns early once `cancel` is set. */
+void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel);
+/* Reports whether the pod exceeds a storage limit, and if so writes which one to `message`. */
+bool usage_exceeds_limits(const struct pod_usage *usage, char message[USAGE_MESSAGE_SIZE]);
+
+struct usage_query {
+    enum eviction_signal signal;
+    bool is_one_fs; /* nodefs and imagefs are the same file system */
+};
+/* Returns how much of the signal's resource the pod uses, or 0 if that is too little for an
+ * eviction to help. */
+int64_t usage_of(const struct pod_usage *usage, struct usage_query query);
+/* Returns the pod's request for the signal's resource. */
+int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
+/* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
+ * then those with the lowest priority, then those with the largest excess. Skips finished and
+ * critical pods. */
+const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
+                                     struct usage_query query);
+/* Reports whether the pod has a system priority, which exempts it from eviction. */
+bool usage_is_critical(const struct pod *pod);
+
+#endif

@@ -1,0 +1,189 @@
+/* Connects the sync loop to node-wide features: log links, extended resources and shutdown. */
+#include "agent/pod/sync_node.h"
+
+#include <stdio.h>
+
+#include "agent/devices/devices.h"
+#include "agent/runtime/cri_config.h"
+#include "agent/server/log_links.h"
+
+enum {
+    LINK_STEM_MAX = 251, /* a file name without ".log" */
+    CRITICAL_PRIORITY = 2000000000,
+};
+
+/* ---- log links ---- */
+
+static void add_link(const char *dir, const struct pod *pod, const struct rt_container *container,
+                     struct tt_map *links)
+{
+    char log[CRI_LOG_PATH_SIZE];
+    cri_log_path(container->name, container->attempt, log);
+    TT_AUTO_FREE char *stem =
+        tt_xasprintf("%s_%s_%s-%s", pod->name, pod->namespace, container->name, container->id);
+    TT_AUTO_FREE char *name = tt_xasprintf("%.*s.log", LINK_STEM_MAX, stem);
+    char *target =
+        tt_xasprintf("%s/pods/%s_%s_%s/%s", dir, pod->namespace, pod->name, pod->uid, log);
+    if (tt_map_set(links, tt_str_c(name), target, NULL) != TT_OK) {
+        tt_free(target);
+    }
+}
+
+void sync_link_logs(struct sync *sync)
+{
+    const struct rt_snapshot *snapshot = sync->snapshot;
+    uint64_t hash = 1;
+    if (sync->config.log_dir == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < snapshot->container_count; i++) {
+        const struct sync_pod *sp =
+            tt_map_get(sync->pods, tt_str_c(snapshot->containers[i].pod_uid));
+        hash +=
+            sp != NULL && sp->pod != NULL ? tt_str_hash(tt_str_c(snapshot->containers[i].id)) : 0;
+    }
+    if (hash == sync->links_hash) {
+        return;
+    }
+    struct tt_map *links = tt_map_new(RT_SNAPSHOT_COUNT_MAX, tt_free);
+    for (size_t i = 0; i < snapshot->container_count; i++) {
+        const struct sync_pod *sp =
+            tt_map_get(sync->pods, tt_str_c(snapshot->containers[i].pod_uid));
+        if (sp != NULL && sp->pod != NULL) {
+            add_link(sync->config.log_dir, sp->pod, &snapshot->containers[i], links);
+        }
+    }
+    sync->links_hash = log_links_update(sync->config.log_dir, links) ? hash : 0;
+    tt_map_free(links);
+}
+
+/* ---- extended resources ---- */
+
+static bool has_ended(const struct sync_pod *sp)
+{
+    return sp->pod == NULL || sp->pod->is_finished || sp->rejected_reason[0] != '\0';
+}
+
+static bool may_run_containers(const struct sync_pod *sp)
+{
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    bool may_run = false;
+    for (size_t i = 0; i < observed.container_count; i++) {
+        may_run |= observed.containers[i].state == RT_RUNNING ||
+                   observed.containers[i].state == RT_UNKNOWN;
+    }
+    for (size_t i = 0; i < sp->container_count; i++) {
+        may_run |= sync_slot_busy(sp->sync, &sp->containers[i]);
+    }
+    return may_run;
+}
+
+void sync_release_resources(struct sync_pod *sp)
+{
+    struct devices *devices = sp->sync->config.devices;
+    if (!(has_ended(sp) || sp->pod->is_deleting) || may_run_containers(sp)) {
+        return;
+    }
+    if (devices != NULL) {
+        devices_release(devices, sp->uid);
+    }
+    if (sp->pod != NULL && sp->pod->is_finished && !sp->pod->is_deleting) {
+        sync_unmount(sp);
+    }
+}
+
+/* Rejects the pod if the node has too little of a resource that was patched into its capacity. */
+static bool reject_out_of(struct sync_pod *sp, const char *resource)
+{
+    int64_t left = devices_patched_capacity(sp->sync->config.devices, resource);
+    struct tt_str uid;
+    void *value;
+    if (left < 0) {
+        return false;
+    }
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *other = value;
+        if (other != sp && other->is_admitted && !has_ended(other)) {
+            left -= devices_requested(other->pod, resource);
+        }
+    }
+    int64_t requested = devices_requested(sp->pod, resource);
+    if (requested == 0 || requested <= left) {
+        return false;
+    }
+    TT_AUTO_FREE char *reason = tt_xasprintf("OutOf%s", resource);
+    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
+                   "Node didn't have enough resource: %s, requested: %lld, free: %lld", resource,
+                   (long long)requested, (long long)left);
+    sync_reject(sp, reason);
+    return true;
+}
+
+bool sync_reject_out_of_extended(struct sync_pod *sp)
+{
+    for (size_t i = 0; sp->sync->config.devices != NULL && i < sp->pod->main_end; i++) {
+        yyjson_val *limits = tt_json_get(sp->pod->containers[i].spec, "resources.limits");
+        yyjson_obj_iter iter = yyjson_obj_iter_with(limits);
+        for (yyjson_val *key; (key = yyjson_obj_iter_next(&iter)) != NULL;) {
+            if (reject_out_of(sp, yyjson_get_str(key))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- shutdown ---- */
+
+static bool is_critical(const struct sync_pod *sp)
+{
+    return sp->pod != NULL && tt_json_get_i64(sp->pod->spec, "priority", 0) >= CRITICAL_PRIORITY;
+}
+
+void sync_apply_shutdown(struct sync_pod *sp)
+{
+    const struct sync_shutdown *shutdown = &sp->sync->shutdown;
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    if (shutdown->end_ms == 0 || has_ended(sp) || sp->pod->is_deleting ||
+        plan_outcome_of(sp->pod, &observed) != PLAN_ACTIVE) {
+        return;
+    }
+    bool is_new = !sp->is_admitted && observed.sandbox_count == 0;
+    if (is_new || !is_critical(sp) || shutdown->includes_critical) {
+        (void)snprintf(sp->rejected_message, sizeof sp->rejected_message, "%s",
+                       is_new ? "Pod was rejected as the node is shutting down."
+                              : "Pod was terminated in response to imminent node shutdown.");
+        sp->is_admitted = true;
+        sp->is_disrupted = true;
+        sync_reject(sp, is_new ? "NodeShutdown" : "Terminated");
+        sync_detach_hooks(sp);
+    }
+}
+
+uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s)
+{
+    uint64_t now_ms = sync_mono_ms(sync), end_ms = sync->shutdown.end_ms;
+    uint64_t left_s = end_ms > now_ms ? (end_ms - now_ms + 500) / 1000 : 0;
+    return end_ms != 0 && left_s < grace_s ? left_s : grace_s;
+}
+
+bool sync_shut_down(struct sync *sync, struct sync_shutdown stage)
+{
+    struct tt_str uid;
+    void *value;
+    if (sync->shutdown.end_ms != stage.end_ms ||
+        sync->shutdown.includes_critical != stage.includes_critical) {
+        sync->shutdown = stage;
+        sync_requeue_all(sync);
+        return false;
+    }
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *sp = value;
+        bool is_reporting = sp->sending && !sp->is_status_failing;
+        if ((stage.includes_critical || !is_critical(sp)) &&
+            (may_run_containers(sp) || is_reporting)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,183 @@
+/* The operations that concern disk space:
+ *   storage        ImageFsInfo -> ListContainerStats
+ *   collect image  ListContainers -> ListImages -> RemoveImage
+ * Only images that this agent pulled are removed, because others may not be available from any
+ * registry (ADR 0437). */
+#include <stdio.h>
+
+#include "agent/runtime/cri_driver_internal.h"
+#include "base/clock.h"
+
+enum { LIST_MS = 20000, REMOVE_MS = 120000 };
+
+struct image_use {       /* monotonic times */
+    uint64_t kept_ms;    /* it was last resolved for a container; 0 = not by this agent */
+    uint64_t used_ms;    /* it was last resolved or seen with a container */
+    uint64_t used_round; /* the last collection in which it had a container */
+};
+
+/* ---- disk usage ---- */
+
+static int64_t value_of(const Tutti__Cri__Int64Value *value)
+{
+    return value != NULL && value->value > 0 ? value->value : 0;
+}
+
+static void layers_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ListContainerStatsResponse *reply = (const void *)op->cri.reply;
+    for (size_t i = 0; err == NULL && i < reply->n_stats; i++) {
+        const Tutti__Cri__ContainerStats *stats = reply->stats[i];
+        const Tutti__Cri__FilesystemUsage *usage = stats->writable_layer;
+        if (stats->attributes == NULL || usage == NULL) {
+            continue;
+        }
+        struct rt_layer *layer = TT_NEW(struct rt_layer);
+        *layer = (struct rt_layer){value_of(usage->used_bytes), value_of(usage->inodes_used),
+                                   usage->timestamp > 0 ? (uint64_t)usage->timestamp / 1000000 : 0};
+        if (tt_map_set(op->call->storage->layers, tt_str_c(stats->attributes->id), layer, NULL) !=
+            TT_OK) {
+            tt_free(layer);
+        }
+    }
+    cri_op_end(op, err);
+}
+
+static void image_fs_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ImageFsInfoResponse *reply = (const void *)op->cri.reply;
+    struct rt_storage *storage = op->call->storage;
+    if (err == NULL && reply->n_image_filesystems > 0 && reply->image_filesystems[0]->fs_id) {
+        (void)snprintf(storage->image_fs, sizeof storage->image_fs, "%s",
+                       reply->image_filesystems[0]->fs_id->mountpoint);
+    }
+    if (err != NULL || storage->layers == NULL) {
+        cri_op_end(op, err);
+        return;
+    }
+    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+    op->next = layers_listed;
+    cri_op_send(op, CRI_RUNTIME "ListContainerStats", &request.base,
+                &tutti__cri__list_container_stats_response__descriptor, LIST_MS);
+}
+
+int cri_storage_start(struct cri_op *op, struct tt_err *err)
+{
+    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+    op->next = image_fs_read;
+    return cri_op_first(op, CRI_IMAGES "ImageFsInfo", &request.base,
+                        &tutti__cri__image_fs_info_response__descriptor, LIST_MS, err);
+}
+
+/* ---- image garbage collection ---- */
+
+static uint64_t now_ms(void)
+{
+    return tt_clock_ms(tt_clock_real());
+}
+
+/* Returns the record of the image with this ID or digest, or NULL if there are too many. */
+static struct image_use *use_of(struct cri_driver *driver, const char *reference)
+{
+    struct image_use *use = tt_map_get(driver->image_uses, tt_str_c(reference));
+    if (use == NULL) {
+        use = TT_NEW(struct image_use);
+        if (tt_map_set(driver->image_uses, tt_str_c(reference), use, NULL) != TT_OK) {
+            tt_free(TT_TAKE(use));
+        }
+    }
+    return use;
+}
+
+void cri_image_resolved(struct cri_driver *driver, const char *id)
+{
+    struct image_use *use = use_of(driver, id);
+    if (use != NULL) {
+        use->kept_ms = use->used_ms = now_ms();
+    }
+}
+
+static bool has_container(const struct cri_driver *driver, const char *reference)
+{
+    const struct image_use *use = tt_map_get(driver->image_uses, tt_str_c(reference));
+    return use != NULL && use->used_round == driver->image_round;
+}
+
+static bool is_removable(const struct cri_driver *driver, const Tutti__Cri__Image *image)
+{
+    bool is_used = image->pinned || has_container(driver, image->id);
+    for (size_t i = 0; i < image->n_repo_digests; i++) {
+        is_used = is_used || has_container(driver, image->repo_digests[i]);
+    }
+    return !is_used && pull_records_may_remove(driver->records, image, driver->sandbox_image);
+}
+
+static void image_removed(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL) {
+        (void)tt_map_remove(op->driver->image_uses, tt_str_c(op->call->found.id));
+    } else {
+        cri_image_resolved(op->driver, op->call->found.id); /* other images go first next time */
+    }
+    cri_op_end(op, err);
+}
+
+static void images_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ListImagesResponse *reply = (const void *)op->cri.reply;
+    const struct image_use *oldest = NULL;
+    char *id = op->call->found.id;
+    for (size_t i = 0; err == NULL && i < reply->n_images; i++) {
+        const struct image_use *use = use_of(op->driver, reply->images[i]->id);
+        if (use != NULL &&
+            (use->kept_ms == 0 || now_ms() - use->kept_ms >= op->call->image_age_ms) &&
+            (oldest == NULL || use->used_ms < oldest->used_ms) &&
+            is_removable(op->driver, reply->images[i])) {
+            oldest = use;
+            (void)snprintf(id, RT_ID_SIZE, "%s", reply->images[i]->id);
+        }
+    }
+    if (oldest == NULL) {
+        struct tt_err none;
+        tt_err_init(&none);
+        (void)TT_FAIL(&none, TT_ENOTFOUND, "no image can be removed");
+        cri_op_end(op, err != NULL ? err : &none);
+        return;
+    }
+    Tutti__Cri__ImageSpec image = TUTTI__CRI__IMAGE_SPEC__INIT;
+    Tutti__Cri__RemoveImageRequest request = TUTTI__CRI__REMOVE_IMAGE_REQUEST__INIT;
+    image.image = id;
+    request.image = &image;
+    op->next = image_removed;
+    cri_op_send(op, CRI_IMAGES "RemoveImage", &request.base, &tutti__cri__empty__descriptor,
+                REMOVE_MS);
+}
+
+static void containers_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ListContainersResponse *reply = (const void *)op->cri.reply;
+    if (err != NULL) {
+        cri_op_end(op, err);
+        return;
+    }
+    op->driver->image_round++;
+    for (size_t i = 0; i < reply->n_containers; i++) {
+        struct image_use *use = use_of(op->driver, reply->containers[i]->image_ref);
+        if (use != NULL) {
+            use->used_ms = now_ms();
+            use->used_round = op->driver->image_round;
+        }
+    }
+    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+    op->next = images_listed;
+    cri_op_send(op, CRI_IMAGES "ListImages", &request.base,
+                &tutti__cri__list_images_response__descriptor, LIST_MS);
+}
+
+int cri_collect_image_start(struct cri_op *op, struct tt_err *err)
+{
+    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+    op->next = containers_listed;
+    return cri_op_first(op, CRI_RUNTIME "ListContainers", &request.base,
+                        &tutti__cri__list_containers_response__descriptor, LIST_MS, err);
+}

@@ -1,0 +1,20 @@
+/* Publishes container logs at the paths that log shippers read (ADR 0444):
+ *
+ *   DIR/pods                                        a bind mount of ROOT/logs
+ *   DIR/containers/POD_NAMESPACE_CONTAINER-ID.log   a symlink to an instance's log in DIR/pods
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the loop thread.
+ * Errors: the errno, reported with the path. */
+#ifndef AGENT_SERVER_LOG_LINKS_H
+#define AGENT_SERVER_LOG_LINKS_H
+
+#include "base/map.h"
+
+/* Creates both directories and the mount, if necessary. Fails if DIR/pods holds other files. */
+int log_links_open(const char *root, const char *dir, struct tt_err *err) TT_MUST_USE;
+/* Creates the symlinks in `links`, which maps a name to its target, and removes the other symlinks
+ * into DIR/pods. Returns false if it failed to create one. */
+bool log_links_update(const char *dir, const struct tt_map *links);
+
+#endif

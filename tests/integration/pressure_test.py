@@ -1,0 +1,224 @@
+"""Tests that a node protects itself: pressure conditions, eviction, storage limits and garbage
+collection. The node's disk is a small tmpfs, and its memory is small because most is reserved.
+"""
+import json
+import os
+import socketserver
+import sys
+import threading
+import unittest
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+
+import lan  # noqa: E402
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from network_test import pod  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
+from tenant_pods_test import LOGIN, PrivateRegistry, private_blobs  # noqa: E402
+
+PODS = "/api/v1/namespaces/default/pods"
+SLEEP = "exec sleep 1000"
+MIB = 1 << 20
+DISK_MIB = 128
+POD_MEMORY_MIB = 200
+MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-duration", "1s"]
+# Only some tests reserve memory, because files on the tmpfs count as memory too.
+RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
+
+
+def write(path, mib):
+    return f"dd if=/dev/zero of={path} bs=1M count={mib}"
+
+
+def with_volume(name, script, empty_dir=None, **more):
+    manifest = pod(name, "n1", script, volumeMounts=[{"name": "v", "mountPath": "/v"}], **more)
+    manifest["spec"]["volumes"] = [{"name": "v", "emptyDir": empty_dir or {}}]
+    return manifest
+
+
+def condition(found, kind):
+    return next((c for c in found["status"].get("conditions", []) if c["type"] == kind), {})
+
+
+class SmallNodes(Nodes):
+    def prepare(self, node):
+        lan.sh(f"mount -t tmpfs -o size={DISK_MIB}m,nr_inodes=20000 none {node.dir}")
+        node.log_path = f"{self.cluster.dir}/{node.name}.log"
+        node.agent.options = OPTIONS
+
+
+class PressureTest(unittest.TestCase):
+    """The pod `neighbor` uses some disk and memory, and must survive every test."""
+
+    @classmethod
+    def setUpClass(cls):
+        network = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
+        cls.node = cls.enterClassContext(SmallNodes(cls.cluster, 1, network))["n1"]
+        cls.create(with_volume("neighbor", f"{write('/v/f', 2)}; {SLEEP}", {"sizeLimit": "4Mi"}))
+        cls.wait_phase("neighbor", "Running")
+
+    def tearDown(self):
+        self.wait_taints([])
+        status = self.get("neighbor")["status"]
+        self.assertEqual(status["phase"], "Running", status)
+        self.assertEqual(status["containerStatuses"][0]["restartCount"], 0)
+
+    @classmethod
+    def create(cls, manifest):
+        cls.cluster.call("POST", PODS, manifest, codes=(201,))
+
+    @classmethod
+    def get(cls, name):
+        return cls.cluster.call("GET", f"{PODS}/{name}")
+
+    @classmethod
+    def wait_phase(cls, name, phase):
+        wait_for(f"{name} is {phase}", lambda: cls.get(name)["status"]["phase"] == phase)
+
+    def get_node(self):
+        return self.cluster.call("GET", "/api/v1/nodes/n1")
+
+    def wait_taints(self, names):
+        keys = [f"node.kubernetes.io/{name}-pressure" for name in names]
+        wait_for(f"the taints are {keys}",
+                 lambda: [t["key"] for t in self.get_node()["spec"].get("taints", [])] == keys,
+                 HANG_S, 0.2)  # fmt: skip
+
+    def wait_purged(self, name):
+        uid = self.get(name)["metadata"]["uid"]
+        path = f"{self.node.data_dir}/pods/{uid}"
+        wait_for(f"the files of {name} are removed", lambda: not os.path.exists(path), HANG_S, 0.2)
+
+    def wait_evicted(self, name, message, is_disruption):
+        self.wait_phase(name, "Failed")
+        self.wait_purged(name)
+        wait_for(f"{name} has terminated", lambda: "terminated" in self.get(name)["status"][
+            "containerStatuses"][0]["state"], HANG_S, 0.2)  # fmt: skip
+        found = self.get(name)
+        self.assertEqual(found["status"]["reason"], "Evicted")
+        self.assertIn(message, found["status"]["message"])
+        self.assertEqual(condition(found, "DisruptionTarget").get("reason"),
+                         "TerminationByKubelet" if is_disruption else None)  # fmt: skip
+
+    def fill_disk(self, free_mib):
+        disk = os.statvfs(self.node.dir)
+        lan.sh(write(f"{self.node.dir}/filler", disk.f_bavail * disk.f_frsize // MIB - free_mib))
+
+    def restart_agent(self, *options):
+        # An agent that has not installed its signal handlers yet would not stop gracefully.
+        wait_for("the agent has started", lambda: self.node.log().rfind('"agent started"')
+                 > self.node.log().rfind('"stopping"'))  # fmt: skip
+        self.assertEqual(self.node.agent.stop(), 0)
+        self.node.agent.options = [*OPTIONS, *options]
+        self.node.agent.start()
+
+    def test_allocatable_excludes_reservations_and_thresholds(self):
+        self.restart_agent(*RESERVED)
+        wait_for("the reservation is reported", lambda: self.get_node()["status"].get(
+            "allocatable", {}).get("memory") == f"{POD_MEMORY_MIB - 100}Mi")  # fmt: skip
+        status = self.get_node()["status"]
+        self.assertEqual(status["capacity"]["ephemeral-storage"], f"{DISK_MIB}Mi")
+        self.assertEqual(status["allocatable"]["cpu"], f"{os.cpu_count() * 1000 - 100}m")
+        manifest = pod("large", "", SLEEP, resources={"requests": {"ephemeral-storage": "120Mi"}})
+        self.create(manifest)
+        wait_for("the scheduler finds no room", lambda: "too little free ephemeral-storage" in
+                 condition(self.get("large"), "PodScheduled").get("message", ""))  # fmt: skip
+        self.cluster.ctl("delete", "pod", "large")
+        self.restart_agent()
+
+    def test_storage_limits_are_enforced(self):
+        limit = {"limits": {"ephemeral-storage": "2Mi"}}
+        self.create(with_volume("volume", f"{write('/v/f', 3)}; {SLEEP}", {"sizeLimit": "2Mi"}))
+        deep = "cd /v; mkdir -p $(yes d | head -n 300 | tr '\\n' /)"
+        self.create(with_volume("deep", f"{deep}; {SLEEP}", {"sizeLimit": "2Mi"}))
+        self.create(pod("layer", "n1", f"{write('/f', 3)}; {SLEEP}", resources=limit))
+        self.wait_evicted("volume", 'Usage of EmptyDir volume "v" exceeds the limit "2Mi"', False)
+        self.wait_evicted("deep", "exceeds the limit", False)
+        self.wait_evicted("layer", "exceeds the total limit of containers 2Mi", False)
+
+    def test_pod_that_fills_the_disk_is_evicted(self):
+        for name, path in (("fills-volume", "/v/f"), ("fills-layer", "/f")):
+            manifest = with_volume(name, f"trap '' TERM; {write(path, 1000)}; {SLEEP}")
+            manifest["spec"]["terminationGracePeriodSeconds"] = 100000
+            self.create(manifest)
+            self.wait_evicted(name, "The node was low on resource: ephemeral-storage", True)
+            self.wait_taints([])
+
+    def test_pod_that_fills_the_memory_is_evicted(self):
+        self.restart_agent(*RESERVED)
+        self.create(pod("fills-memory", "n1", "dd if=/dev/zero bs=120M count=1 | sleep 1000"))
+        self.wait_evicted("fills-memory", "The node was low on resource: memory", True)
+        self.restart_agent()
+
+    def test_finished_pods_are_purged_before_any_eviction(self):
+        manifest = with_volume("done", write("/v/f", 20))
+        manifest["spec"]["restartPolicy"] = "Never"
+        self.create(manifest)
+        self.wait_phase("done", "Succeeded")
+        self.fill_disk(10)
+        self.wait_purged("done")
+        self.wait_taints([])
+        os.remove(f"{self.node.dir}/filler")
+        status = self.get("done")["status"]
+        self.assertEqual(status["containerStatuses"][0]["state"]["terminated"]["exitCode"], 0)
+
+    def test_pressure_is_reported_and_keeps_new_pods_away(self):
+        self.restart_agent("--eviction-hard", "pid.available<1G")
+        self.wait_taints(["pid"])
+        self.assertIn("pid.available fell", condition(self.get_node(), "PIDPressure")["message"])
+        self.assertIn("node n1 reports PIDPressure", self.cluster.ctl("doctor", code=None))
+        self.assertIn("reports PIDPressure", self.cluster.ctl("why", "node/n1", code=None))
+        self.create(pod("waits", "", SLEEP))
+        self.create(pod("bound", "n1", SLEEP))
+        forks = pod("forks", "n1", f"for i in $(seq 20); do sleep 1000 & done; {SLEEP}")
+        forks["spec"]["tolerations"] = [{"operator": "Exists"}]
+        self.create(forks)
+        self.wait_phase("bound", "Failed")
+        self.assertIn("had condition: [PIDPressure]", self.get("bound")["status"]["message"])
+        self.wait_evicted("forks", "The node was low on resource: pids", True)
+        self.assertIn("low on resource: pids", self.cluster.ctl("why", "pod/forks", code=None))
+        with self.cluster.client() as client:
+            wait_for("the metrics show it", lambda: (
+                'tutti_nodes_under_pressure{condition="PIDPressure"} 1\n'
+                in (text := client.call("GET", "/metrics").text)
+                and "tutti_evicted_pods 0" not in text), HANG_S, 0.2)  # fmt: skip
+        self.assertFalse(self.get("waits")["spec"].get("nodeName"))
+        self.restart_agent()
+        self.wait_phase("waits", "Running")
+        self.assertIn("terminated", self.get("forks")["status"]["containerStatuses"][0]["state"])
+
+    def test_only_unused_pulled_images_are_removed(self):
+        with self.node.place.inside():  # containerd accepts plain HTTP on loopback
+            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
+        self.enterContext(registry)
+        registry.daemon_threads, registry.blobs = True, private_blobs()
+        threading.Thread(target=registry.serve_forever, daemon=True).start()
+        self.addCleanup(registry.shutdown)
+        host = f"127.0.0.1:{registry.server_address[1]}"
+        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
+        }, codes=(201,))  # fmt: skip
+        preloaded = self.node.ctr("images", "ls", "-q")
+        manifest = pod("pulls", "n1", SLEEP, image=f"{host}/app:own", imagePullPolicy="Always")
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.wait_phase("pulls", "Running")
+        self.cluster.ctl("delete", "pod", "pulls")
+        self.assertIn(host, self.node.ctr("images", "ls", "-q"))
+        self.fill_disk(DISK_MIB // 6)  # between the two default thresholds of the collection
+        self.restart_agent("--image-gc-high-threshold", "80", "--image-gc-low-threshold", "0")
+        wait_for("only the preloaded images remain",
+                 lambda: self.node.ctr("images", "ls", "-q") == preloaded, HANG_S, 0.5)  # fmt: skip
+        os.remove(f"{self.node.dir}/filler")
+
+
+if __name__ == "__main__":
+    reason = skip_reason() or lan.skip_reason()
+    if reason:
+        print(f"skipped: {reason}")
+        sys.exit(SKIP)
+    lan.enter()
+    run_tests(__doc__)

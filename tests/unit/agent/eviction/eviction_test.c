@@ -1,0 +1,104 @@
+/* Tests thresholds, storage limits and the order of eviction. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/eviction/eviction.h"
+#include "agent/eviction/usage.h"
+
+#define MI (INT64_C(1) << 20)
+#define GI (INT64_C(1) << 30)
+
+static void defaults_tolerate_a_large_disk_that_is_nearly_full(void **state)
+{
+    struct threshold hard[EVICTION_SIGNALS];
+    (void)state;
+    assert_int_equal(thresholds_parse(THRESHOLDS_DEFAULT, hard, NULL), TT_OK);
+    const struct threshold *node = &hard[EVICTION_NODEFS], *images = &hard[EVICTION_IMAGEFS];
+    assert_false(thresholds_is_met(node, (struct observation){GI, 20 * GI}));
+    assert_false(thresholds_is_met(images, (struct observation){GI, 20 * GI}));
+    assert_true(thresholds_is_met(node, (struct observation){GI - 1, 20 * GI}));
+    assert_false(thresholds_is_met(node, (struct observation){10 * MI, 100 * MI}));
+    assert_true(thresholds_is_met(node, (struct observation){9 * MI, 100 * MI}));
+    assert_false(thresholds_is_met(&hard[EVICTION_MEMORY], (struct observation){100 * MI, 8 * GI}));
+    assert_false(thresholds_is_met(&hard[EVICTION_MEMORY], (struct observation){0, 0}));
+}
+
+static void options_are_validated(void **state)
+{
+    static const char *const invalid[] = {
+        "memory.available", "memory<1Gi", "pid.available<",      "nodefs.available<101%",
+        "pid.available<-1", ",",          "memory.available>1Gi"};
+    struct eviction_options options;
+    (void)state;
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        assert_int_equal(thresholds_parse(invalid[i], options.hard, NULL), TT_EBADREQUEST);
+    }
+    assert_int_equal(thresholds_parse_reserved("gpu=1", &options.reserved, NULL), TT_EBADREQUEST);
+    assert_int_equal(thresholds_parse_reserved("cpu", &options.reserved, NULL), TT_EBADREQUEST);
+    assert_int_equal(thresholds_parse_reserved("cpu=9,memory=1Gi", &options.reserved, NULL), TT_OK);
+    assert_int_equal(thresholds_parse("nodefs.available<12.5%", options.hard, NULL), TT_OK);
+    const struct sync_limits left = eviction_allocatable(
+        &options, (struct sync_limits){.cpu_milli = 2000, .memory = 4 * GI, .storage = 80 * GI});
+    assert_int_equal(left.cpu_milli, 0);
+    assert_int_equal(left.memory, 3 * GI);
+    assert_int_equal(left.storage, 70 * GI);
+}
+
+static struct pod_usage usage_new(int priority, const char *resources, int64_t memory)
+{
+    struct pod_usage usage = {.memory = memory};
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"n\",\"name\":\"p\"},\"spec\":{\"priority\":%"
+        "d,"
+        "\"containers\":[{\"name\":\"a\",\"resources\":%s},{\"name\":\"b\",\"resources\":%s}]}}",
+        priority, resources, resources);
+    assert_int_equal(pod_new(tt_str_c(json), &usage.pod, NULL), TT_OK);
+    return usage;
+}
+
+static void pods_are_ranked_by_excess_then_priority(void **state)
+{
+    const char *requests = "{\"requests\":{\"memory\":\"50Mi\"}}";
+    const struct usage_query query = {EVICTION_MEMORY, false};
+    /* From last to first. The first two are never chosen. */
+    struct pod_usage usages[] = {usage_new(2000000000, "{}", GI),  usage_new(-9, "{}", MI - 1),
+                                 usage_new(-5, requests, 90 * MI), usage_new(7, "{}", GI),
+                                 usage_new(0, requests, 110 * MI), usage_new(0, "{}", 20 * MI)};
+    (void)state;
+    for (size_t count = sizeof usages / sizeof usages[0]; count > 0; count--) {
+        assert_ptr_equal(usage_choose(usages, count, query), count > 2 ? &usages[count - 1] : NULL);
+        usage_fini(&usages[count - 1]);
+    }
+}
+
+static void limits_apply_to_each_container_and_to_their_sum(void **state)
+{
+    struct pod_usage usage = usage_new(0, "{\"limits\":{\"ephemeral-storage\":\"5Mi\"}}", 0);
+    char message[USAGE_MESSAGE_SIZE];
+    (void)state;
+    usage.container_bytes[1] = usage.layers.bytes = usage.files.bytes = 5 * MI;
+    assert_false(usage_exceeds_limits(&usage, message));
+    usage.container_bytes[1]++;
+    assert_true(usage_exceeds_limits(&usage, message));
+    assert_string_equal(message,
+                        "Container b exceeded its local ephemeral storage limit \"5Mi\". ");
+    usage.files.bytes++;
+    assert_true(usage_exceeds_limits(&usage, message));
+    assert_non_null(strstr(message, "total limit of containers 10Mi"));
+    usage_fini(&usage);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(defaults_tolerate_a_large_disk_that_is_nearly_full),
+        cmocka_unit_test(options_are_validated),
+        cmocka_unit_test(pods_are_ranked_by_excess_then_priority),
+        cmocka_unit_test(limits_apply_to_each_container_and_to_their_sum),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
