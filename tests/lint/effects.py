@@ -19,7 +19,7 @@ import sys
 READERS = {
     "PodSpec": ["agent/pod", "agent/probes", "agent/runtime", "agent/server", "agent/volumes",
                 "reconciler/containers", "api/admission", "model/kinds/core/pod_account",
-                "model/kinds/autoscaling/pod_size"],
+                "model/kinds/autoscaling/pod_size", "model/kinds/storage/claim_name"],
     "": ["agent", "reconciler/containers", "reconciler/core",
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
          "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
@@ -118,6 +118,7 @@ SATISFIED = {
     "StorageClass.volumeBindingMode": "only Immediate needs an action",
     "PersistentVolume.spec.claimRef.fieldPath": "always refers to the whole claim",
     "PersistentVolume.spec.claimRef.resourceVersion": "the uid identifies the claim",
+    "PodSpec.volumes.ephemeral.volumeClaimTemplate.spec": "becomes that of a claim",
     "CronJob.spec.jobTemplate.spec": "becomes that of a Job",
     "RuntimeClass.scheduling.tolerations": "they become those of the pod",
     "Node.spec.taints.value": "compared as part of the taint",
