@@ -88,6 +88,7 @@ install_peer() {
     redis) need_idle database redis-server redis-server.service ;;
     postgres) need_idle postgres pg_ctlcluster postgresql.service ;;
     example) need example ;;
+    ansible) need ansible ;;
     etcd) need_idle etcd etcd etcd.service ;;
     libvirt) (source tools/guest.sh && guest_install) || log "tests of libvirt will be skipped" ;;
     moto) (source tools/moto.sh && moto_install) || log "tests of AWS will be skipped" ;;
