@@ -46,17 +46,20 @@ struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *va
 
 /* Builds the state machine that wraps a state. Returns NULL if the state is invalid or memory runs
  * out. */
-static struct tt_asl_machine *machine_of(const struct states_call *call, struct tt_str name,
+static struct tt_asl_machine *machine_of(const struct test_state *test, struct tt_str name,
                                          yyjson_mut_val *state,
                                          struct tt_asl_diagnostics *diagnostics)
 {
+    const struct states_call *call = test->call;
     yyjson_mut_doc *doc = call->doc;
     struct tt_asl_machine *machine = NULL;
     yyjson_mut_val *states = yyjson_mut_obj(doc);
     yyjson_mut_val *root = NULL;
     if (tt_json_put(doc, states, name, tt_json_copy(doc, state)) &&
         add_targets(doc, states, state)) {
-        root = TT_JSON_BUILD(doc, "{StartAt: %, States: %}", TT_IN(name), TT_IN(states));
+        root = TT_JSON_BUILD(doc, "{QueryLanguage: %?, StartAt: %, States: %}",
+                             TT_IN(test->inherits_jsonata ? "JSONata" : ""), TT_IN(name),
+                             TT_IN(states));
     }
     *diagnostics = (struct tt_asl_diagnostics){.arena = call->arena};
     int r = root != NULL
@@ -73,7 +76,7 @@ static struct tt_asl_run run_with(const struct states_call *call,
         .machine = machine,
         .info = {.id = tt_execution_arn(call->arena, title, title),
                  .name = title,
-                 .role = states_text(call, "roleArn"),
+                 .role = tt_json_get_str(call->in, "roleArn"),
                  .machine_id = tt_workflow_arn(call->arena, "stateMachine", title),
                  .machine_name = title,
                  .input = input},
@@ -162,7 +165,7 @@ static yyjson_mut_val *run_pass(const struct test_state *test, yyjson_mut_val *f
     bool ok = tt_json_put_str(call->doc, fields, TT_STR("Type"), TT_STR("Pass")) &&
               tt_json_put(call->doc, fields, TT_STR("End"), yyjson_mut_true(call->doc));
     TT_AUTO(tt_asl_machine)
-    machine = ok ? machine_of(call, TT_STR("P"), fields, &diagnostics) : NULL;
+    machine = ok ? machine_of(test, TT_STR("P"), fields, &diagnostics) : NULL;
     if (machine == NULL) {
         return NULL;
     }
@@ -186,6 +189,15 @@ static yyjson_mut_val *pass_fields(const struct test_state *test, const char *fi
     return ok ? fields : NULL;
 }
 
+/* Returns the value of a JSONata state's field, `input` if the state has no such field, or NULL if
+ * the evaluation fails. */
+static yyjson_mut_val *jsonata_value(const struct test_state *test, const char *field,
+                                     struct tt_str input)
+{
+    yyjson_mut_val *fields = pass_fields(test, field, "Output", "QueryLanguage");
+    return run_pass(test, fields, input);
+}
+
 static bool add_stage(const struct test_state *test, yyjson_mut_val *data, const char *name,
                       yyjson_mut_val *value)
 {
@@ -201,10 +213,25 @@ static bool add_result_stages(const struct test_state *test, yyjson_mut_val *dat
     yyjson_mut_val *selected = run_pass(test, pass_fields(test, "ResultSelector", "Parameters", ""),
                                         test_state_json(test->call, result));
     yyjson_mut_val *placed = pass_fields(test, "ResultPath", "ResultPath", "");
-    return selected == NULL ||
+    return selected == NULL || test->is_jsonata ||
            (add_stage(test, data, "afterResultSelector", selected) &&
             tt_json_put(doc, placed, TT_STR("Result"), tt_json_copy(doc, selected)) &&
             add_stage(test, data, "afterResultPath", run_pass(test, placed, input)));
+}
+
+static bool find_jsonata_items(struct test_state *test, struct tt_str input)
+{
+    test->map_input = input;
+    test->items = jsonata_value(test, "Items", input);
+    /* If the evaluation failed, the Task that stands in for the Map reports the error. */
+    if (test->items == NULL || yyjson_mut_is_arr(test->items)) {
+        return true;
+    }
+    test->items = NULL;
+    test->outcome.status = TT_ASL_FAILED;
+    test->outcome.error = TT_STR("States.QueryEvaluationError");
+    test->outcome.cause = TT_STR("The items of the Map state must be an array.");
+    return false;
 }
 
 /* Computes the items of a Map. Returns false and fails the state if ItemsPath does not select an
@@ -214,6 +241,9 @@ static bool find_items(struct test_state *test, struct tt_str input)
     struct tt_str path = tt_json_mut_get_str(test->defined, "ItemsPath");
     if (!test_state_is_map(test)) {
         return true;
+    }
+    if (test->is_jsonata) {
+        return find_jsonata_items(test, input);
     }
     yyjson_mut_val *selected =
         run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input);
@@ -238,6 +268,9 @@ static yyjson_mut_val *map_limit(const struct test_state *test, const char *name
     char path[40];
     yyjson_mut_val *limit = tt_json_member(test->defined, tt_str_c(name));
     (void)snprintf(path, sizeof path, "%sPath", name); /* all names fit */
+    if (test->is_jsonata && limit != NULL) {
+        return jsonata_value(test, name, test->map_input);
+    }
     return limit != NULL || tt_json_member(test->defined, tt_str_c(path)) == NULL
                ? limit
                : run_pass(test, pass_fields(test, path, "InputPath", ""), test->map_input);
@@ -274,9 +307,10 @@ static bool add_map_stages(const struct test_state *test, yyjson_mut_val *data, 
         {"ToleratedFailureCount", "toleratedFailureCount"},
         {"ToleratedFailurePercentage", "toleratedFailurePercentage"}};
     yyjson_mut_doc *doc = test->call->doc;
-    bool ok = add_stage(test, data, "afterInputPath",
-                        run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input)) &&
-              add_stage(test, data, "afterItemsPath", test->items);
+    bool ok = test->is_jsonata ||
+              (add_stage(test, data, "afterInputPath",
+                         run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input)) &&
+               add_stage(test, data, "afterItemsPath", test->items));
     for (size_t i = 0; test->items != NULL && i < sizeof limits / sizeof limits[0]; i++) {
         yyjson_mut_val *limit = map_limit(test, limits[i][0]);
         limit = limit != NULL ? tt_json_copy(doc, limit) : i == 0 ? yyjson_mut_int(doc, 0) : NULL;
@@ -290,8 +324,15 @@ static bool add_map_stages(const struct test_state *test, yyjson_mut_val *data, 
 static bool add_input_stages(const struct test_state *test, yyjson_mut_val *data,
                              struct tt_str input, yyjson_mut_val *parameters)
 {
+    if (!add_stage(test, data, "variables", test_state_object_arg(test->call, "variables"))) {
+        return false;
+    }
     if (test_state_is_map(test)) {
         return add_map_stages(test, data, input);
+    }
+    if (test->is_jsonata) {
+        return !tt_str_eq_c(test->type, "Task") ||
+               add_stage(test, data, "afterArguments", parameters);
     }
     bool has_parameters = tt_str_eq_c(test->type, "Pass") || tt_str_eq_c(test->type, "Task");
     yyjson_mut_val *selected =
@@ -338,11 +379,22 @@ static bool add_error_details(const struct test_state *test, yyjson_mut_val *dat
                   tt_json_put(doc, data, TT_STR("errorDetails"), details));
 }
 
+/* Returns the evaluated Parameters, or the Arguments that the task received. */
+static yyjson_mut_val *parameters_of(const struct test_state *test, struct tt_str input)
+{
+    yyjson_mut_doc *doc = NULL;
+    if (!test->is_jsonata) {
+        return run_pass(test, pass_fields(test, "InputPath", "InputPath", "Parameters"), input);
+    }
+    int r = tt_json_parse(test->call->arena, test->arguments, TT_JSON_DUPLICATES_REJECT, NULL, &doc,
+                          NULL);
+    return r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
+}
+
 static yyjson_mut_val *inspect(const struct test_state *test, struct tt_str input)
 {
     yyjson_mut_val *data = TT_JSON_BUILD(test->call->doc, "{input: %}", TT_IN(input));
-    yyjson_mut_val *parameters =
-        run_pass(test, pass_fields(test, "InputPath", "InputPath", "Parameters"), input);
+    yyjson_mut_val *parameters = parameters_of(test, input);
     bool is_stopped = test_state_is_map(test) && (test->items == NULL || test->error.ptr != NULL);
     yyjson_mut_val *result = is_stopped ? NULL : raw_result(test);
     bool ok = data != NULL && add_input_stages(test, data, input, parameters) &&
@@ -389,8 +441,9 @@ static void respond(struct test_state *test)
 static bool convert_to_task(struct test_state *test)
 {
     static const char *const kept[] = {
-        "InputPath", "ResultSelector", "ResultPath", "OutputPath", "Next",
-        "End",       "Retry",          "Catch",      "Comment",    "Assign"};
+        "InputPath", "ResultSelector", "ResultPath",   "OutputPath", "Next",
+        "End",       "Retry",          "Catch",        "Comment",    "Assign",
+        "Output",    "Arguments",      "QueryLanguage"};
     yyjson_mut_doc *doc = test->call->doc;
     yyjson_mut_val *task =
         TT_JSON_BUILD(doc, "{Type: %, Resource: %}", TT_IN("Task"), TT_IN("mock"));
@@ -400,6 +453,9 @@ static bool convert_to_task(struct test_state *test)
         ok = ok &&
              (value == NULL || tt_json_put(doc, task, tt_str_c(kept[i]), tt_json_copy(doc, value)));
     }
+    yyjson_mut_val *items = tt_json_member(test->state, TT_STR("Items"));
+    ok = ok &&
+         (items == NULL || tt_json_put(doc, task, TT_STR("Arguments"), tt_json_copy(doc, items)));
     test->state = task;
     return ok;
 }
@@ -422,7 +478,7 @@ static void task_done(struct test_state *test)
     struct tt_err err;
     tt_err_init(&err);
     TT_AUTO(tt_asl_machine)
-    machine = machine_of(test->call, test->name, test->state, &diagnostics);
+    machine = machine_of(test, test->name, test->state, &diagnostics);
     struct tt_asl_run run = run_with(test->call, machine, test->input);
     finish(test, &run,
            machine != NULL ? TT_OK : TT_FAIL(&err, TT_ETOOLARGE, "the state is too large"), &err);
@@ -436,6 +492,9 @@ static void run_state(struct test_state *test, const struct tt_asl_machine *mach
     int r = tt_asl_start(&run, &test->outcome, &err);
     if (r == TT_OK) {
         record_events(test);
+    }
+    if (r == TT_OK && test->is_jsonata && test->outcome.task_count > 0) {
+        test->arguments = test_state_json(test->call, test->outcome.tasks[0].input);
     }
     if (r == TT_OK && test->mock == NULL && test->outcome.task_count > 0) {
         test_state_run_task(test, task_done);
@@ -462,11 +521,11 @@ static void run_test(struct states_call *call)
     if (!test_state_validate(test)) {
         return;
     }
-    TT_AUTO(tt_asl_machine) machine = machine_of(call, test->name, test->state, &diagnostics);
+    TT_AUTO(tt_asl_machine) machine = machine_of(test, test->name, test->state, &diagnostics);
     if (machine != NULL && mock != NULL && !tt_str_eq_c(test->type, "Task")) {
         tt_asl_machine_free(machine);
         machine =
-            convert_to_task(test) ? machine_of(call, test->name, test->state, &diagnostics) : NULL;
+            convert_to_task(test) ? machine_of(test, test->name, test->state, &diagnostics) : NULL;
     }
     if (machine == NULL) {
         struct tt_str why =

@@ -16,6 +16,8 @@ struct test_state {
     yyjson_mut_val *state;                       /* as run; a Map or Parallel becomes a Task */
     yyjson_mut_val *defined;                     /* the state as defined */
     struct tt_str type;                          /* the state's Type */
+    bool is_jsonata;                             /* the state's query language */
+    bool inherits_jsonata;                       /* the whole definition uses JSONata */
     struct tt_str input;                         /* the state's input, as JSON */
     yyjson_val *mock;                            /* NULL: none */
     yyjson_val *configuration;                   /* NULL: none */
@@ -24,6 +26,7 @@ struct test_state {
     struct tt_str map_input;                     /* a Map's input after InputPath */
     yyjson_mut_val *items;                       /* a Map's items; NULL: none or unknown */
     const struct tt_asl_event *exit, *next;      /* exit and next entry events; NULL: none yet */
+    struct tt_str arguments;                     /* a JSONata task's input as JSON; "": none */
     struct tt_str result;                        /* the task's result as JSON; "": none */
     struct tt_str error, cause;                  /* the task's failure; ptr NULL: none */
     void (*done)(struct test_state *test_state); /* called when the task completes */

@@ -226,9 +226,13 @@ static bool find_state(struct test_state *test)
     int r = tt_json_parse(call->arena, states_text(call, "definition"), TT_JSON_DUPLICATES_REJECT,
                           NULL, &doc, NULL);
     yyjson_mut_val *root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
-    test->name = name.len > 0 ? name : TT_STR("StateName");
+    test->name = TT_STR("StateName"); /* as in Step Functions, even for a named state */
     test->state = test->defined = name.len > 0 ? find_in(root, name) : root;
     test->type = tt_json_mut_get_str(test->state, "Type");
+    test->inherits_jsonata =
+        name.len > 0 && tt_str_eq_c(tt_json_mut_get_str(root, "QueryLanguage"), "JSONata");
+    test->is_jsonata = test->inherits_jsonata ||
+                       tt_str_eq_c(tt_json_mut_get_str(test->state, "QueryLanguage"), "JSONata");
     if (r != TT_OK || test->state == NULL) {
         states_fail(call, r != TT_OK ? "InvalidDefinition" : "ValidationException",
                     r != TT_OK ? "Invalid State Machine Definition: 'INVALID_JSON_DESCRIPTION'"

@@ -24,7 +24,7 @@ static struct tt_str definition_of(const struct test_state *test)
     static const char *const kept[] = {
         "Type",           "Resource",           "InputPath",        "Parameters",
         "TimeoutSeconds", "TimeoutSecondsPath", "HeartbeatSeconds", "HeartbeatSecondsPath",
-        "Credentials"};
+        "Credentials",    "Arguments"};
     yyjson_mut_doc *doc = test->call->doc;
     yyjson_mut_val *state = yyjson_mut_obj(doc);
     yyjson_mut_val *states = yyjson_mut_obj(doc);
@@ -38,7 +38,8 @@ static struct tt_str definition_of(const struct test_state *test)
         return TT_STR("");
     }
     yyjson_mut_val *machine =
-        TT_JSON_BUILD(doc, "{StartAt: %, TimeoutSeconds: %, States: %}", TT_IN(test->name),
+        TT_JSON_BUILD(doc, "{QueryLanguage: %?, StartAt: %, TimeoutSeconds: %, States: %}",
+                      TT_IN(test->is_jsonata ? "JSONata" : ""), TT_IN(test->name),
                       TT_IN((int)TIMEOUT_S), TT_IN(states));
     return machine != NULL ? test_state_json(test->call, machine) : TT_STR("");
 }

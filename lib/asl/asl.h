@@ -1,5 +1,5 @@
-/* The Amazon States Language (states-language.net, with JSONPath): validates definitions and
- * advances executions one step at a time.
+/* The Amazon States Language (states-language.net), with JSONPath and JSONata: validates
+ * definitions and advances executions one step at a time.
  *
  * A step is a pure function from (definition, execution state, signal) to (new state, history
  * events, tasks to start and cancel, next wakeup time). It reads no clock and generates no

@@ -192,6 +192,9 @@ static void check_field(struct asl_check *c, const struct asl_location *loc, yyj
         }
     } else if (tt_str_eq_c(name, "QueryLanguage")) {
         asl_check_language(c, loc, val);
+        if (!is_root && asl_uses_jsonata(c->root, NULL) != yyjson_mut_equals_str(val, "JSONata")) {
+            asl_report(c, loc, "set QueryLanguage on each state or on the whole state machine");
+        }
     } else if (is_root && tt_str_eq_c(name, "TimeoutSeconds")) {
         (void)asl_check_integer(c, loc, val, 1, 99999999);
     } else if (is_processor && tt_str_eq_c(name, "ProcessorConfig")) {
@@ -265,8 +268,10 @@ static int check_all(struct tt_asl_machine *machine, struct tt_str text, bool is
             diagnostics->items[0].line = asl_syntax_error_line(text);
         }
     } else if (r == TT_OK) {
-        machine->root = yyjson_mut_doc_get_root(doc);
+        machine->root = c.root = yyjson_mut_doc_get_root(doc);
         asl_check_machine(&c, NULL, machine->root, false);
+        machine->has_jsonata = c.has_jsonata;
+        machine->uses_context |= c.uses_context;
     }
     tt_arena_free(arena);
     if (diagnostics->count + diagnostics->dropped == 0) {

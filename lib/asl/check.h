@@ -31,6 +31,10 @@ struct asl_check {
     struct tt_asl_diagnostics *diagnostics;
     const struct asl_states *states; /* states of the state machine being checked */
     bool is_stored;                  /* previously accepted; see asl_report_strict */
+    yyjson_mut_val *root;            /* the whole definition */
+    bool is_jsonata;                 /* the language of the state being checked */
+    const char *outcome; /* "result" or "errorOutput" if $states has that member in this field */
+    bool has_jsonata, uses_context; /* findings for struct tt_asl_machine */
 };
 
 void asl_report(struct asl_check *c, const struct asl_location *loc, const char *fmt, ...)
@@ -80,5 +84,18 @@ void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjso
 void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
 void asl_check_retry(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
 void asl_check_catch(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
+
+/* ---- check_jsonata.c ---- */
+
+/* Validates the expressions in a JSONata template. */
+void asl_check_jsonata(struct asl_check *c, const struct asl_location *loc,
+                       yyjson_mut_val *template);
+/* Validates a field that belongs to the other query language, or whose value is an expression in
+ * place of a literal. Returns false for any other field, which the caller must validate. */
+bool asl_check_language_field(struct asl_check *c, const struct asl_location *loc,
+                              yyjson_mut_val *val);
+void asl_check_items(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *items);
+void asl_check_jsonata_rule(struct asl_check *c, const struct asl_location *loc,
+                            yyjson_mut_val *rule);
 
 #endif

@@ -105,6 +105,10 @@ void asl_check_template(struct asl_check *c, const struct asl_location *loc,
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
+    if (c->is_jsonata) {
+        asl_check_jsonata(c, loc, template);
+        return;
+    }
     yyjson_mut_arr_foreach(template, i, count, item)
     {
         struct asl_location here = {.parent = loc, .index = i};
@@ -132,7 +136,8 @@ void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjso
         struct tt_str name;
         struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         (void)asl_is_dynamic(here.name, &name);
-        if (!asl_is_variable_name(name) || tt_str_eq_c(name, "states")) {
+        if (!asl_is_variable_name(c->is_jsonata ? here.name : name) ||
+            tt_str_eq_c(name, "states")) {
             asl_report(c, &here,
                        "variable name must have at most 80 letters, digits and _, and not start "
                        "with a digit");
@@ -252,7 +257,11 @@ void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjs
     yyjson_mut_arr_foreach(list, i, count, rule)
     {
         struct asl_location here = {.parent = loc, .index = i};
-        check_rule(c, &here, rule, true);
+        if (c->is_jsonata) {
+            asl_check_jsonata_rule(c, &here, rule);
+        } else {
+            check_rule(c, &here, rule, true);
+        }
     }
 }
 
@@ -312,8 +321,12 @@ static void check_catcher_field(struct asl_check *c, const struct asl_location *
         check_errors(c, loc, val, is_last);
     } else if (tt_str_eq_c(name, "Next")) {
         (void)asl_check_target(c, loc, val);
+    } else if (tt_str_eq_c(name, "Output")) {
+        if (!asl_check_language_field(c, loc, val)) {
+            asl_check_jsonata(c, loc, val);
+        }
     } else if (tt_str_eq_c(name, "ResultPath")) {
-        if (!yyjson_mut_is_null(val)) {
+        if (!asl_check_language_field(c, loc, val) && !yyjson_mut_is_null(val)) {
             (void)asl_check_result_path(c, loc, val);
         }
     } else if (tt_str_eq_c(name, "Assign")) {

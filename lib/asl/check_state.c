@@ -90,10 +90,8 @@ static void check_percent(struct asl_check *c, const struct asl_location *loc, y
 
 void asl_check_language(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    if (tt_str_eq_c(tt_json_mut_str_of(val), "JSONata")) {
-        asl_report_unsupported(c, loc, "JSONata is not supported: write paths in JSONPath");
-    } else if (!tt_str_eq_c(tt_json_mut_str_of(val), "JSONPath")) {
-        asl_report(c, loc, "must be \"JSONPath\"");
+    if (!yyjson_mut_equals_str(val, "JSONata") && !yyjson_mut_equals_str(val, "JSONPath")) {
+        asl_report(c, loc, "must be \"JSONPath\" or \"JSONata\"");
     }
 }
 
@@ -169,6 +167,16 @@ static void check_object(struct asl_check *c, const struct asl_location *loc, yy
     asl_check_template(c, loc, val);
 }
 
+static void check_credentials(struct asl_check *c, const struct asl_location *loc,
+                              yyjson_mut_val *val)
+{
+    check_object(c, loc, val);
+    if (yyjson_mut_is_obj(val) && tt_json_member(val, TT_STR("RoleArn")) == NULL &&
+        tt_json_member(val, TT_STR("RoleArn.$")) == NULL) {
+        asl_report_strict(c, loc, "The field 'RoleArn' is required but was missing");
+    }
+}
+
 static void check_processor(struct asl_check *c, const struct asl_location *loc,
                             yyjson_mut_val *val)
 {
@@ -203,12 +211,14 @@ static const struct field {
     {"ResultPath", PASS | WORK, check_result_path_or_null, NULL},
     {"Parameters", PASS | WORK, asl_check_template, "ItemSelector"},
     {"ResultSelector", WORK, check_object, NULL},
+    {"Arguments", TASK | PARALLEL, asl_check_jsonata, NULL},
+    {"Output", HAS_PATHS, asl_check_jsonata, NULL},
     {"Assign", HAS_PATHS & ~(unsigned)SUCCEED, asl_check_assign, NULL},
     {"Retry", WORK, asl_check_retry, NULL},
     {"Catch", WORK, asl_check_catch, NULL},
     {"Result", PASS, NULL, NULL},
     {"Resource", TASK, check_resource, NULL},
-    {"Credentials", TASK, check_object, NULL},
+    {"Credentials", TASK, check_credentials, NULL},
     {"TimeoutSeconds", TASK, check_seconds, "TimeoutSecondsPath"},
     {"TimeoutSecondsPath", TASK, check_path, NULL},
     {"HeartbeatSeconds", TASK, check_seconds, "HeartbeatSecondsPath"},
@@ -226,6 +236,7 @@ static const struct field {
     {"Branches", PARALLEL, check_branches, NULL},
     {"ItemProcessor", MAP, check_processor, "Iterator"},
     {"Iterator", MAP, check_processor, NULL},
+    {"Items", MAP, asl_check_items, NULL},
     {"ItemsPath", MAP, check_path, NULL},
     {"ItemSelector", MAP, asl_check_template, NULL},
     {"MaxConcurrency", MAP, check_count, "MaxConcurrencyPath"},
@@ -254,6 +265,15 @@ static unsigned type_of(struct tt_str name)
     return 0;
 }
 
+/* Returns the member of $states that exists only in the field `name`, or NULL. */
+static const char *outcome_in(struct tt_str name, unsigned type)
+{
+    if ((type & WORK) != 0 && (tt_str_eq_c(name, "Output") || tt_str_eq_c(name, "Assign"))) {
+        return "result";
+    }
+    return tt_str_eq_c(name, "Catch") ? "errorOutput" : NULL;
+}
+
 static void check_fields(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state,
                          unsigned type)
 {
@@ -275,7 +295,9 @@ static void check_fields(struct asl_check *c, const struct asl_location *loc, yy
             tt_json_member(state, tt_str_c(field->conflicts_with)) != NULL) {
             asl_report(c, &here, "cannot be combined with %s", field->conflicts_with);
         }
-        if (field->check != NULL) {
+        c->is_jsonata = asl_uses_jsonata(c->root, state); /* nested states change it */
+        c->outcome = outcome_in(here.name, type);
+        if (!asl_check_language_field(c, &here, val) && field->check != NULL) {
             field->check(c, &here, val);
         }
     }
@@ -345,6 +367,13 @@ void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson
         asl_report(c, name != NULL ? &here : loc,
                    "Type must be Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
         return;
+    }
+    c->has_jsonata |= asl_uses_jsonata(c->root, state);
+    if (c->states->outer == NULL && asl_uses_jsonata(c->root, NULL) &&
+        tt_str_eq_c(tt_json_mut_get_str(state, "QueryLanguage"), "JSONPath")) {
+        asl_report(c, loc,
+                   "'QueryLanguage' can not be 'JSONPath' if set to 'JSONata' for whole state "
+                   "machine");
     }
     check_fields(c, loc, state, type);
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));

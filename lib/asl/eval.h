@@ -40,6 +40,13 @@ struct asl_eval {
     struct tt_str field;           /* field being evaluated, for messages */
     struct tt_str error;           /* ptr NULL: no error */
     struct tt_str cause;           /* human-readable */
+    bool is_jsonata;               /* the state's language; only then is the rest used */
+    /* The members of $states besides the context. NULL: not available. */
+    yyjson_mut_val *state_input, *result, *error_output;
+    uint64_t now_ms;        /* Unix time */
+    const char *rule_list;  /* "Choices" or "Catch" while a rule is evaluated; otherwise NULL */
+    size_t rule_index;      /* in that list */
+    struct tt_str location; /* the field with the error, such as "Output/id"; ptr NULL: none */
 };
 
 /* Fails the evaluation with the error name `error` and a formatted cause, unless it has already

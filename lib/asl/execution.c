@@ -218,7 +218,9 @@ static yyjson_mut_val *build_context(struct asl_execution *x, const struct asl_t
     asl_put_str(x, execution, "Id", x->info.id);
     asl_put(x, execution, "Input", x->input);
     asl_put_str(x, execution, "Name", x->info.name);
-    asl_put_str(x, execution, "RoleArn", x->info.role);
+    asl_put(x, execution, "RoleArn",
+            x->info.role.ptr != NULL ? yyjson_mut_strn(x->doc, x->info.role.ptr, x->info.role.len)
+                                     : yyjson_mut_null(x->doc));
     put_time(x, execution, "StartTime", x->start_ms);
     asl_put_u64(x, execution, "RedriveCount", x->info.redrive_count);
     asl_put_str(x, machine, "Id", x->info.machine_id);
@@ -258,6 +260,10 @@ void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eva
         .rng = &x->rng,
         .budget = asl_budget(x),
         .spent = &x->spent,
+        .is_jsonata =
+            x->run->machine->has_jsonata && asl_uses_jsonata(x->run->machine->root, t->state),
+        .state_input = t->input,
+        .now_ms = x->run->env.now_ms,
     };
 }
 

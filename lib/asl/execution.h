@@ -79,6 +79,7 @@ struct asl_thread {
     uint64_t entered_event;      /* ID of the state's Entered event */
     uint64_t entered_ms;         /* when the state was entered */
     uint64_t due_ms;             /* when the next timer fires; 0: never */
+    uint64_t items_seed;         /* randomness for computing a Map's Items; 0: none */
     uint64_t retry_count;        /* retries of the current state */
     uint64_t *attempts;          /* attempts per retrier; NULL: none yet */
     struct asl_job job;          /* valid in ASL_TASK */

@@ -4,6 +4,7 @@
 
 #include "base/elided.h"
 #include "lib/asl/intrinsics.h"
+#include "lib/asl/jsonata.h"
 
 enum { CALL_DEPTH_MAX = 10, VARIABLE_LENGTH_MAX = 80, SHOWN_MAX = 1024 };
 
@@ -272,7 +273,7 @@ const struct tt_json_path *asl_expression_path(const struct asl_expression *expr
 
 /* ---- evaluation ---- */
 
-static yyjson_mut_val *variable(struct asl_eval *e, struct tt_str name)
+yyjson_mut_val *asl_variable(struct asl_eval *e, struct tt_str name)
 {
     yyjson_mut_val *val = NULL;
     for (const struct asl_scope *scope = e->scope; scope != NULL && val == NULL;
@@ -293,7 +294,7 @@ static yyjson_mut_val *root_of(struct asl_eval *e, const struct asl_expression *
     case ASL_FROM_CONTEXT:
         return e->context;
     case ASL_FROM_VARIABLE:
-        return variable(e, x->name);
+        return asl_variable(e, x->name);
     case ASL_FROM_FUNCTION:
         break;
     }
@@ -421,6 +422,9 @@ yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template)
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
+    if (e->is_jsonata) {
+        return asl_jsonata_interpolate(e, template);
+    }
     if (!unsafe_yyjson_is_ctn(template)) {
         return asl_checked(e, tt_json_share(e->doc, template));
     }

@@ -29,8 +29,11 @@ yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
  * as a function argument, is still an error. */
 yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text);
 /* Returns a payload template with its expressions replaced by their values and the ".$" suffix
- * removed from member names, or NULL with the error in `e`. */
+ * removed from member names, or NULL with the error in `e`. If the state uses JSONata, calls
+ * asl_jsonata_interpolate instead. */
 yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template);
+/* Returns the variable `name`, or NULL if it is undefined or the budget is exceeded. */
+yyjson_mut_val *asl_variable(struct asl_eval *e, struct tt_str name);
 
 /* Reports whether a template member's name ends in ".$", and sets *ret_name to the name without
  * that suffix. */

@@ -3,9 +3,11 @@
 #include <math.h>
 
 #include "lib/asl/expression.h"
+#include "lib/asl/jsonata.h"
 #include "lib/json/members.h"
 
 enum { RETRIERS_MAX = 4096, MEASURED_PER_UNIT = 64 /* bytes per unit of the step's budget */ };
+enum { COMPUTED_MAX = 99999999 }; /* the same as for a literal number of seconds or items */
 
 #define DATA_LIMIT "States.DataLimitExceeded"
 
@@ -30,12 +32,19 @@ yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread 
     return apply_path(e, t, "InputPath");
 }
 
+yyjson_mut_val *asl_arguments(struct asl_eval *e, const struct asl_thread *t)
+{
+    e->field = e->is_jsonata ? TT_STR("Arguments") : TT_STR("Parameters");
+    yyjson_mut_val *template = tt_json_member(t->state, e->field);
+    return asl_has_failed(e) ? NULL : template != NULL ? asl_interpolate(e, template) : e->input;
+}
+
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
                 bool *ret_is_present)
 {
     char path_field[64];
     (void)snprintf(path_field, sizeof path_field, "%sPath", field);
-    yyjson_mut_val *val = tt_json_member(t->state, tt_str_c(field));
+    yyjson_mut_val *val = asl_field(e, t->state, field, ASL_EXPECT_INTEGER);
     struct tt_str path = tt_json_mut_get_str(t->state, path_field);
     *ret_is_present = val != NULL || path.ptr != NULL;
     if (val == NULL && path.ptr != NULL) {
@@ -50,7 +59,9 @@ bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *fiel
                        "The %s field refers to value %.*s which is not a valid integer: %.*s",
                        path_field, TT_STR_ARG(shown), TT_STR_ARG(path));
     } else if (*ret_is_present && *ret < 0) {
-        (void)asl_fail(e, ASL_RUNTIME, "%s cannot be negative.", field);
+        (void)asl_fail(e, asl_value_error(e, field), "%s cannot be negative.", field);
+    } else if (*ret_is_present && e->is_jsonata && *ret > COMPUTED_MAX) {
+        (void)asl_fail(e, asl_value_error(e, field), "%s cannot exceed %d.", field, COMPUTED_MAX);
     }
     return *ret_is_present && !asl_has_failed(e);
 }
@@ -81,6 +92,7 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
     if (assign == NULL) {
         return !asl_has_failed(e);
     }
+    e->field = TT_STR("Assign");
     yyjson_mut_val *fresh = asl_interpolate(e, assign);
     yyjson_mut_val *all = fresh != NULL ? asl_details(x) : NULL;
     if (all == NULL) {
@@ -138,12 +150,18 @@ static yyjson_mut_val *apply_result_path(struct asl_eval *e, const struct asl_th
     return out;
 }
 
+static bool has_result(const struct asl_thread *t)
+{
+    return asl_is(t, "Task") || asl_is(t, "Parallel") || asl_is(t, "Map");
+}
+
 void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                yyjson_mut_val *result)
 {
     yyjson_mut_val *selector = tt_json_member(t->state, TT_STR("ResultSelector"));
     yyjson_mut_val *output = NULL, *variables;
     e->input = result;
+    e->result = e->is_jsonata && has_result(t) ? result : NULL;
     if (selector != NULL && result != NULL) {
         e->input = asl_interpolate(e, selector);
     }
@@ -151,7 +169,7 @@ void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e
     if (e->input != NULL && asl_assign(x, t, e, assign, &variables)) {
         yyjson_mut_val *path = tt_json_member(t->state, TT_STR("ResultPath"));
         e->input = apply_result_path(e, t, path, e->input);
-        output = e->input != NULL ? apply_path(e, t, "OutputPath") : NULL;
+        output = e->input != NULL ? asl_output(e, t->state, apply_path(e, t, "OutputPath")) : NULL;
     }
     e->field = t->at;
     if (output == NULL || !asl_fits(x, e, output)) {
@@ -321,6 +339,34 @@ static void fail_thread(struct asl_execution *x, struct asl_thread *t, struct tt
     end_thread(x, t);
 }
 
+/* Returns the cause of the error in `e`, and emits EvaluationFailed for a JSONata error. */
+static struct tt_str report_eval(struct asl_execution *x, struct asl_thread *t,
+                                 const struct asl_eval *e)
+{
+    struct tt_str cause = tt_str_c(tt_arena_printf(
+        x->arena,
+        "An error occurred while executing the state '%.*s' (entered at the event id #%llu). %.*s",
+        TT_STR_ARG(t->at), (unsigned long long)t->entered_event, TT_STR_ARG(e->cause)));
+    x->is_full = x->is_full || cause.ptr == NULL;
+    if (!tt_str_eq_c(e->error, ASL_QUERY_ERROR)) {
+        return cause;
+    }
+    /* In Step Functions, this event has the same predecessor as a StateEntered event before it. */
+    uint64_t age = x->event_count - t->entered_event;
+    if (t->last_event == t->entered_event && age < x->events.count && !t->is_quiet &&
+        !tt_str_eq_c(e->location, "Timestamp")) {
+        t->last_event =
+            ((struct tt_asl_event *)x->events.items)[x->events.count - 1 - age].previous;
+    }
+    yyjson_mut_val *details = asl_details(x);
+    asl_put_str(x, details, "error", e->error);
+    asl_put_str(x, details, "cause", cause);
+    asl_put_str(x, details, "location", e->location);
+    asl_put_str(x, details, "state", t->at);
+    asl_event(x, t, "EvaluationFailed", "evaluationFailedEventDetails", details);
+    return cause;
+}
+
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause)
 {
@@ -334,13 +380,16 @@ void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
         return;
     }
     asl_eval_init(x, t, &e);
-    e.input = error_value(x, error, cause);
+    e.input = e.error_output = error_value(x, error, cause);
+    e.rule_list = "Catch";
+    e.rule_index = index;
     yyjson_mut_val *output =
         asl_assign(x, t, &e, tt_json_member(catcher, TT_STR("Assign")), &variables)
             ? apply_result_path(&e, t, tt_json_member(catcher, TT_STR("ResultPath")), e.input)
             : NULL;
+    output = asl_output(&e, catcher, output);
     if (output == NULL || !asl_fits(x, &e, output)) {
-        fail_thread(x, t, e.error, e.cause);
+        fail_thread(x, t, e.error, e.is_jsonata ? report_eval(x, t, &e) : e.cause);
         return;
     }
     t->scope.variables = variables;
@@ -357,11 +406,13 @@ void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
 
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e)
 {
-    const char *cause = tt_arena_printf(
-        x->arena,
-        "An error occurred while executing the state '%.*s' (entered at the event id #%llu). %.*s",
-        TT_STR_ARG(t->at), (unsigned long long)t->entered_event, TT_STR_ARG(e->cause));
-    x->is_full = x->is_full || cause == NULL;
+    struct tt_str cause = report_eval(x, t, e);
     TT_ASSERT(asl_has_failed(e) || x->is_full);
-    asl_raise(x, t, e->error, tt_str_c(cause));
+    if (asl_retry(x, t, e->error)) {
+        return;
+    }
+    if (tt_str_eq_c(e->error, ASL_QUERY_ERROR) && (asl_is(t, "Map") || asl_is(t, "Parallel"))) {
+        asl_state_event(x, t, "StateFailed", NULL, NULL);
+    }
+    asl_catch(x, t, e->error, cause);
 }

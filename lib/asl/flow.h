@@ -11,6 +11,9 @@
 /* Returns the part of the current state's input that its InputPath selects: all of it if InputPath
  * is absent, and {} if it is null. Resets e->input to the raw input. Returns NULL on error. */
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t);
+/* Returns the state's evaluated Arguments or Parameters, or e->input if it has none. Returns NULL
+ * if `e` holds an error. */
+yyjson_mut_val *asl_arguments(struct asl_eval *e, const struct asl_thread *t);
 /* Reads a non-negative integer into *ret from the current state's `field` or through "<field>Path";
  * a numeric string is accepted. The path is resolved against e->input. Returns false if `e` holds
  * an error or neither field is present. *ret_is_present tells whether either is. */
@@ -26,9 +29,9 @@ bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
 bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables);
 
-/* Applies ResultSelector, Assign, ResultPath and OutputPath to `result`, then moves to the next
- * state, or ends the thread if there is none. If a step fails, the output is too large or `result`
- * is NULL, fails the state with the error in `e` instead. */
+/* Applies ResultSelector, Assign, ResultPath, OutputPath and Output to `result`, then moves to the
+ * next state, or ends the thread if there is none. If a step fails, the output is too large or
+ * `result` is NULL, fails the state with the error in `e` instead. */
 void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                yyjson_mut_val *result);
 /* Emits the StateExited event and queues the thread to enter the state `next` with `output` as its

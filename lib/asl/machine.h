@@ -11,7 +11,8 @@
 struct tt_asl_machine {
     struct tt_arena *arena; /* owned; holds root */
     yyjson_mut_val *root;   /* {"StartAt", "States", ...} */
-    bool uses_context;      /* the definition contains "$$" */
+    bool uses_context;      /* the definition reads "$$" or $states.context */
+    bool has_jsonata;       /* some state uses JSONata */
 };
 
 /* Returns the {"StartAt", "States"} object that a Map state runs for each item. */
@@ -19,6 +20,15 @@ static inline yyjson_mut_val *asl_item_processor(yyjson_mut_val *map)
 {
     yyjson_mut_val *processor = tt_json_member(map, TT_STR("ItemProcessor"));
     return processor != NULL ? processor : tt_json_member(map, TT_STR("Iterator"));
+}
+
+/* Reports whether `state` uses JSONata. The default is the language of the whole definition, not
+ * that of an enclosing state. */
+static inline bool asl_uses_jsonata(yyjson_mut_val *root, yyjson_mut_val *state)
+{
+    yyjson_mut_val *own = tt_json_member(state, TT_STR("QueryLanguage"));
+    return yyjson_mut_equals_str(own != NULL ? own : tt_json_member(root, TT_STR("QueryLanguage")),
+                                 "JSONata");
 }
 
 #endif

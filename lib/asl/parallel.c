@@ -4,6 +4,7 @@
  * fail. The items are recomputed from the state's input in each step that starts any of them. */
 #include "lib/asl/expression.h"
 #include "lib/asl/flow.h"
+#include "lib/asl/jsonata.h"
 #include "lib/asl/states.h"
 
 enum { THREAD_SIZE = 320 }; /* bytes of saved state per thread, excluding its values */
@@ -42,11 +43,8 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
     asl_eval_init(x, t, &e);
-    yyjson_mut_val *parameters = tt_json_member(t->state, TT_STR("Parameters"));
     e.input = asl_effective_input(&e, t);
-    if (parameters != NULL && e.input != NULL) {
-        e.input = asl_interpolate(&e, parameters);
-    }
+    e.input = asl_arguments(&e, t);
     e.field = t->at;
     if (e.input == NULL || !asl_fits(x, &e, e.input)) {
         asl_raise_eval(x, t, &e);
@@ -66,14 +64,14 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
 static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *ret)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ToleratedFailurePercentagePath");
-    yyjson_mut_val *val = tt_json_member(t->state, TT_STR("ToleratedFailurePercentage"));
+    yyjson_mut_val *val = asl_field(e, t->state, "ToleratedFailurePercentage", ASL_EXPECT_NUMBER);
     yyjson_mut_doc *doc = NULL;
     *ret = 0;
     if (path.ptr != NULL) {
         val = asl_lookup(e, path);
     }
     if (val == NULL && path.ptr == NULL) {
-        return true;
+        return !asl_has_failed(e);
     }
     struct tt_str shown = asl_text_of(e->arena, val, 256);
     if (yyjson_mut_is_str(val) &&
@@ -87,7 +85,8 @@ static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *r
                        "a valid float: %.*s",
                        TT_STR_ARG(shown), TT_STR_ARG(path));
     } else if (!(*ret >= 0 && *ret <= 100)) {
-        (void)asl_fail(e, ASL_RUNTIME, "ToleratedFailurePercentage must be between 0 and 100.");
+        (void)asl_fail(e, asl_value_error(e, "ToleratedFailurePercentage"),
+                       "ToleratedFailurePercentage must be between 0 and 100.");
     }
     return !asl_has_failed(e);
 }
@@ -107,14 +106,36 @@ static bool tolerates(struct asl_eval *e, const struct asl_thread *t, size_t fai
            (double)failed * 100 <= percent * (double)t->fanout.count;
 }
 
+/* Returns the items of a JSONata state. Every step computes the same ones, because it uses the
+ * state's own time and randomness. */
+static yyjson_mut_val *jsonata_items(struct asl_execution *x, struct asl_eval *e,
+                                     const struct asl_thread *t)
+{
+    struct tt_rng rng;
+    tt_rng_seed(&rng, t->items_seed);
+    e->rng = &rng;
+    e->now_ms = t->entered_ms;
+    yyjson_mut_val *items = asl_field(e, t->state, "Items", ASL_EXPECT_ARRAY);
+    e->rng = &x->rng;
+    e->now_ms = x->run->env.now_ms;
+    if (items == NULL && !yyjson_mut_is_arr(t->input)) {
+        (void)asl_fail(e, ASL_QUERY_ERROR, "Map state input must be an array but was: %.*s",
+                       TT_STR_ARG(asl_text_of(e->arena, t->input, 1024)));
+    }
+    e->field = t->at;
+    return !asl_fits(x, e, items) ? NULL : items != NULL ? items : t->input;
+}
+
 /* Computes the Map's items and finds the next one to start. */
-static bool find_items(struct asl_eval *e, struct asl_thread *t)
+static bool find_items(struct asl_execution *x, struct asl_eval *e, struct asl_thread *t)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ItemsPath");
     e->input = asl_effective_input(e, t);
     t->fanout.input = e->input;
     e->field = TT_STR("ItemsPath");
-    t->fanout.items = e->input != NULL && path.ptr != NULL ? asl_evaluate(e, path) : e->input;
+    t->fanout.items = e->is_jsonata                          ? jsonata_items(x, e, t)
+                      : e->input != NULL && path.ptr != NULL ? asl_evaluate(e, path)
+                                                             : e->input;
     if (t->fanout.items != NULL && !yyjson_mut_is_arr(t->fanout.items)) {
         struct tt_str shown = asl_text_of(e->arena, t->fanout.items, 1024);
         (void)asl_fail(e, ASL_RUNTIME,
@@ -174,6 +195,7 @@ static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl
     if (selector != NULL) {
         e->input = t->fanout.input;
         asl_eval_item(x, e, t->fanout.started, item);
+        e->field = TT_STR("ItemSelector");
         input = asl_interpolate(e, selector);
         e->field = t->at;
         input = asl_fits(x, e, input) ? input : NULL;
@@ -265,7 +287,7 @@ static bool start_items(struct asl_execution *x, struct asl_thread *t)
         return true;
     }
     asl_eval_init(x, t, &e);
-    bool ok = fanout->input != NULL || find_items(&e, t);
+    bool ok = fanout->input != NULL || find_items(x, &e, t);
     while (ok && may_start(x, fanout)) {
         e.budget = asl_budget(x);
         ok = start_item(x, t, &e);
@@ -284,7 +306,8 @@ void asl_run_map(struct asl_execution *x, struct asl_thread *t)
     bool is_present;
     asl_eval_init(x, t, &e);
     t->fanout = (struct asl_fanout){.count = 0};
-    if (find_items(&e, t)) {
+    t->items_seed = e.is_jsonata ? tt_rng_u64(&x->rng) >> 11 : 0;
+    if (find_items(x, &e, t)) {
         e.input = t->fanout.input;
         (void)asl_number(&e, t, "MaxConcurrency", &concurrency, &is_present);
     }
@@ -331,16 +354,18 @@ static void fail_fanout(struct asl_execution *x, struct asl_thread *t, struct as
         t->redrive->fanout.done--;
         t->redrive->fanout.failed--;
     }
-    if (asl_is(t, "Map")) {
-        emit_aborted(x, child);
-    }
+    emit_aborted(x, child);
     if (asl_retry(x, t, error)) {
         return;
     }
     if (asl_is(t, "Map") && is_distributed(t)) {
         asl_event(x, t, "MapRunFailed", NULL, NULL);
     }
-    asl_state_event(x, t, "StateFailed", NULL, NULL);
+    size_t index;
+    if (asl_is(t, "Map") ||
+        tt_asl_handler(tt_json_member(t->state, TT_STR("Catch")), error, &index) == NULL) {
+        asl_state_event(x, t, "StateFailed", NULL, NULL); /* as recorded from Step Functions */
+    }
     asl_catch(x, t, error, cause);
 }
 

@@ -85,6 +85,7 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_number(w, "enteredEvent", t->entered_event);
     put_number(w, "entered", t->entered_ms);
     put_number(w, "due", t->due_ms);
+    put_number(w, "seed", t->items_seed);
     put_number(w, "retries", t->retry_count);
     put_number(w, "quiet", t->is_quiet);
     write_attempts(w, t);
@@ -219,6 +220,7 @@ static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct a
     t->last_event = number(saved, "lastEvent");
     t->entered_event = number(saved, "enteredEvent");
     t->entered_ms = number(saved, "entered");
+    t->items_seed = number(saved, "seed");
     t->retry_count = number(saved, "retries");
     t->is_quiet = number(saved, "quiet") > 0;
     t->phase = (enum asl_phase)number(saved, "phase");

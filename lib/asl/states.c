@@ -3,6 +3,7 @@
 #include "lib/asl/choice.h"
 #include "lib/asl/expression.h"
 #include "lib/asl/flow.h"
+#include "lib/asl/jsonata.h"
 
 void asl_enter(struct asl_execution *x, struct asl_thread *t)
 {
@@ -44,7 +45,7 @@ static struct tt_str text_of(struct asl_eval *e, const struct asl_thread *t, con
 {
     struct tt_str path = tt_json_mut_get_str(t->state, path_field);
     if (path.ptr == NULL) {
-        return tt_json_mut_get_str(t->state, field);
+        return tt_json_mut_str_of(asl_field(e, t->state, field, ASL_EXPECT_STRING));
     }
     e->field = tt_str_c(path_field);
     yyjson_mut_val *val = asl_evaluate(e, path);
@@ -61,6 +62,9 @@ void asl_run_fail(struct asl_execution *x, struct asl_thread *t)
     asl_eval_init(x, t, &e);
     struct tt_str error = text_of(&e, t, "Error", "ErrorPath");
     struct tt_str cause = text_of(&e, t, "Cause", "CausePath");
+    if (e.is_jsonata && error.len + cause.len > x->run->limits->payload_size_max) {
+        (void)asl_fail(&e, "States.DataLimitExceeded", "The error and its cause are too large.");
+    }
     if (asl_has_failed(&e)) {
         asl_raise_eval(x, t, &e);
     } else {
@@ -77,11 +81,16 @@ static yyjson_mut_val *choose(struct asl_eval *e, yyjson_mut_val *rules)
     yyjson_mut_val *rule;
     yyjson_mut_arr_foreach(rules, i, count, rule)
     {
-        bool holds = asl_rule_holds(e, rule);
+        e->rule_list = "Choices";
+        e->rule_index = i;
+        bool holds = e->is_jsonata
+                         ? yyjson_mut_is_true(asl_field(e, rule, "Condition", ASL_EXPECT_BOOLEAN))
+                         : asl_rule_holds(e, rule);
         if (holds || asl_has_failed(e)) {
             return holds ? rule : NULL;
         }
     }
+    e->rule_list = NULL;
     return NULL;
 }
 
@@ -99,12 +108,13 @@ void asl_run_choice(struct asl_execution *x, struct asl_thread *t)
                        "Failed to transition out of the state. The state's choices do not match "
                        "the input and there is no Default.");
     }
-    yyjson_mut_val *assign = tt_json_member(rule != NULL ? rule : t->state, TT_STR("Assign"));
+    yyjson_mut_val *holder = rule != NULL ? rule : t->state;
+    yyjson_mut_val *assign = tt_json_member(holder, TT_STR("Assign"));
     yyjson_mut_val *output = NULL, *variables;
     if (!asl_has_failed(&e) && asl_assign(x, t, &e, assign, &variables)) {
         yyjson_mut_val *path = tt_json_member(t->state, TT_STR("OutputPath"));
         e.field = TT_STR("OutputPath");
-        output = path == NULL               ? e.input
+        output = path == NULL               ? asl_output(&e, holder, e.input)
                  : yyjson_mut_is_null(path) ? asl_details(x)
                                             : asl_evaluate(&e, tt_json_mut_str_of(path));
     }
@@ -160,12 +170,31 @@ static uint64_t wait_until(struct asl_execution *x, struct asl_eval *e, const st
     return seconds != NULL ? x->run->env.now_ms + (uint64_t)count * 1000 : until;
 }
 
+/* Returns the time at which the wait of a JSONata state ends, like wait_until. */
+static uint64_t jsonata_wait_until(struct asl_eval *e, const struct asl_thread *t)
+{
+    int64_t seconds = 0;
+    uint64_t until = 0;
+    bool is_present;
+    yyjson_mut_val *time = asl_field(e, t->state, "Timestamp", ASL_EXPECT_STRING);
+    if (time != NULL && !asl_timestamp(time, &until)) {
+        (void)asl_fail(e, asl_value_error(e, "Timestamp"),
+                       "The Timestamp field cannot be parsed as an ISO-8601 extended offset "
+                       "date-time format string: %.*s",
+                       TT_STR_ARG(tt_json_mut_str_of(time)));
+    }
+    return asl_number(e, t, "Seconds", &seconds, &is_present) ? e->now_ms + (uint64_t)seconds * 1000
+                                                              : until;
+}
+
 void asl_run_wait(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
     asl_eval_init(x, t, &e);
     e.input = asl_effective_input(&e, t);
-    uint64_t until = e.input != NULL ? wait_until(x, &e, t) : 0;
+    uint64_t until = e.is_jsonata      ? jsonata_wait_until(&e, t)
+                     : e.input != NULL ? wait_until(x, &e, t)
+                                       : 0;
     if (asl_has_failed(&e)) {
         asl_raise_eval(x, t, &e);
         return;

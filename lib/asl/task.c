@@ -165,10 +165,7 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
         t->job.deadline_ms = timeout_ms > 0 ? now_ms + timeout_ms : 0;
         t->job.heartbeat_due_ms = t->job.heartbeat_ms > 0 ? now_ms + t->job.heartbeat_ms : 0;
     }
-    yyjson_mut_val *parameters = tt_json_member(t->state, TT_STR("Parameters"));
-    if (parameters != NULL && !asl_has_failed(&e)) {
-        e.input = asl_interpolate(&e, parameters);
-    }
+    e.input = asl_arguments(&e, t);
     e.field = t->at;
     if (!asl_has_failed(&e) && x->run->has_resource != NULL &&
         !x->run->has_resource(x->run->resources, resource_of(t))) {

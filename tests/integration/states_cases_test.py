@@ -104,7 +104,7 @@ NAMES = {
 
 # Skipped recordings, by keyword, with the reason.
 SKIPPED = {
-    "JSONata": "another language",
+    "mapItemReaderData": "ItemReader is not supported",
     "test_deleted_log_group": "there are no log groups",
     "test_update_logging_configuration": "what was sent was changed before it was recorded",
 }

@@ -341,6 +341,29 @@ class StatesTasksTest(StatesCase):
             error = self.states.error("CreateStateMachine", **made)
             self.assertIn(error, ("AccessDeniedException", "InvalidDefinition"), bad)
 
+    def test_jsonata_tasks(self):
+        made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "computed"},
+                "data": {"sum": "{% $string($sum($states.input)) %}"}}  # fmt: skip
+        state = {"Type": "Task", "Resource": "object:apply", "QueryLanguage": "JSONata",
+                 "Arguments": made, "Output": "{% $states.result.data %}", "End": True}  # fmt: skip
+        arn = self.machine("jsonata", json.dumps({"StartAt": "A", "States": {"A": state}}))
+        started = self.states.good("StartExecution", stateMachineArn=arn, input="[1, 2]")
+        self.assertEqual(json.loads(self.end(started["executionArn"])["output"]), {"sum": "3"})
+        tested = self.states.good("TestState", definition=json.dumps(state), input="[4, 5]",
+                                  roleArn=ROLE)  # fmt: skip
+        self.assertEqual(json.loads(tested["output"]), {"sum": "9"})
+        started = self.states.good("StartExecution", stateMachineArn=arn, input='["x"]')
+        self.assertEqual(self.end(started["executionArn"])["error"], "States.QueryEvaluationError")
+        events = self.states.good("GetExecutionHistory", executionArn=started["executionArn"])
+        details = events["events"][2]["evaluationFailedEventDetails"]
+        self.assertEqual(details["location"], "Arguments/data/sum")
+        role = {**made, "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role"}
+        for bad in (role, {**made, "kind": "{% 'Secret' %}"}, "{% $states.input %}"):
+            definition = json.dumps({"StartAt": "A", "States": {"A": {**state, "Arguments": bad}}})
+            error = self.states.error("CreateStateMachine", name="bad", definition=definition,
+                                      roleArn=ROLE)  # fmt: skip
+            self.assertEqual(error, "AccessDeniedException", bad)
+
     def test_bounded_successors_and_ca_bundle(self):
         rules = [{"Variable": "$", "IsNull": True, "Next": f"n{i}"} for i in range(1100)]
         choice = json.dumps({"Type": "Choice", "Choices": rules})

@@ -115,6 +115,15 @@ class WorkflowViews(unittest.TestCase):
             (0, "Recover", "Succeeded")])  # fmt: skip
         self.assertEqual(run["spans"][0]["error"], "Broken")
 
+    def test_a_failed_expression_belongs_to_its_state(self):
+        bad = {"Type": "Pass", "QueryLanguage": "JSONata", "Output": "{% $none %}", "End": True}
+        both = {"Type": "Parallel", "Branches": [machine(Pay=task(Next="Bad"), Bad=bad)],
+                "End": True, "Catch": CATCH}  # fmt: skip
+        run = self.mocked(machine(Both=both, Recover=RECOVER), ("Pay", "1"))
+        self.assertEqual(rows(run), [(0, "Both", "Caught"), (1, "Pay", "Succeeded"),
+                                     (1, "Bad", "Failed"), (0, "Recover", "Succeeded")])
+        self.assertEqual(run["spans"][0]["error"], "States.QueryEvaluationError")
+
     def test_a_retried_parallel_state(self):
         branches = [machine(A=task()), machine(B={"Type": "Wait", "Seconds": 5, "End": True})]
         both = {"Type": "Parallel", "Branches": branches, "End": True,

@@ -83,7 +83,9 @@ int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
 static int authorize_task(const struct machine_checker *checker, yyjson_val *task,
                           struct tt_str resource)
 {
-    yyjson_val *params = yyjson_obj_get(task, "Parameters");
+    /* Validation allows only one of the two. A JSONata expression is not the name of a kind. */
+    yyjson_val *arguments = yyjson_obj_get(task, "Arguments");
+    yyjson_val *params = arguments != NULL ? arguments : yyjson_obj_get(task, "Parameters");
     struct tt_str version = tt_json_get_str(params, "apiVersion"),
                   name = tt_json_get_str(params, "kind"), action = tt_object_task_action(resource);
     const struct tt_kind *kind = tt_kinds_kind(checker->admission->kinds, version, name);
@@ -94,8 +96,9 @@ static int authorize_task(const struct machine_checker *checker, yyjson_val *tas
     }
     if (kind == NULL || !kind->namespaced || yyjson_obj_get(params, "kind.$") != NULL ||
         yyjson_obj_get(params, "apiVersion.$") != NULL) {
-        return forbid(checker, name,
-                      "must specify a namespaced kind in its Parameters, as a literal");
+        return forbid(
+            checker, name,
+            "must specify a namespaced kind in its Parameters or Arguments, as a literal");
     }
     return tt_authorize_object_task(checker->admission, checker->ns, kind,
                                     tt_str_eq_c(action, "delete"), checker->err);

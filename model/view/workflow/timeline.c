@@ -242,6 +242,10 @@ static struct span *on_exited(struct tt_timeline *t, const struct event *event)
     if (span == NULL) {
         return NULL;
     }
+    if (tt_str_eq_c(node->type, "Parallel") && event->previous != NULL && event->previous != span &&
+        event->previous->exit_id == 0) {
+        fail_up_to(t, event->previous, span->parent); /* a caught failure has no event of its own */
+    }
     bool has_failed = span->status == STATE_FAILED ||
                       (span->last_attempt != NULL && span->last_attempt->status == STATE_FAILED);
     bool never_ran = span->last_attempt == NULL && tt_str_eq_c(node->type, "Task");
@@ -356,6 +360,19 @@ static struct span *on_task_event(struct tt_timeline *t, const struct event *eve
     return span;
 }
 
+/* The predecessor of this event may belong to the state before the one that failed. */
+static struct span *on_evaluation_failed(struct tt_timeline *t, const struct event *event)
+{
+    struct state_node *node = state_graph_find(&t->graph, tt_json_get_str(event->details, "state"));
+    struct span *span = node != NULL ? enclosing(event->previous, node, false) : NULL;
+    span = span != NULL && span->exit_id > 0 ? node->last_span : span;
+    if (span != NULL) {
+        record_error(t, span, event);
+        end_attempt(t, span, STATE_FAILED);
+    }
+    return span;
+}
+
 void tt_timeline_end(struct tt_timeline *t, int64_t time_ms)
 {
     t->now_ms = time_ms > t->now_ms ? time_ms : t->now_ms;
@@ -398,6 +415,7 @@ static struct span *dispatch(struct tt_timeline *t, const struct event *event)
         {"", "StateEntered", on_entered},
         {"", "StateExited", on_exited},
         {"Execution", "", on_execution_event},
+        {"EvaluationFailed", "", on_evaluation_failed},
         {"", "Aborted", on_other_event},
         {"", "StateStarted", on_fanout_started},
         {"", "StateFailed", on_fanout_failed},

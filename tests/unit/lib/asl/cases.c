@@ -113,7 +113,8 @@ static yyjson_mut_val *result_for(struct runner *runner, struct tt_str state)
     yyjson_mut_val *recorded, *last = NULL;
     yyjson_mut_arr_foreach(tt_json_member(runner->the_case, TT_STR("tasks")), i, count, recorded)
     {
-        if (!tt_str_eq(tt_json_mut_get_str(recorded, "state"), state)) {
+        struct tt_str name = tt_json_mut_get_str(recorded, "state"); /* null: not recorded */
+        if (name.ptr != NULL && !tt_str_eq(name, state)) {
             continue;
         }
         last = recorded;

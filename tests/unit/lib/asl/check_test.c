@@ -13,7 +13,7 @@
 static void diagnostics_have_line_and_path(void **state)
 {
     static const char *const names[] = {"pass",    "task",     "choice", "wait", "fan",
-                                        "machine", "repeated", "syntax", "good"};
+                                        "machine", "repeated", "syntax", "good", "jsonata"};
     (void)state;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);

@@ -26,6 +26,8 @@ static const struct {
     {"invalid-cfn-definition-substitutions", "CloudFormation applies substitutions first"},
     {"test_illegal_activity_task", "the rule applies only to Express state machines"},
     {"test_invalid_integration", "the executor decides which services exist"},
+    {"surround-syntax-extra-spaces", "Step Functions allows line breaks in an expression"},
+    {"aslv:valid-task-credentials", "Step Functions requires RoleArn"},
     {"should validate ARNs by default", "other suites require non-ARN names to be accepted"},
 };
 
@@ -71,13 +73,11 @@ static bool is_exception(yyjson_mut_val *the_case)
     return false;
 }
 
-/* Reports whether a case is disputed or needs an unsupported feature: JSONata, or items in S3
- * files. */
+/* Reports whether a case is disputed or needs an unsupported feature: items in S3 files. */
 static bool is_unsupported_case(yyjson_mut_val *the_case)
 {
     yyjson_mut_val *needs = tt_json_member(the_case, TT_STR("needs"));
-    return case_has(needs, "jsonata") || case_has(needs, "item-reader") ||
-           case_has(needs, "result-writer") ||
+    return case_has(needs, "item-reader") || case_has(needs, "result-writer") ||
            yyjson_mut_is_true(tt_json_member(the_case, TT_STR("disputed")));
 }
 
@@ -164,7 +164,7 @@ static void check_all(const char *file, bool is_valid)
         TT_AUTO(tt_asl_machine) machine = NULL;
         struct tt_str text = tt_json_mut_get_str(one, "definition_text");
         size_t unsupported = 0;
-        if (is_exception(one) || tt_str_find_str(text, TT_STR("JSONata")) >= 0) {
+        if (is_exception(one)) {
             continue;
         }
         int r = tt_asl_machine_new(text, &diagnostics, &machine, NULL);

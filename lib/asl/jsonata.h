@@ -1,0 +1,38 @@
+/* JSONata as the query language of a state. A string of the form "{% ... %}" is an expression, and
+ * may appear at any depth of a template such as Arguments, Output or Assign.
+ *
+ * Ownership: as in eval.h.
+ * Thread: one.
+ * Errors: States.QueryEvaluationError, recorded as described in eval.h. */
+#ifndef LIB_ASL_JSONATA_H
+#define LIB_ASL_JSONATA_H
+
+#include "lib/asl/eval.h"
+
+#define ASL_QUERY_ERROR "States.QueryEvaluationError"
+
+/* Returns the text between "{%" and "%}", or TT_STR_NONE if `val` is not an expression. */
+struct tt_str asl_jsonata_text(yyjson_mut_val *val);
+/* Returns `template`, the value of the field e->field, with its expressions evaluated. */
+yyjson_mut_val *asl_jsonata_interpolate(struct asl_eval *e, yyjson_mut_val *template);
+
+/* The type that the value of a field must have. */
+enum asl_expected {
+    ASL_EXPECT_ANY,
+    ASL_EXPECT_BOOLEAN,
+    ASL_EXPECT_INTEGER,
+    ASL_EXPECT_NUMBER,
+    ASL_EXPECT_STRING,
+    ASL_EXPECT_ARRAY,
+};
+/* Returns the member `field` of `holder`, evaluated if the state uses JSONata. Returns NULL if the
+ * member is absent or `e` holds an error. */
+yyjson_mut_val *asl_field(struct asl_eval *e, yyjson_mut_val *holder, const char *field,
+                          enum asl_expected expected);
+/* Returns the evaluated Output of `holder` (a state, a rule or a catcher), or `fallback` if it has
+ * none. Returns NULL if `fallback` is NULL. */
+yyjson_mut_val *asl_output(struct asl_eval *e, yyjson_mut_val *holder, yyjson_mut_val *fallback);
+/* Returns the name of the error for a field whose value is unusable, and locates it at `field`. */
+const char *asl_value_error(struct asl_eval *e, const char *field);
+
+#endif
