@@ -40,6 +40,7 @@ struct table {
     X(NULL, ctl_history_commands)                                                                  \
     X(NULL, ctl_flow_commands)                                                                     \
     X(NULL, ctl_workflow_commands)                                                                 \
+    X("Events", ctl_publish_commands)                                                              \
     X("Cost", ctl_cost_import_commands)                                                            \
     X(NULL, ctl_waste_commands)                                                                    \
     X(NULL, ctl_cost_commands)                                                                     \
@@ -93,19 +94,20 @@ static int match(const char *name, int argc, char **argv)
 
 const struct ctl_command *ctl_commands_find(int argc, char **argv, int *ret_used)
 {
+    const struct ctl_command *found = NULL; /* "events publish" takes precedence over "events" */
     for (size_t t = 0; t < TABLE_COUNT; t++) {
         for (const struct ctl_command *c = tables[t].commands; c->name != NULL; c++) {
             int used = match(c->name, argc, argv);
             if (used == 0) {
                 used = match(c->alias, argc, argv);
             }
-            if (used > 0) {
+            if (used > (found != NULL ? *ret_used : 0)) {
                 *ret_used = used;
-                return c;
+                found = c;
             }
         }
     }
-    return NULL;
+    return found;
 }
 
 const struct ctl_command *ctl_commands_at(size_t index)

@@ -6,6 +6,7 @@
 #include "reconciler/core/core.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/engine/metrics.h"
+#include "reconciler/events/events.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/secrets/secrets.h"
@@ -16,7 +17,7 @@
 static const struct tt_domain *const domains[] = {
     &tt_containers_domain,  &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
     &tt_terraform_domain,   &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
-    &tt_autoscaling_domain, &tt_secrets_domain,
+    &tt_autoscaling_domain, &tt_secrets_domain,  &tt_events_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 
@@ -33,6 +34,7 @@ static const struct engine_settings settings[TT_ENGINE_COUNT] = {
                                   .has_effects = true},
     [TT_ENGINE_WORKFLOWS] = {.name = "workflows", .sync_interval_ms = 1},
     [TT_ENGINE_SITES] = {.name = "sites", .sync_interval_ms = 5},
+    [TT_ENGINE_EVENTS] = {.name = "events", .sync_interval_ms = 5},
 };
 
 static int start_effects(struct server_reconcilers *reconcilers,

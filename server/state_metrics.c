@@ -18,6 +18,7 @@
 #include "model/object/condition.h"
 #include "model/object/renames.h"
 #include "server/cost_metrics.h"
+#include "server/event_metrics.h"
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 enum { FAILING_SOURCES_MAX = 10000 };
@@ -60,6 +61,7 @@ struct kind_count {
 struct counts {
     uint64_t term; /* in which the count started */
     size_t failing_source_count;
+    struct server_event_counts events;
     size_t kind_count;
     struct kind_count kinds[KINDS_MAX];
 };
@@ -320,6 +322,7 @@ static void count_all(struct tt_work *work)
         qsort(count.found.items, count.found.count, sizeof count.found.items[0], by_revision);
     }
     server_cost_metrics_update(collector->cost, version, &collector->is_cancelled);
+    count.counts.events = server_event_metrics_count(version, count.arena);
     count.counts.failing_source_count = tt_map_count(count.failing_sources);
     tt_map_free(count.failing_sources);
     tt_cell_write(collector->counts, &count.counts);
@@ -432,6 +435,7 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
     tt_metric_write(buf, &unschedulable, NULL,
                     row_of(&counts, TT_STR("Pod"))->by_state[STATE_UNSCHEDULABLE]);
     write_pressure(buf, &counts);
+    server_event_metrics_write(&counts.events, now_ms, buf);
     server_cost_metrics_write(collector->cost, buf);
 }
 

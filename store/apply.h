@@ -24,6 +24,7 @@ struct tt_store {
     struct store_state state;        /* working copy, ahead of the published version */
     struct store_tree_writer writer; /* the open batch */
     struct store_once *once;         /* owned; index over state.onces */
+    struct store_dedup *dedup;       /* owned; cache over state.streams */
     struct store_usage *usage;       /* owned; the pointer never changes */
     struct store_decoder decoder;
     struct store_command command;                      /* the one being applied */

@@ -8,6 +8,8 @@
 
 #include <inttypes.h>
 
+#include "store/streams/tree.h"
+
 static void *arena_alloc(void *ctx, size_t size)
 {
     return tt_arena_alloc(ctx, size);
@@ -116,9 +118,10 @@ static bool key_is_valid(ProtobufCBinaryData key)
     return key.len > 0 && key.len <= TT_KEY_SIZE_MAX;
 }
 
+/* Converts an operation that has `data` instead of a value: an edit, an append or a trim. */
 static struct tt_txn_op edit_of(const Tt__Op *op)
 {
-    return (struct tt_txn_op){.kind = TT_OP_EDIT,
+    return (struct tt_txn_op){.kind = (enum tt_txn_op_kind)op->kind,
                               .key = store_str(op->key),
                               .value = {.bytes = store_str(op->data)},
                               .head = op->head,
@@ -137,6 +140,9 @@ static bool op_is_valid(const Tt__Op *op)
         return !is_edit && !op->value;
     case TT_OP_EDIT:
         return !op->value && store_edit_fits(&edit);
+    case TT_OP_APPEND:
+    case TT_OP_TRIM:
+        return !op->value && store_stream_op_is_valid(&edit);
     default:
         return false;
     }
@@ -184,7 +190,7 @@ static void convert_txn(const Tt__Txn *txn, struct store_command *command)
         if (op->kind == TT_OP_PUT) {
             bool ok = store_value_decode(op->value, &command->ops[i].value);
             TT_ASSERT(ok);
-        } else if (op->kind == TT_OP_EDIT) {
+        } else if (op->kind != TT_OP_DELETE) {
             command->ops[i] = edit_of(op);
         }
     }
@@ -257,10 +263,10 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
         }
     }
     if (!declares_feature_level(ret_command)) {
-        return TT_FAIL(
-            err, TT_ECORRUPT,
-            "command contains an edit or audit events but declares feature level %" PRIu32,
-            ret_command->feature_level);
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "command contains an edit, a stream operation or audit events but declares "
+                       "feature level %" PRIu32,
+                       ret_command->feature_level);
     }
     if (ret_command->feature_level > feature_level) {
         return TT_FAIL(err, TT_ECORRUPT, "command needs feature level %" PRIu32 ", have %" PRIu32,

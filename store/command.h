@@ -13,10 +13,11 @@
 #include "store/store.h"
 
 enum {
-    STORE_FEATURE_LEVEL_FIRST = 1,  /* a new store: all of proto/store.proto except edits */
-    STORE_FEATURE_LEVEL_EDITS = 2,  /* TT_OP_EDIT */
-    STORE_FEATURE_LEVEL_AUDIT = 3,  /* tt_txn.audit and the audit chains */
-    STORE_IDENTITY_SIZE_MAX = 2048, /* actor, impersonator (SPIFFE allows 2048) */
+    STORE_FEATURE_LEVEL_FIRST = 1,   /* a new store: all of proto/store.proto except edits */
+    STORE_FEATURE_LEVEL_EDITS = 2,   /* TT_OP_EDIT */
+    STORE_FEATURE_LEVEL_AUDIT = 3,   /* tt_txn.audit and the audit chains */
+    STORE_FEATURE_LEVEL_STREAMS = 3, /* TT_OP_APPEND and TT_OP_TRIM */
+    STORE_IDENTITY_SIZE_MAX = 2048,  /* actor, impersonator (SPIFFE allows 2048) */
     STORE_REQUEST_ID_SIZE_MAX = 256,
     STORE_VERB_SIZE_MAX = 64,
     STORE_COMMAND_SIZE_MAX = TT_TXN_SIZE_MAX

@@ -6,6 +6,7 @@
 #include "base/intmath.h"
 #include "base/wire.h"
 #include "store/command.h"
+#include "store/streams/tree.h"
 
 /* Tags for the field numbers in proto/store.proto. */
 enum {
@@ -79,7 +80,7 @@ static bool read_edit(struct tt_wire *in, struct tt_txn_op *ret)
               tt_wire_maybe_bytes(in, OP_DATA, TT_VALUE_SIZE_MAX, &ret->value.bytes);
     ret->head = (uint32_t)head;
     ret->tail = (uint32_t)tail;
-    return ok && store_edit_fits(ret);
+    return ok && (ret->kind == TT_OP_EDIT ? store_edit_fits(ret) : store_stream_op_is_valid(ret));
 }
 
 static bool read_op(struct tt_str bytes, struct tt_txn_op *ret)
@@ -88,14 +89,14 @@ static bool read_op(struct tt_str bytes, struct tt_txn_op *ret)
     struct tt_str value;
     uint64_t kind = 0;
     *ret = (struct tt_txn_op){0};
-    if (!tt_wire_maybe_varint(&in, OP_KIND, TT_OP_EDIT, &kind) ||
+    if (!tt_wire_maybe_varint(&in, OP_KIND, TT_OP_TRIM, &kind) ||
         !tt_wire_maybe_bytes(&in, OP_KEY, TT_KEY_SIZE_MAX, &ret->key) || ret->key.len == 0) {
         return false;
     }
     ret->kind = (enum tt_txn_op_kind)kind;
     bool put = kind == TT_OP_PUT && tt_wire_tag(&in, OP_VALUE) && tt_wire_bytes(&in, &value) &&
                read_value(value, &ret->value);
-    return (put || kind == TT_OP_DELETE || (kind == TT_OP_EDIT && read_edit(&in, ret))) &&
+    return (put || kind == TT_OP_DELETE || (kind >= TT_OP_EDIT && read_edit(&in, ret))) &&
            tt_wire_done(&in);
 }
 
@@ -215,7 +216,7 @@ static size_t compare_size(const struct tt_compare *compare)
 static size_t op_size(const struct tt_txn_op *op)
 {
     size_t size = number_size(op->kind) + tt_wire_field_size(op->key.len);
-    if (op->kind == TT_OP_EDIT) {
+    if (op->kind >= TT_OP_EDIT) {
         return size + number_size(op->head) + number_size(op->tail) + text_size(op->value.bytes);
     }
     return op->kind == TT_OP_PUT ? size + tt_wire_field_size(value_size(&op->value)) : size;
@@ -237,8 +238,11 @@ static size_t txn_size(const struct tt_txn *txn)
 uint32_t store_command_level(const struct tt_txn *txn)
 {
     uint32_t level = txn->audit.len > 0 ? STORE_FEATURE_LEVEL_AUDIT : 0;
-    for (size_t i = 0; i < txn->op_count && level == 0; i++) {
-        level = txn->ops[i].kind == TT_OP_EDIT ? STORE_FEATURE_LEVEL_EDITS : 0;
+    for (size_t i = 0; i < txn->op_count && level < STORE_FEATURE_LEVEL_STREAMS; i++) {
+        if (txn->ops[i].kind >= TT_OP_EDIT) {
+            level = txn->ops[i].kind == TT_OP_EDIT ? STORE_FEATURE_LEVEL_EDITS
+                                                   : STORE_FEATURE_LEVEL_STREAMS;
+        }
     }
     return level;
 }
@@ -269,7 +273,7 @@ static uint8_t *put_op(uint8_t *out, const struct tt_txn_op *op)
         out = put_number(out, VALUE_SPLICE, value->splice);
         out = put_text(out, VALUE_KEY_ID, value->key_id);
         out = tt_wire_put_bytes(out, VALUE_DATA, value->bytes);
-    } else if (op->kind == TT_OP_EDIT) {
+    } else if (op->kind >= TT_OP_EDIT) {
         out = put_number(out, OP_HEAD, op->head);
         out = put_number(out, OP_TAIL, op->tail);
         out = put_text(out, OP_DATA, op->value.bytes);

@@ -13,8 +13,8 @@
  * An item's digest (item.c) starts from digest(1, key) and folds the create revision, the mod
  * revision, codec << 32 | splice, digest(2, key ID) unless the key ID is empty, and digest(3,
  * bytes).
- * `content` is the sum modulo 2^64 of the digests of all live items and exactly-once entries. It is
- * independent of order, so a restored state is verified by recomputing it.
+ * `content` is the sum modulo 2^64 of the digests of all live items, exactly-once entries and
+ * items of streams. It is independent of order, so a restored state is verified by recomputing it.
  * `chain` starts from 0 and folds everything applied, in order:
  *   put              the item's digest
  *   delete           4, the deleted item's digest

@@ -155,6 +155,7 @@ void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace)
     if (dead->last) {
         store_tree_collect(&dead->state.rows, &taken);
         store_tree_collect(&dead->state.onces, &taken);
+        store_tree_collect(&dead->state.streams, &taken);
         store_history_collect(&dead->state.history, &taken);
     }
     for (;;) {
@@ -215,7 +216,7 @@ struct tt_version *store_version_clone(struct tt_version *version)
 static bool is_already_read(const struct store_item *item, const struct tt_version *clone,
                             struct tt_str key)
 {
-    uint64_t revision = item->item.mod_revision; /* 0: an exactly-once entry, not a row */
+    uint64_t revision = item->item.mod_revision; /* 0: not a row */
     return revision > 0 && revision <= clone->state.history.compacted &&
            (key.len == 0 || store_key_cmp(item->item.key, key) < 0);
 }

@@ -33,6 +33,7 @@ struct store_lineage {
 struct store_state {
     struct store_tree rows;       /* the ordered map */
     struct store_tree onces;      /* exactly-once entries by sequence (once.h) */
+    struct store_tree streams;    /* stream_tree.h */
     struct store_history history; /* chunks are shared between versions */
     struct store_usage *usage;    /* borrowed from the store; live, not replicated */
     uint64_t index;               /* last applied Raft index */

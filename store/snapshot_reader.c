@@ -1,5 +1,5 @@
 /* Restores a store from a snapshot stream, frame by frame.
- *   HEAD → ROWS* → CHANGES* → ONCES* → FOOT → END
+ *   HEAD → ROWS* → CHANGES* → ONCES* → STREAMS* → FOOT → END
  * Each frame is validated (size, checksum, known fields), each record against the header and
  * earlier records (key order, consecutive revisions), and the whole stream against the footer
  * (counts, content hash). Rows are inserted in key order, which packs the tree. Changes are
@@ -11,8 +11,17 @@
 #include "base/crc32c.h"
 #include "base/intmath.h"
 #include "store/snapshot.h"
+#include "store/streams/tree.h"
 
-enum phase { PHASE_HEAD, PHASE_ROWS, PHASE_CHANGES, PHASE_ONCES, PHASE_END, PHASE_FAILED };
+enum phase {
+    PHASE_HEAD,
+    PHASE_ROWS,
+    PHASE_CHANGES,
+    PHASE_ONCES,
+    PHASE_STREAMS,
+    PHASE_END,
+    PHASE_FAILED
+};
 enum { DECODER_SIZE_MAX = 8 << 20 };
 
 struct tt_snapshot_reader {
@@ -231,6 +240,20 @@ static int load_onces(struct tt_snapshot_reader *reader, const Tt__SnapshotOnces
     return r;
 }
 
+static int load_streams(struct tt_snapshot_reader *reader, const Tt__SnapshotRows *items,
+                        struct tt_err *err)
+{
+    for (size_t i = 0; i < items->n_rows; i++) {
+        struct tt_value value;
+        if (reader->feature_level < STORE_FEATURE_LEVEL_STREAMS ||
+            !store_value_decode(items->rows[i]->value, &value) ||
+            !store_stream_restore(reader->store, store_str(items->rows[i]->key), &value)) {
+            return TT_FAIL(err, TT_ECORRUPT, "item of a stream is not valid");
+        }
+    }
+    return 0;
+}
+
 /* Checks that the record is in order and loads its body. */
 static int load_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord *record,
                      struct tt_err *err)
@@ -238,7 +261,8 @@ static int load_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord
     enum phase phase = record->head      ? PHASE_HEAD
                        : record->rows    ? PHASE_ROWS
                        : record->changes ? PHASE_CHANGES
-                                         : PHASE_ONCES;
+                       : record->onces   ? PHASE_ONCES
+                                         : PHASE_STREAMS;
     bool first = reader->phase == PHASE_HEAD;
     if (reader->phase >= PHASE_END || phase < reader->phase || first != (phase == PHASE_HEAD)) {
         return TT_FAIL(err, TT_ECORRUPT, "record out of order");
@@ -252,12 +276,14 @@ static int load_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord
     case PHASE_CHANGES:
         return load_changes(reader, record->changes, err);
     case PHASE_ONCES:
+        return load_onces(reader, record->onces, err);
+    case PHASE_STREAMS:
     case PHASE_END:
     case PHASE_FAILED:
         break;
     }
     return record->foot ? load_footer(reader, record->foot, err)
-                        : load_onces(reader, record->onces, err);
+                        : load_streams(reader, record->streams, err);
 }
 
 static int load_frame(struct tt_snapshot_reader *reader, const char *head, size_t size,
@@ -273,7 +299,8 @@ static int load_frame(struct tt_snapshot_reader *reader, const char *head, size_
     if (!record) {
         return TT_FAIL(err, TT_ECORRUPT, "cannot decode a record of %zu bytes", size);
     }
-    if (!!record->head + !!record->rows + !!record->changes + !!record->onces + !!record->foot !=
+    if (!!record->head + !!record->rows + !!record->changes + !!record->onces + !!record->streams +
+            !!record->foot !=
         1) {
         return TT_FAIL(err, TT_ECORRUPT, "a record must have exactly one body");
     }

@@ -1,5 +1,5 @@
 /* Encodes a pinned version as a snapshot stream.
- *   HEAD → ROWS → CHANGES → ONCES → FOOT → END      (empty phases are skipped)
+ *   HEAD → ROWS → CHANGES → ONCES → STREAMS → FOOT → END      (empty phases are skipped)
  * The rows are the state at the compaction revision, and the changes are everything after it.
  * Replaying the changes on the rows restores the state, the history and the values that they share,
  * and nothing is sent twice. Records are built from message structs in the writer, which borrow
@@ -8,23 +8,32 @@
 #include "base/intmath.h"
 #include "store/snapshot.h"
 
-enum phase { PHASE_HEAD, PHASE_ROWS, PHASE_CHANGES, PHASE_ONCES, PHASE_FOOT, PHASE_END };
+enum phase {
+    PHASE_HEAD,
+    PHASE_ROWS,
+    PHASE_CHANGES,
+    PHASE_ONCES,
+    PHASE_STREAMS,
+    PHASE_FOOT,
+    PHASE_END
+};
 enum { PARTS = 16 /* replaced rows may be released after each part */ };
 
 struct tt_snapshot_writer {
-    struct tt_version *version;     /* owned private clone */
-    enum phase phase;               /* phase of the next record */
-    struct tt_scan *rows;           /* at the compaction revision; NULL: no rows */
-    const struct tt_item *row;      /* next to send */
-    bool releases_early;            /* release replaced rows while writing */
-    uint64_t sent;                  /* rows sent since the last release */
-    uint64_t revision;              /* revision of the next change to send */
-    struct store_tree_cursor onces; /* in the exactly-once tree, just after `once` */
-    const struct store_item *once;  /* next to send */
+    struct tt_version *version;       /* owned private clone */
+    enum phase phase;                 /* phase of the next record */
+    struct tt_scan *rows;             /* at the compaction revision; NULL: no rows */
+    const struct tt_item *row;        /* next to send */
+    bool releases_early;              /* release replaced rows while writing */
+    uint64_t sent;                    /* rows sent since the last release */
+    uint64_t revision;                /* revision of the next change to send */
+    struct store_tree_cursor onces;   /* in the exactly-once tree, just after `once` */
+    const struct store_item *once;    /* next to send */
+    struct store_tree_cursor streams; /* at the next item to send */
     /* The messages of one record. */
     Tt__Value values[STORE_RECORD_COUNT_MAX];
     union {
-        Tt__SnapshotRow rows[STORE_RECORD_COUNT_MAX];       /* PHASE_ROWS */
+        Tt__SnapshotRow rows[STORE_RECORD_COUNT_MAX];       /* PHASE_ROWS and PHASE_STREAMS */
         Tt__SnapshotChange changes[STORE_RECORD_COUNT_MAX]; /* PHASE_CHANGES */
         Tt__SnapshotOnce onces[STORE_RECORD_COUNT_MAX];     /* PHASE_ONCES */
     } messages;                                             /* for the current phase */
@@ -44,6 +53,7 @@ struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version)
     writer->revision = state->history.compacted + 1;
     store_tree_seek(&state->onces, TT_STR_NONE, &writer->onces);
     writer->once = store_tree_next(&writer->onces);
+    store_tree_seek(&state->streams, TT_STR_NONE, &writer->streams);
     return writer;
 }
 
@@ -236,11 +246,38 @@ static int emit_onces(struct tt_snapshot_writer *writer, struct tt_buf *out, str
         writer->once = store_tree_next(&writer->onces);
     }
     if (onces.n_onces == 0) {
-        writer->phase = PHASE_FOOT;
+        writer->phase = PHASE_STREAMS;
         return 0;
     }
     record.onces = &onces;
     return emit(&record, out, err);
+}
+
+static int emit_streams(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
+{
+    Tt__SnapshotRecord record;
+    tt__snapshot_record__init(&record);
+    Tt__SnapshotRows rows;
+    tt__snapshot_rows__init(&rows);
+    rows.rows = writer->pointers.rows;
+    for (size_t size = 0;
+         rows.n_rows < STORE_RECORD_COUNT_MAX && size < STORE_RECORD_SIZE_TARGET;) {
+        const struct store_item *item = store_tree_next(&writer->streams);
+        if (item == NULL) {
+            writer->phase = PHASE_FOOT;
+            break;
+        }
+        Tt__SnapshotRow *row = &writer->messages.rows[rows.n_rows];
+        tt__snapshot_row__init(row);
+        row->has_key = true;
+        row->key = store_data(item->item.key);
+        row->value = &writer->values[rows.n_rows];
+        store_value_encode(&item->item.value, row->value);
+        rows.rows[rows.n_rows++] = row;
+        size += store_item_bytes(&item->item);
+    }
+    record.streams = &rows;
+    return rows.n_rows > 0 ? emit(&record, out, err) : 0;
 }
 
 static int emit_footer(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
@@ -274,6 +311,8 @@ static int emit_next(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
         return emit_changes(writer, out, err);
     case PHASE_ONCES:
         return emit_onces(writer, out, err);
+    case PHASE_STREAMS:
+        return emit_streams(writer, out, err);
     case PHASE_FOOT:
         return emit_footer(writer, out, err);
     case PHASE_END:

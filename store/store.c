@@ -12,6 +12,7 @@
 
 #include "base/intmath.h"
 #include "store/hash.h"
+#include "store/streams/tree.h"
 #include "store/usage.h"
 
 enum {
@@ -36,6 +37,7 @@ struct tt_store *tt_store_new(void)
     state_init(store);
     tt_list_init(&store->listeners);
     store->once = store_once_new();
+    store->dedup = store_dedup_new();
     store_decoder_init(&store->decoder, DECODER_SIZE_MAX);
     store->writer.batch = 1;
     store->lineage = store_lineage_new(&store->slot, &store->state, store->writer.batch++, NULL);
@@ -50,6 +52,7 @@ void tt_store_free(struct tt_store *store)
     store_publish_quietly(store);
     store_lineage_close(store->lineage, &store->slot);
     store_once_free(store->once);
+    store_dedup_free(store->dedup);
     store_usage_free(store->usage);
     store_decoder_fini(&store->decoder);
     tt_free(store);
@@ -85,6 +88,8 @@ void tt_store_clear(struct tt_store *store)
     state_init(store);
     store_once_free(store->once);
     store->once = store_once_new();
+    store_dedup_free(store->dedup);
+    store->dedup = store_dedup_new();
     store->lineage =
         store_lineage_new(&store->slot, &store->state, store->writer.batch++, store->reclaimer);
 }
@@ -95,6 +100,7 @@ void store_discard(struct tt_store *store)
     TT_ASSERT(!store->dirty && !store->writer.retired.first); /* everything belongs to this batch */
     store_tree_collect(&store->state.rows, &all);
     store_tree_collect(&store->state.onces, &all);
+    store_tree_collect(&store->state.streams, &all);
     store_history_collect(&store->state.history, &all);
     store_garbage_list_free(&all);
     state_init(store);
@@ -259,6 +265,8 @@ static void apply_ops(struct tt_store *store, const struct tt_txn *txn, struct p
             (void)store_apply_delete(store, op->key); /* a missing key is a no-op */
         } else if (op->kind == TT_OP_EDIT) {
             apply_edit(store, op, ret);
+        } else if (op->kind == TT_OP_APPEND || op->kind == TT_OP_TRIM) {
+            store_stream_apply(store, op);
         } else if (i == 0 && first) {
             put_finish(store, first);
         } else {

@@ -7,6 +7,7 @@
 
 #include "base/intmath.h"
 #include "store/command.h"
+#include "store/streams/tree.h"
 
 enum { STAMP_TAG = 0x09, STAMP_SIZE = 9 };
 
@@ -39,6 +40,11 @@ static int check_key(struct tt_str key, struct tt_err *err)
 
 static int check_op(const struct tt_txn_op *op, struct tt_err *err)
 {
+    if (op->kind == TT_OP_APPEND || op->kind == TT_OP_TRIM) {
+        return store_stream_op_is_valid(op)
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EBADREQUEST, "invalid operation on a stream");
+    }
     if (op->kind < TT_OP_PUT || op->kind > TT_OP_EDIT) {
         return TT_FAIL(err, TT_EBADREQUEST, "invalid operation kind %d", (int)op->kind);
     }

@@ -22,7 +22,14 @@ struct tt_compare {
     struct tt_str key;     /* may be a key that no operation touches */
     uint64_t mod_revision; /* must match exactly; 0 = the key must be absent */
 };
-enum tt_txn_op_kind { TT_OP_PUT = 1, TT_OP_DELETE = 2, TT_OP_EDIT = 3 };
+enum tt_txn_op_kind {
+    TT_OP_PUT = 1,
+    TT_OP_DELETE = 2,
+    TT_OP_EDIT = 3,
+    /* These change the stream that `key` names (stream.h), and consume no revision. */
+    TT_OP_APPEND = 4,
+    TT_OP_TRIM = 5,
+};
 struct tt_txn_op {
     enum tt_txn_op_kind kind; /* a delete or edit of an absent key is a no-op */
     struct tt_str key;        /* not empty */

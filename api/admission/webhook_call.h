@@ -25,6 +25,7 @@ struct tt_webhook_endpoint {
     struct tt_str path;        /* on the Service; "" or starts with "/" */
     struct tt_str ca_pem;      /* CA bundle; "" for the system CAs */
     bool is_scrape;            /* GET `path` without TLS instead, for a MetricSource */
+    bool is_event;             /* with is_scrape: POST `headers` and the body instead */
     struct tt_str pod;         /* replaces the Service; "" for none */
     /* For the discovery document of an extension API server: */
     struct tt_str headers;           /* GET `path` with these header lines instead; "" to POST */
@@ -52,6 +53,7 @@ struct tt_webhook_call {
      * because of a concurrency limit. Any other code: the call failed, and `message` has the
      * reason. */
     int code;
+    int status;                            /* of the HTTP response; 0: none arrived */
     struct tt_str response;                /* response body */
     char message[TT_WEBHOOK_MESSAGE_SIZE]; /* error text; "" if code is TT_OK */
 };

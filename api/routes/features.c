@@ -19,6 +19,8 @@ const struct api_feature *const tt_api_features[] = {
     &api_scale_feature,
     &api_log_feature,
     &api_history_feature,
+    &api_publish_feature,
+    &api_consume_feature,
     &api_approvals_feature,
     &api_workflow_definition_feature,
     &api_session_feature,

@@ -4,7 +4,8 @@
  * Service, TLS runs through the tunnel that the node's agent opens to the pod, so the agent cannot
  * read the traffic.
  * A URL's host must be allowed by the operator and is never a link-local or metadata address.
- * Redirects are not followed. A scrape is a plain GET through the same tunnel. */
+ * Redirects are not followed. A scrape is a plain GET through the same tunnel, and an event a
+ * plain POST. */
 #include "api/webhook/exchange.h"
 
 #include <inttypes.h>
@@ -141,7 +142,7 @@ static void on_body(void *ctx, struct tt_str bytes)
 static void on_response(struct webhook_exchange *exchange)
 {
     struct tt_webhook_call *call = exchange->call;
-    int status = tt_http_response_status(exchange->response);
+    int status = call->status = tt_http_response_status(exchange->response);
     char *copy = tt_buf_ok(&exchange->body)
                      ? tt_arena_strndup(call->arena, exchange->body.ptr ? exchange->body.ptr : "",
                                         exchange->body.len)
@@ -176,11 +177,13 @@ static bool write_request(struct webhook_exchange *exchange)
     struct tt_buf *buf = &exchange->request;
     struct tt_str path = call->endpoint.path;
     if (is_get(call)) {
-        tt_buf_printf(buf, "GET %s%.*s HTTP/1.1\r\nhost: %s:%u\r\nconnection: close\r\n",
+        tt_buf_printf(buf, "%s %s%.*s HTTP/1.1\r\nhost: %s:%u\r\nconnection: close\r\n",
+                      call->endpoint.is_event ? "POST" : "GET",
                       path.len > 0 && path.ptr[0] == '/' ? "" : "/", TT_STR_ARG(path),
                       exchange->host, exchange->port);
         tt_buf_str(buf, call->endpoint.headers);
         tt_buf_c(buf, "\r\n");
+        tt_buf_str(buf, call->endpoint.is_event ? call->body : TT_STR(""));
         return tt_buf_ok(buf);
     }
     tt_buf_printf(buf, "POST %s%.*s?timeout=%" PRIu32 "s HTTP/1.1\r\n",
@@ -426,7 +429,8 @@ struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_co
     exchange->resolve.data = exchange;
     exchange->port = call->endpoint.port > 0 ? call->endpoint.port : PORT_DEFAULT;
     exchange->response = tt_http_response_new(&events, exchange, false);
-    tt_buf_init(&exchange->request, HEAD_MAX + call->endpoint.path.len + call->body.len);
+    tt_buf_init(&exchange->request,
+                HEAD_MAX + call->endpoint.path.len + call->endpoint.headers.len + call->body.len);
     tt_buf_init(&exchange->out, OUT_MAX);
     tt_buf_init(&exchange->body, TT_WEBHOOK_RESPONSE_SIZE_MAX);
     tt_timer_init(&exchange->timer, config->loop, timed_out);

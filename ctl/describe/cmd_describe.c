@@ -296,7 +296,7 @@ const struct ctl_command ctl_describe_commands[] = {
     {
         .name = "events",
         .usage = "[TYPE/NAME] [OPTIONS]",
-        .summary = "List events, oldest first.",
+        .summary = "List Kubernetes Events, oldest first.",
         .help = "Examples:\n"
                 "  tuttictl events -A --watch\n"
                 "  tuttictl events pod/web-1",

@@ -195,6 +195,8 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
         ex->expect_continue = tt_str_eq_nocase(value, TT_STR("100-continue"));
     } else if (tt_str_starts(name, TT_STR("x-vault-"))) {
         header_vault(ex, name, value);
+    } else if (tt_str_starts(name, TT_STR("ce-")) && !ex->server->keeps_headers) {
+        append_header(ex, &ex->headers, name, value); /* the attributes of a CloudEvent */
     }
 }
 

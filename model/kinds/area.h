@@ -60,6 +60,7 @@ extern const struct tt_area kinds_area_site;
 extern const struct tt_area kinds_area_cost;
 extern const struct tt_area kinds_area_secrets;
 extern const struct tt_area kinds_area_policy;
+extern const struct tt_area kinds_area_events;
 
 /* All areas. Ends with NULL. */
 extern const struct tt_area *const kinds_areas[];

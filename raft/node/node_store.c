@@ -35,7 +35,8 @@ static bool grows(void *ctx, struct tt_str command)
     for (size_t i = 0; is_checked && i < decoded->txn->n_ops; i++) {
         const Tt__Op *op = decoded->txn->ops[i];
         struct tt_str key = tt_str((const char *)op->key.data, op->key.len);
-        puts = puts || (op->kind != TT_OP_DELETE && !tt_str_starts(key, TT_STR(LEASES_PREFIX)));
+        puts = puts || (op->kind != TT_OP_DELETE && op->kind != TT_OP_TRIM &&
+                        !tt_str_starts(key, TT_STR(LEASES_PREFIX)));
     }
     tt__command__free_unpacked(decoded, NULL);
     return puts;

@@ -325,9 +325,11 @@ uint64_t contention_review(struct tt_pass *pass, struct contention_writes **ret_
     struct contention_writes *writes =
         tt_xcalloc(1, sizeof *writes + pass->write_count * sizeof writes->changes[0]);
     uint64_t wait_ms = 0;
-    writes->count = pass->write_count;
     for (size_t i = 0; i < pass->write_count; i++) {
-        wait_ms = tt_u64_max(wait_ms, review_write(pass, &pass->writes[i], &writes->changes[i]));
+        if (pass->writes[i].kind <= TT_OP_DELETE) { /* streams consume no revision */
+            struct change *change = &writes->changes[writes->count++];
+            wait_ms = tt_u64_max(wait_ms, review_write(pass, &pass->writes[i], change));
+        }
     }
     *ret_writes = wait_ms == 0 ? TT_TAKE(writes) : NULL;
     tt_free(writes);

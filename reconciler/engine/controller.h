@@ -15,8 +15,10 @@
 #include "store/store.h"
 
 struct tt_index;
+struct tt_loop;
 struct tt_observer;
 struct tt_ownership;
+struct tt_poke;
 
 enum { TT_OWNS_MAX = 4, TT_WATCHES_MAX = 6, TT_AWAITED_EFFECTS_MAX = 2 };
 
@@ -83,6 +85,13 @@ struct tt_controller {
     /* Receives the uid of an object whose effect row (effect.h) was written. */
     void (*observe_effect)(struct tt_controller *self, struct tt_str uid,
                            struct tt_observer *observer);
+    /* Enqueues keys for input that is not an object, such as streams. The engine calls it after it
+     * has observed the changes up to `version`, and after the `wake` of `attach` is fired. */
+    void (*poll)(struct tt_controller *self, struct tt_version *version,
+                 struct tt_observer *observer);
+    /* Receives the engine's loop when that starts, and NULL for both when it stops. Only the
+     * delivery of events sets it, because an effect for each event is too slow (ADR 0453). */
+    void (*attach)(struct tt_controller *self, struct tt_loop *loop, struct tt_poke *wake);
 
     /* Exactly one of these two is set. It adds the required writes to the pass, does no I/O and
      * changes nothing else but `self`. reconcile_object receives the loaded primary object. */

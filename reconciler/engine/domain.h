@@ -41,6 +41,7 @@ enum tt_engine_id {
     TT_ENGINE_INFRASTRUCTURE, /* the only engine whose controllers may use effects */
     TT_ENGINE_WORKFLOWS,
     TT_ENGINE_SITES,
+    TT_ENGINE_EVENTS,
     TT_ENGINE_COUNT,
 };
 

@@ -550,7 +550,7 @@ static void on_sync_timer(struct tt_timer *timer)
         return;
     }
     TT_AUTO(tt_version) newest = tt_store_version(engine->config.store);
-    if (tt_version_revision(newest) != tt_version_revision(engine->seen)) {
+    if (tt_version_index(newest) != tt_version_index(engine->seen)) {
         sync_store(engine);
     }
 }
@@ -617,6 +617,16 @@ static void leadership_lost(struct tt_leadership_listener *listener)
 
 /* Lifecycle. */
 
+static void attach_controllers(struct tt_engine *engine, struct tt_loop *loop, struct tt_poke *wake)
+{
+    for (size_t i = 0; i < engine->config.controller_count; i++) {
+        struct tt_controller *controller = engine->lanes[i].controller;
+        if (controller->attach != NULL) {
+            controller->attach(controller, loop, wake);
+        }
+    }
+}
+
 static void loop_started(void *ctx)
 {
     struct tt_engine *engine = ctx;
@@ -625,6 +635,7 @@ static void loop_started(void *ctx)
     tt_timer_init(&engine->timer, engine->loop, timer_fired);
     tt_timer_init(&engine->sync_timer, engine->loop, on_sync_timer);
     tt_recorder_start(engine->recorder);
+    attach_controllers(engine, engine->loop, &engine->published);
     struct tt_crash_guard *guard = engine->config.crash_guard;
     tt_crash_thread_start(guard != NULL ? &guard->handler : NULL);
 }
@@ -637,6 +648,7 @@ static void loop_stopping(void *ctx)
     tt_timer_close(&engine->timer, NULL);
     tt_timer_close(&engine->sync_timer, NULL);
     tt_recorder_stop(engine->recorder);
+    attach_controllers(engine, NULL, NULL);
     tt_crash_thread_stop();
 }
 

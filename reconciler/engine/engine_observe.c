@@ -153,6 +153,18 @@ static bool needs_listing(const struct tt_change *change)
             tt_str_eq(item->key, TT_STR(TT_PAUSE_KEY)));
 }
 
+static void poll_controllers(struct tt_engine *engine, uint64_t now)
+{
+    for (size_t i = 0; i < engine->config.controller_count; i++) {
+        struct tt_controller *controller = engine->lanes[i].controller;
+        if (controller->poll != NULL) {
+            struct tt_observer observer = {.queue = engine->lanes[i].queue, .now_ms = now};
+            controller->poll(controller, engine->seen, &observer);
+            engine->resync_due = engine->resync_due || observer.overflow;
+        }
+    }
+}
+
 void engine_follow(struct tt_engine *engine)
 {
     if (engine->term == 0) {
@@ -183,4 +195,5 @@ void engine_follow(struct tt_engine *engine)
         }
     }
     engine->cursor = cursor;
+    poll_controllers(engine, now);
 }

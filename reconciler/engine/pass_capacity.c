@@ -46,9 +46,9 @@ static bool is_deletion(const struct tt_pass *pass)
     for (size_t i = 0; i < pass->write_count; i++) {
         const struct tt_pass_write *write = &pass->writes[i];
         creates = creates || write->growth > 0;
-        deletes = deletes || (write->kind == TT_OP_DELETE
-                                  ? tt_str_starts(write->key, TT_STR("o/"))
-                                  : tt_capacity_is_deleting(write->json, write->splice));
+        deletes = deletes ||
+                  (write->kind != TT_OP_PUT ? tt_str_starts(write->key, TT_STR("o/"))
+                                            : tt_capacity_is_deleting(write->json, write->splice));
     }
     return deletes && !creates;
 }

@@ -14,6 +14,7 @@ static int encode_write(const struct tt_pass *pass, const struct tt_pass_write *
 {
     *ret_op = (struct tt_txn_op){.kind = write->kind, .key = write->key};
     if (write->kind != TT_OP_PUT) {
+        ret_op->value.bytes = write->json; /* of an append or a trim */
         return TT_OK;
     }
     ret_op->value =

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "ctl/cluster/backup_writer.h"
 #include "server/backup/s3.h"
+#include "store/stream.h"
 
 enum { CHUNK_SIZE = 256 << 10, BUF_MAX = 4 << 20, DIR_MODE = 0700 };
 /* Twice the free space below which a server rejects writes. */
@@ -38,7 +39,8 @@ static int list_dir(const char *path, struct backup_catalog *catalog, struct tt_
 static int check_space(const struct backup_job *job, const char *dir, struct tt_err *err)
 {
     struct statvfs disk, data;
-    uint64_t needed = tt_version_bytes(job->version) + DISK_RESERVE;
+    uint64_t needed = tt_version_bytes(job->version) +
+                      tt_stream_group_size(job->version, TT_STR("")) + DISK_RESERVE;
     if (statvfs(dir, &disk) == 0 && statvfs(job->options->data_dir, &data) == 0 &&
         disk.f_fsid == data.f_fsid && (uint64_t)disk.f_bavail * disk.f_frsize < needed) {
         return TT_FAIL(err, TT_ENOSPACE,

@@ -23,7 +23,7 @@ Activator AddressPool ClusterRole ConfigMap ControllerRevision Event IngressClas
 NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
 PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
-VirtualHost
+Topic VirtualHost
 """.split()
 
 
@@ -286,6 +286,8 @@ CASES = [
          spec(selector={"matchLabels": {"to": "oslo"}}, sites={})),
     Case("OIDCIssuer", "corp", "--egress option does not allow id.example.com",
          spec(url="https://id.example.com", clientID="tutti")),
+    Case("Subscription", "orphan", 'Topic "absent" does not exist',
+         spec(topic="absent", target={"pull": True})),
     Case("Budget", "unpriced", "no PriceBook", spec(amount=100)),
     Case("Schedule", "holidays", "ConfigMap none are ignored", spec(
         timeZone="UTC", windows=[{"start": "00:00", "end": "24:00"}],

@@ -1,0 +1,61 @@
+/* One pass over a Subscription, and the state that the leader keeps between passes.
+ *
+ * Ownership: a struct delivery borrows the pass and the struct subscriber, and owns its buffers.
+ * Thread: the engine's loop.
+ * Errors: an error fails the pass, and the next one starts again from the stored progress. */
+#ifndef RECONCILER_EVENTS_DELIVERY_H
+#define RECONCILER_EVENTS_DELIVERY_H
+
+#include "reconciler/engine/deputy.h"
+#include "reconciler/events/sender.h"
+
+/* Times are monotonic. */
+struct subscriber {
+    struct tt_progress progress; /* ahead of the stored row by deliveries over HTTP */
+    char owner[TT_TOPIC_STREAM_SIZE];
+    struct tt_buf row; /* the text that the row has if the last pass was committed */
+    bool is_current;   /* the last pass ran to its end */
+    bool has_ended;    /* a request has ended since the last pass */
+    uint64_t next;     /* of the Topic, in the last pass */
+    uint64_t save_ms;  /* when the progress must be stored; 0: it is */
+    uint64_t status_ms;
+    bool is_failing;       /* the most recent attempt failed */
+    uint32_t failed_count; /* events whose first attempt failed since the last delivery */
+    uint64_t probe_ms;     /* while the target is down: the time of the next attempt */
+};
+
+enum target_kind { TARGET_PULL, TARGET_WORKFLOW, TARGET_TOPIC, TARGET_HTTP };
+
+struct delivery {
+    struct tt_pass *pass;
+    const struct tt_view *view;
+    struct subscriber *subscriber;
+    struct sender *sender;
+    struct tt_subscription subscription;
+    struct tt_event_filter filter;
+    struct tt_identity identity;
+    enum target_kind kind;
+    struct sender_endpoint endpoint; /* TARGET_HTTP */
+    struct tt_topic next_topic;      /* TARGET_TOPIC */
+    const char *blocked;             /* the reason why nothing can be delivered; or NULL */
+    struct tt_str blocked_message;
+    struct tt_arena *scratch;              /* for one event */
+    struct tt_buf forwarded, dead_letters; /* the records to append */
+    uint64_t until_ns;                     /* the pass ends its work then */
+    size_t running_count;                  /* requests in flight */
+    bool is_saturated;                     /* this pass can start no more attempts */
+};
+
+/* Authorizes the Subscription and finds its target. Sets delivery->blocked if that fails. */
+int delivery_resolve(struct delivery *delivery, struct tt_rbac **rbac, const char *egress_hosts,
+                     struct tt_err *err) TT_MUST_USE;
+/* Adds the Execution for an open candidate to the pass. */
+int delivery_start_execution(struct delivery *delivery, const struct tt_candidate *candidate,
+                             struct tt_err *err) TT_MUST_USE;
+/* Records the results of requests, reads new events and starts the attempts that are due. Adds
+ * their writes to the pass, except for the progress. */
+int delivery_run(struct delivery *delivery, struct tt_err *err) TT_MUST_USE;
+/* Returns the duration at the path `field` of the Subscription in milliseconds. */
+uint64_t delivery_duration_ms(const struct delivery *delivery, const char *field);
+
+#endif

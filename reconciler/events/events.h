@@ -1,0 +1,17 @@
+/* The controllers of events.tutti.dev.
+ *
+ * Ownership: the table is static; the caller owns a new controller.
+ * Thread: any.
+ * Errors: none. */
+#ifndef RECONCILER_EVENTS_EVENTS_H
+#define RECONCILER_EVENTS_EVENTS_H
+
+#include "reconciler/engine/domain.h"
+
+extern const struct tt_domain tt_events_domain;
+
+struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env *env);
+struct tt_controller *tt_topic_controller_new(void);
+struct tt_controller *tt_stream_collector_new(void);
+
+#endif

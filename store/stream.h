@@ -1,0 +1,77 @@
+/* Streams: append-only sequences of records beside the rows, for the events of Topics (ADR 0452).
+ * A transaction changes them with TT_OP_APPEND and TT_OP_TRIM, from feature level 3. They are part
+ * of versions, snapshots and the state hash, but consume no revision and leave no history.
+ * Applying an append assigns consecutive offsets, from 0, and stores its records as one batch. It
+ * drops a record whose ID is not 0 and equals that of a retained record which is among the stream's
+ * last TT_STREAM_DEDUP_COUNT and at most TT_STREAM_DEDUP_MS old. The store enforces no size limit;
+ * writers check the sizes before they propose.
+ *
+ * Ownership: results borrow from the version.
+ * Thread: any.
+ * Errors: none; a stream that does not exist is empty. */
+#ifndef STORE_STREAM_H
+#define STORE_STREAM_H
+
+#include "store/txn.h"
+
+enum {
+    TT_STREAM_NAME_SIZE_MAX = 512, /* a name is "GROUP:..." and has no NUL */
+    TT_STREAM_APPEND_SIZE_MAX = 1 << 20,
+    TT_STREAM_RECORD_OVERHEAD = 12, /* bytes of an append for each record's ID and size */
+    TT_STREAM_BATCH_OVERHEAD = 256, /* bytes added to a stream's size for each batch */
+    TT_STREAM_TRIM_BATCHES_MAX = 4096,
+    TT_STREAM_DEDUP_COUNT = 1 << 16,
+    TT_STREAM_DEDUP_MS = 300000,
+};
+
+/* Reports whether the cluster's feature level allows the operations. A committed transaction that
+ * has one earlier stops every member. */
+bool tt_stream_is_enabled(const struct tt_version *version);
+/* Appends one record to `records`, the data of an append. */
+void tt_stream_encode(struct tt_buf *records, uint64_t id, struct tt_str bytes);
+/* Returns an operation that appends `records`, which must not be empty. Borrows its arguments. */
+struct tt_txn_op tt_stream_append_op(struct tt_str name, struct tt_str records);
+/* Returns an operation that removes the batches whose records all precede `offset`, oldest first
+ * and at most TT_STREAM_TRIM_BATCHES_MAX. With UINT64_MAX, it also removes the stream once that is
+ * empty. The operation borrows `name` and `storage`. */
+struct tt_txn_op tt_stream_trim_op(struct tt_str name, uint64_t offset, uint8_t storage[8]);
+
+struct tt_stream_info {
+    uint64_t first; /* offset of the oldest retained record; equals `next` if there is none */
+    uint64_t next;  /* offset of the next record to be appended */
+    uint64_t size;  /* bytes, including the overheads */
+};
+struct tt_stream_info tt_stream_info(const struct tt_version *version, struct tt_str name);
+/* Returns the total size of the streams of `group`, or of all streams if it is empty. */
+uint64_t tt_stream_group_size(const struct tt_version *version, struct tt_str group);
+/* Returns the number of records that were ever appended to any stream. */
+uint64_t tt_stream_appended_count(const struct tt_version *version);
+/* Returns the first stream name that sorts after `name`, or "" if there is none. */
+struct tt_str tt_stream_after(const struct tt_version *version, struct tt_str name);
+/* Returns the offset of the first retained record that was appended at or after the Unix time
+ * `time_ms`, or the stream's next offset. */
+uint64_t tt_stream_find_time(const struct tt_version *version, struct tt_str name,
+                             uint64_t time_ms);
+/* Plans one trim that removes no record from `offset_max` on and stops once the stream has at most
+ * `size` bytes. Returns the stream as it is after a trim to the result's `first`. */
+struct tt_stream_info tt_stream_plan_trim(const struct tt_version *version, struct tt_str name,
+                                          uint64_t offset_max, uint64_t size);
+
+struct tt_stream_record {
+    uint64_t offset;
+    uint64_t time_ms; /* the store's clock at the append; never decreases */
+    uint64_t id;
+    struct tt_str bytes;
+};
+/* An iterator. Set the first three members, and the others to zero. */
+struct tt_stream_reader {
+    const struct tt_version *version; /* borrowed */
+    struct tt_str name;               /* borrowed */
+    uint64_t offset;                  /* of the next record; trimmed records are skipped */
+    struct tt_str rest;               /* unread records of the current batch */
+    uint64_t time_ms;                 /* of the current batch */
+};
+/* Stores the next record in *ret_record and advances, or returns false at the end. */
+bool tt_stream_next(struct tt_stream_reader *reader, struct tt_stream_record *ret_record);
+
+#endif
