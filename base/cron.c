@@ -214,3 +214,41 @@ int64_t tt_cron_last_in(const struct tt_cron *cron, const struct tt_zone *zone, 
 {
     return seek_in(cron, zone, until, -1);
 }
+
+/* Returns the first UTC time at which the zone's clock shows `local` or a later time. */
+static int64_t first_reached(const struct tt_zone *zone, int64_t local)
+{
+    int64_t before = tt_zone_offset(zone, local - (int64_t)MINUTES_PER_DAY * 60);
+    int64_t after = tt_zone_offset(zone, local + (int64_t)MINUTES_PER_DAY * 60);
+    if (tt_zone_offset(zone, local - before) == before) {
+        return local - before;
+    }
+    int64_t low = local - after, high = local - before;
+    while (low < high) { /* find the end of the gap, if `local` is in one */
+        int64_t middle = low + (high - low) / 2;
+        if (tt_zone_offset(zone, middle) == after) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return low;
+}
+
+int64_t tt_cron_next_once(const struct tt_cron *cron, const struct tt_zone *zone, int64_t after)
+{
+    if (cron->hours == (1u << 24) - 1) {
+        return tt_cron_next_in(cron, zone, after);
+    }
+    int64_t local = after + tt_zone_offset(zone, after);
+    for (int i = 0; i <= MINUTES_PER_DAY; i++) { /* a change repeats at most a day */
+        local = tt_cron_next(cron, local);
+        if (local == INT64_MIN) {
+            break;
+        }
+        if (first_reached(zone, local) > after) {
+            return first_reached(zone, local);
+        }
+    }
+    return INT64_MIN;
+}

@@ -31,5 +31,9 @@ int64_t tt_cron_last(const struct tt_cron *cron, int64_t until);
  * a change of the offset skips never occurs, and one that it repeats occurs twice. */
 int64_t tt_cron_next_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t after);
 int64_t tt_cron_last_in(const struct tt_cron *cron, const struct tt_zone *zone, int64_t until);
+/* Returns the next time like tt_cron_next_in, but as Vixie cron treats a change of the offset: a
+ * skipped local time occurs at the end of the gap, and a repeated one occurs only the first time. A
+ * schedule that includes every hour follows elapsed time instead. */
+int64_t tt_cron_next_once(const struct tt_cron *cron, const struct tt_zone *zone, int64_t after);
 
 #endif

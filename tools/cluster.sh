@@ -250,6 +250,7 @@ TEXT
             echo "export AWS_DEFAULT_REGION=us-east-1"
             printf 'export AWS_CA_BUNDLE=%q\n' "$DIR/ca.crt"
             echo "export AWS_ENDPOINT_URL_SFN=https://127.0.0.1:$((BASE_PORT + 51))"
+            echo "export AWS_ENDPOINT_URL_EVENTBRIDGE=https://127.0.0.1:$((BASE_PORT + 51))"
             echo "export AWS_DISABLE_HOST_PREFIX_INJECTION=true" # no sync-127.0.0.1
         } >"$DIR/aws.env"
     )

@@ -176,6 +176,7 @@ int dev_credentials_write_aws(const struct dev_state *state, struct tt_err *err)
                                   "export AWS_DEFAULT_REGION=us-east-1\n"
                                   "export AWS_CA_BUNDLE=%s\n"
                                   "export AWS_ENDPOINT_URL_SFN=https://%s\n"
+                                  "export AWS_ENDPOINT_URL_EVENTBRIDGE=$AWS_ENDPOINT_URL_SFN\n"
                                   "export AWS_DISABLE_HOST_PREFIX_INJECTION=true\n",
                                   exports, dev_quote(state, dev_path(state, "ca.crt")),
                                   dev_address(state, DEV_LOOPBACK, DEV_PORT_WORKFLOW));

@@ -18,7 +18,6 @@ enum {
     TIME_SIZE = 16, /* "20260102T030405Z" */
 };
 #define ALGORITHM "AWS4-HMAC-SHA256"
-#define SCOPE_END "/states/aws4_request"
 
 /* ---- Authorization header ---- */
 
@@ -52,9 +51,10 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
         out.digest.len != (size_t)DIGEST_SIZE * 2) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header is incomplete");
     }
-    if (out.scope.len < DATE_SIZE || !tt_str_ends(out.scope, TT_STR(SCOPE_END))) {
+    if (!tt_str_ends(out.scope, TT_STR("/states/aws4_request")) &&
+        !tt_str_ends(out.scope, TT_STR("/events/aws4_request"))) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
-                       "the credential must be scoped to the service states");
+                       "the credential must be scoped to the service states or events");
     }
     *ret_signature = out;
     return TT_OK;

@@ -136,10 +136,10 @@ void states_send(struct states_call *call, const struct states_subrequest *reque
     struct tt_http_request *http = tt_arena_alloc(call->arena, sizeof *http);
     struct tt_str suffix = tt_str_c(request->suffix != NULL ? request->suffix : "");
     struct tt_str body = body_of(call, request->body);
-    char *path =
-        tt_arena_printf(call->arena, "/apis/workflow.tutti.dev/v1/namespaces/%.*s/%s%s%.*s%.*s",
-                        TT_STR_ARG(call->ns), request->plural, request->name.len > 0 ? "/" : "",
-                        TT_STR_ARG(request->name), TT_STR_ARG(suffix));
+    char *path = tt_arena_printf(
+        call->arena, "/apis/%s.tutti.dev/v1/namespaces/%.*s/%s%s%.*s%.*s",
+        request->is_event_batch ? "events" : "workflow", TT_STR_ARG(call->ns), request->plural,
+        request->name.len > 0 ? "/" : "", TT_STR_ARG(request->name), TT_STR_ARG(suffix));
     if (http == NULL || path == NULL || body.ptr == NULL) {
         states_fail(call, "ValidationException", "the request is too large");
         return;
@@ -154,6 +154,9 @@ void states_send(struct states_call *call, const struct states_subrequest *reque
                                  .content_type = is_patch ? TT_STR("application/merge-patch+json")
                                                           : TT_STR("application/json"),
                                  .body = body};
+    if (request->is_event_batch) {
+        http->content_type = TT_STR("application/cloudevents-batch+json");
+    }
     if (request->is_metadata_only) {
         http->accept = TT_STR("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
     }
@@ -191,7 +194,7 @@ static const struct states_operation *find(struct tt_str target)
         states_execution_operations, states_activity_operations,  states_task_operations,
         states_tag_operations,       states_test_state_operations};
     if (!tt_str_starts(target, TT_STR(TARGET))) {
-        return NULL;
+        return states_find_events_operation(target);
     }
     struct tt_str name = tt_str_skip(target, sizeof TARGET - 1);
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {

@@ -15,6 +15,7 @@
 #include "model/kinds/workflow/workflow.h"
 
 struct test_state; /* test_state.h */
+struct tt_put_events;
 
 struct states_call {
     struct api_request *rq;                 /* borrowed */
@@ -40,6 +41,7 @@ struct states_call {
     uint64_t deadline_ms;                    /* monotonic; when waiting ends */
     unsigned tries;                          /* writes retried after a conflict */
     struct test_state *test_state;           /* set during TestState */
+    struct tt_put_events *put;               /* set during PutEvents */
     bool is_retry;                           /* this is the second lookup */
     bool is_sync;                            /* respond when the execution ends */
 };
@@ -51,6 +53,8 @@ extern const struct states_operation states_machine_operations[], states_executi
     states_version_operations[], states_alias_operations[], states_activity_operations[],
     states_task_operations[], states_tag_operations[], states_test_state_operations[];
 /* Each table ends with a NULL name. */
+/* Returns the EventBridge operation that the header X-Amz-Target names, or NULL. */
+const struct states_operation *states_find_events_operation(struct tt_str target);
 
 struct states_subrequest {
     enum tt_http_method method;             /* PATCH sends a merge patch */
@@ -58,6 +62,7 @@ struct states_subrequest {
     struct tt_str name;                     /* object name; "": the collection */
     const char *suffix;                     /* URL suffix: "/status", "?limit=5"; may be NULL */
     yyjson_mut_val *body;                   /* may be NULL */
+    bool is_event_batch;                    /* the body is CloudEvents, for events.tutti.dev */
     bool is_metadata_only;                  /* request only metadata */
     void (*next)(struct states_call *call); /* handles the response */
 };

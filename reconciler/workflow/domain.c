@@ -14,6 +14,7 @@ static struct tt_controller *create_event_log(const struct tt_domain_env *env)
 static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_WORKFLOWS, .create = tt_execution_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = create_expiry},
+    {TT_ENGINE_WORKFLOWS, .create = tt_put_events_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = tt_state_machine_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = tt_machine_pause_controller_new},
     {TT_ENGINE_WORKFLOWS, .create_with_env = create_event_log},

@@ -5,6 +5,7 @@
  * that its object tasks would be denied. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/workflow/aws_task.h"
+#include "reconciler/workflow/put_events.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -35,7 +36,8 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
 {
     *ret_deputy = NULL;
     if (!executor_is_builtin(task) && strcmp(executor_kind(task), "Execution") != 0 &&
-        tt_json_mut_get(task, "make.input.Authentication") == NULL && !aws_is_task(task)) {
+        tt_json_mut_get(task, "make.input.Authentication") == NULL && !aws_is_task(task) &&
+        !put_events_is_task(task)) {
         return true;
     }
     struct tt_identity identity;
@@ -47,7 +49,8 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
         r = authorize(step, task, &identity.admission, &cause);
     }
     if (r == TT_OK) {
-        r = aws_grant_accounts(step, task, &identity, &cause);
+        r = put_events_is_task(task) ? put_events_authorize(step, task, &identity, &cause)
+                                     : aws_grant_accounts(step, task, &identity, &cause);
     }
     if (r != TT_OK) {
         step->paused = tt_pass_pause(step->pass, &identity, &cause);

@@ -40,5 +40,7 @@ struct tt_controller *tt_http_controller_new(void);
 /* Creates the controller that runs AWS service tasks. Its engine needs the effectors "aws-call" and
  * "aws-invoke". */
 struct tt_controller *tt_aws_task_controller_new(void);
+/* Creates the built-in worker for events:putEvents tasks. */
+struct tt_controller *tt_put_events_controller_new(void);
 
 #endif

@@ -286,6 +286,8 @@ CASES = [
          spec(selector={"matchLabels": {"to": "oslo"}}, sites={})),
     Case("OIDCIssuer", "corp", "--egress option does not allow id.example.com",
          spec(url="https://id.example.com", clientID="tutti")),
+    Case("WorkflowSchedule", "orphan", 'StateMachine "absent" does not exist',
+         spec(cron="@daily", target={"workflow": {"stateMachine": "absent"}})),
     Case("Subscription", "orphan", 'Topic "absent" does not exist',
          spec(topic="absent", target={"pull": True})),
     Case("Budget", "unpriced", "no PriceBook", spec(amount=100)),

@@ -1,4 +1,4 @@
-/* Computed table cells of Subscriptions. */
+/* Computed table cells of Subscriptions and WorkflowSchedules. */
 #include "model/kinds/events/hooks.h"
 #include "model/object/condition.h"
 
@@ -25,7 +25,25 @@ static void state(struct cell *cell)
                     "Pending");
 }
 
+/* Writes the cron expression, the interval or the time. */
+static void schedule(struct cell *cell)
+{
+    struct tt_str every = tt_json_get_str(cell->root, "spec.every");
+    tt_buf_c(cell->buf, every.len > 0 ? "every " : "");
+    tt_buf_str(cell->buf, every);
+    tt_buf_str(cell->buf, tt_json_get_str(cell->root, "spec.cron"));
+    tt_buf_str(cell->buf, tt_json_get_str(cell->root, "spec.at"));
+}
+
+static void next_tick(struct cell *cell)
+{
+    yyjson_val *times = tt_json_get(cell->root, "status.nextScheduleTimes");
+    table_cell_text(cell, tt_json_str_of(yyjson_arr_get_first(times)), "<none>");
+}
+
 const struct cell_rendering kinds_cells_events[] = {
+    {"#nextTick", next_tick},
+    {"#workflowSchedule", schedule},
     {"#subscriptionState", state},
     {"#subscriptionTarget", target},
     {.name = NULL},

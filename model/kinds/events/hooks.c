@@ -5,7 +5,8 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("events.tutti.dev", "Topic", "topics"), .readiness.has_no_condition = true},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_events, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_events,
+                                                   kinds_validate_workflow_schedule, NULL};
 
 const struct tt_area kinds_area_events = {
     .kinds = kinds,

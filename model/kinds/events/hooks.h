@@ -8,7 +8,7 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_validate_events[];
+extern const struct tt_rule kinds_validate_events[], kinds_validate_workflow_schedule[];
 extern const struct cell_rendering kinds_cells_events[];
 
 #endif

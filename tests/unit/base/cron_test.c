@@ -65,6 +65,34 @@ static void skipped_times_never_occur_and_repeated_times_occur_twice(void **stat
     tt_zone_free(zone);
 }
 
+static void local_times_can_occur_exactly_once(void **state)
+{
+    static const char *const cases[][4] = {
+        /* zone, schedule, at, next */
+        {"Europe/Berlin", "30 2 * * *", "2026-03-28T01:30:00Z", "2026-03-29T01:00:00Z"},
+        {"Europe/Berlin", "30 2 * * *", "2026-03-29T01:00:00Z", "2026-03-30T00:30:00Z"},
+        {"Europe/Berlin", "0,30 2,3 * * *", "2026-03-29T01:00:00Z", "2026-03-29T01:30:00Z"},
+        {"Europe/Berlin", "30 2 * * *", "2026-10-24T00:30:00Z", "2026-10-25T00:30:00Z"},
+        {"Europe/Berlin", "30 2 * * *", "2026-10-25T00:30:00Z", "2026-10-26T01:30:00Z"},
+        {"Europe/Berlin", "30 2 * * *", "2026-10-25T01:10:00Z", "2026-10-26T01:30:00Z"},
+        {"Europe/Berlin", "30 * * * *", "2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"},
+        {"America/Santiago", "@daily", "2025-09-06T04:00:00Z", "2025-09-07T04:00:00Z"},
+        {"Australia/Lord_Howe", "15 2 * * *", "2025-10-04T00:00:00Z", "2025-10-04T15:30:00Z"},
+        {"Pacific/Apia", "0 12 * * *", "2011-12-29T22:00:00Z", "2011-12-30T10:00:00Z"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct tt_zone *zone = NULL;
+        struct tt_cron cron;
+        assert_int_equal(tt_zone_read(tt_str_c(cases[i][0]), &zone, NULL), TT_OK);
+        assert_true(tt_cron_parse(tt_str_c(cases[i][1]), &cron));
+        if (tt_cron_next_once(&cron, zone, seconds(cases[i][2])) != seconds(cases[i][3])) {
+            fail_msg("%s in %s after %s", cases[i][1], cases[i][0], cases[i][2]);
+        }
+        tt_zone_free(zone);
+    }
+}
+
 static void invalid_schedules_are_rejected(void **state)
 {
     static const char *const texts[] = {
@@ -84,6 +112,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_and_the_last_time_are_found),
         cmocka_unit_test(skipped_times_never_occur_and_repeated_times_occur_twice),
+        cmocka_unit_test(local_times_can_occur_exactly_once),
         cmocka_unit_test(invalid_schedules_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

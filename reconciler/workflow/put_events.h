@@ -1,0 +1,18 @@
+/* Authorizes events:putEvents tasks.
+ *
+ * Ownership: results are in the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (engine/pass.h). */
+#ifndef RECONCILER_WORKFLOW_PUT_EVENTS_H
+#define RECONCILER_WORKFLOW_PUT_EVENTS_H
+
+#include "reconciler/workflow/step.h"
+
+/* Reports whether `task`, an entry of step->tasks that is about to start, publishes events. */
+bool put_events_is_task(yyjson_mut_val *task);
+/* Records `identity` as the publisher in the spec of that task's Task. Returns TT_EFORBIDDEN if it
+ * may not publish to one of the Topics. */
+int put_events_authorize(const struct execution_step *step, yyjson_mut_val *task,
+                         struct tt_identity *identity, struct tt_err *err) TT_MUST_USE;
+
+#endif
