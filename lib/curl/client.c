@@ -262,10 +262,12 @@ static void finished(struct tt_web_call *call, CURLcode result)
         return;
     }
     struct tt_web_result end = {.code = ok ? TT_OK : code_of(result)};
-    if (ok) {
+    if (ok || call->rejection_code == TT_ETOOLARGE) {
         CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
         TT_ASSERT(r == CURLE_OK);
-        end.status = (uint32_t)status;
+        end.status = (uint32_t)status; /* also of a response that is too large */
+    }
+    if (ok) {
         end.body = tt_buf_view(&call->body);
     } else if (call->rejection != NULL) {
         end.code = call->rejection_code;

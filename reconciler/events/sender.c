@@ -13,8 +13,8 @@
 
 enum {
     URL_REQUESTS_MAX = 512,
-    SERVICE_REQUESTS_MAX = 96, /* of the connections that admission webhooks use too */
-    RESPONSES_SIZE_MAX = 64 << 20,
+    SERVICE_REQUESTS_MAX = 96,    /* of the connections that admission webhooks use too */
+    RESPONSE_SIZE_MAX = 64 << 10, /* only the status counts, so more is not read */
     HEADERS_SIZE_MAX = 32 << 10,
     RETRY_AFTER_S_MAX = 3600,
 };
@@ -84,7 +84,7 @@ static void on_response(void *ctx, const struct tt_web_result *result)
     if (--sender->call_count == 0 && sender->loop == NULL) {
         tt_timer_start(&sender->closer, 0, 0);
     }
-    if (result->code != TT_OK) {
+    if (result->code != TT_OK && (!result->is_too_large || result->status == 0)) {
         end(request, 0, result->message);
         return;
     }
@@ -117,10 +117,11 @@ static int send_to_url(struct sender_request *request, const struct sender_endpo
     web.headers = headers;
     web.header_count = split_headers(lines, headers);
     web.body = tt_buf_view(&request->body);
+    web.response_size_max = RESPONSE_SIZE_MAX;
     web.done = on_response;
     web.ctx = request;
     if (sender->client == NULL) {
-        const struct tt_web_limits limits = {URL_REQUESTS_MAX, RESPONSES_SIZE_MAX};
+        const struct tt_web_limits limits = {.calls_max = URL_REQUESTS_MAX};
         sender->client = tt_web_client_new(sender->loop, &limits);
     }
     int r = tt_web_start(sender->client, &web, &request->call, err);

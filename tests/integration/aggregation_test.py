@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Tests the extension points that involve nodes or the CA: API aggregation, the built-in signers,
-the node proxy, external provisioners and generic ephemeral volumes.
+the node proxy, external provisioners, generic ephemeral volumes and events for a Service.
 
 The extension API server runs in this test, behind a pod that uses the host's network.
 
@@ -20,6 +20,7 @@ import unittest
 
 from cluster import HANG_S, SKIP, Client, Cluster, free_ports, run_tests, wait_for
 from nodes import Nodes, skip_reason
+from topics_test import BATCH, Receiver, event
 
 API = "/apis/toys.example.com/v1"
 SERVICES = "/apis/apiregistration.k8s.io/v1/apiservices"
@@ -107,6 +108,31 @@ class AggregationTest(unittest.TestCase):
             "metadata": {"name": name}, "subjects": [{"kind": "User", "name": user}],
             "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole",
                         "name": name}})  # fmt: skip
+
+    # ---- events ----
+
+    def test_events_reach_a_service_once_it_has_a_pod(self):
+        base, receiver = "/apis/events.tutti.dev/v1/namespaces/default", Receiver()
+        self.addCleanup(receiver.shutdown)
+        receiver.rules["/in"] = {"1": 202, "2": 400}.get
+        self.create(f"{DEFAULT}/services", {"metadata": {"name": "sink"}, "spec": {
+            "selector": {"app": "sink"},
+            "ports": [{"port": 80, "targetPort": receiver.server_port}]}})  # fmt: skip
+        self.create(f"{base}/topics", {"metadata": {"name": "orders"}})
+        self.create(f"{base}/subscriptions", {"metadata": {"name": "sink"}, "spec": {
+            "topic": "orders", "delivery": {"backoff": "20ms"},
+            "target": {"service": {"name": "sink", "path": "/in"}}}})  # fmt: skip
+        events = [event(1, subject="k", data="x" * 200_000), event(2, subject="k")]
+        self.call("POST", f"{base}/topics/orders/publish", events, BATCH, (202,))
+
+        def status():
+            return self.call("GET", f"{base}/subscriptions/sink")["status"]
+
+        wait_for("a failed attempt", lambda: status().get("retrying"), HANG_S)
+        self.create(f"{DEFAULT}/pods", pod("sink", "exec sleep 1000"))
+        wait_for("the rejection", lambda: status().get("deadLetters"), HANG_S)
+        self.assertEqual(status()["delivered"], 1)
+        self.assertEqual(json.loads(receiver.requests["/in"][0].body), events[0]["data"])
 
     # ---- aggregation ----
 

@@ -8,11 +8,10 @@ import re
 import threading
 import unittest
 
-from cluster import HANG_S, Cluster, Settings, Unknown, run_tests, wait_for
+from cluster import HANG_S, Cluster, Server, Settings, Unknown, run_tests, wait_for
 
 BATCH = {"Content-Type": "application/cloudevents-batch+json"}
 STRUCTURED = {"Content-Type": "application/cloudevents+json"}
-MERGE = {"Content-Type": "application/merge-patch+json"}
 BINARY = {"ce-specversion": "1.0", "ce-source": "/shop", "ce-type": "t"}
 PASS = json.dumps({"StartAt": "A", "States": {"A": {"Type": "Pass", "End": True}}})
 Request = collections.namedtuple("Request", "id headers body status")
@@ -36,8 +35,10 @@ class Receiver(http.server.ThreadingHTTPServer):
             request = Request(self.headers["ce-id"], self.headers, body, status)
             self.server.requests[self.path].append(request)
             self.send_response(status)
-            self.send_header("Content-Length", "0")
+            reply = b"x" * 300_000 if self.path.endswith("/verbose") else b""
+            self.send_header("Content-Length", str(len(reply)))
             self.end_headers()
+            self.wfile.write(reply)
 
         def log_message(self, *_):
             pass
@@ -47,6 +48,10 @@ class Receiver(http.server.ThreadingHTTPServer):
         self.rules, self.requests = {}, collections.defaultdict(list)
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def shutdown(self):
+        super().shutdown()
+        self.socket.close()
 
     def handle_error(self, *_):
         pass  # a killed server resets its connections
@@ -313,6 +318,28 @@ class TopicsTest(Base):
         self.publish(event(1))
         self.wait_status("eve", "Paused", lag=1)
         self.assertEqual(self.requests("eve"), [])
+
+    def test_a_large_response_counts_by_its_status(self):
+        self.respond("verbose", {"1": 200, "2": 400}.get)
+        self.subscribe("verbose")
+        self.publish(event(1), event(2))
+        self.wait_status("verbose", delivered=1, deadLetters=1)
+
+    def test_a_backup_restores_events_and_pauses_delivery(self):
+        self.subscribe("worker", {"pull": True})
+        self.publish(event(1), event(2))
+        path = f"{self.cluster.dir}/backup"
+        self.cluster.ctl("cluster", "backup", path)
+        server = Server(self.cluster, "s1", f"{self.cluster.dir}/restored")
+        self.cluster.ctl("cluster", "restore", "--from", path, "--data-dir", server.data_dir,
+                         "--name", "s1", "--peer-address", server.peer_address)  # fmt: skip
+        server.start(wait=True)
+        self.addCleanup(server.kill)
+        with server.client() as client:
+            client.call("POST", f"{self.base}/topics/orders/publish", [event(2), event(3)], BATCH)
+            items = client.call("GET", f"{self.base}/topics/orders/events").json["items"]
+            self.assertEqual([item["event"]["id"] for item in items], ["1", "2", "3"])
+            self.assertEqual(client.call("GET", f"{self.base}/subscriptions/worker/pull").code, 503)
 
     def test_a_secret_authenticates_requests(self):
         self.cluster.call("POST", f"/api/v1/namespaces/{self.ns}/secrets",

@@ -54,7 +54,7 @@ static void former_command_names_are_accepted_but_not_listed(void **state)
         {"workflow work", "workflow worker"},
         {"workflow answer", "workflow complete-task"},
     };
-    char listing[8192] = "";
+    static char listing[32 << 10];
     FILE *out = fmemopen(listing, sizeof listing - 1, "w");
     assert_non_null(out);
     ctl_commands_print(out);
