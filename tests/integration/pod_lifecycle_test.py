@@ -248,6 +248,8 @@ class PodLifecycleTest(unittest.TestCase):
         self.create("critical", script % "echo 2 >>/s/order", spec, volumeMounts=mounts)
         self.wait_log("regular")
         self.wait_log("critical")
+        for name in ("regular", "critical"):  # a container that is still starting is killed at once
+            self.wait_phase(name, "Running")
         self.node.agent.process.send_signal(signal.SIGUSR1)
         wait_for("not ready", lambda: "node is shutting down" in str(self.call("GET", NODE)))
         self.create("late", SLEEP)
