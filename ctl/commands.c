@@ -39,6 +39,7 @@ struct table {
     X(NULL, ctl_execution_list_commands)                                                           \
     X(NULL, ctl_history_commands)                                                                  \
     X(NULL, ctl_flow_commands)                                                                     \
+    X(NULL, ctl_workflow_import_commands)                                                          \
     X(NULL, ctl_workflow_commands)                                                                 \
     X("Events", ctl_publish_commands)                                                              \
     X("Cost", ctl_cost_import_commands)                                                            \

@@ -25,6 +25,7 @@ struct tt_yaml {
     bool is_too_complex; /* see has_too_many_definitions */
     bool is_kubernetes;  /* see tt_yaml_use_kubernetes_dialect */
     bool keeps_duplicates;
+    bool reads_words; /* see tt_yaml_read_words_as_text */
 };
 
 /* Creates a sink that collects errors instead of printing them. */
@@ -104,6 +105,11 @@ void tt_yaml_use_kubernetes_dialect(struct tt_yaml *yaml, bool keeps_duplicates)
     yaml->keeps_duplicates = keeps_duplicates;
 }
 
+void tt_yaml_read_words_as_text(struct tt_yaml *yaml)
+{
+    yaml->reads_words = true;
+}
+
 void tt_yaml_free(struct tt_yaml *yaml)
 {
     if (yaml != NULL) {
@@ -177,7 +183,8 @@ static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **
                         struct tt_err *err)
 {
     char number[YAML_SCALAR_NUMBER_SIZE];
-    switch (yaml_scalar_read(s, number)) {
+    bool is_word = yaml->reads_words && yaml_scalar_is_bool_word(s);
+    switch (is_word ? YAML_SCALAR_TEXT : yaml_scalar_read(s, number)) {
     case YAML_SCALAR_AMBIGUOUS:
         if (!yaml->is_kubernetes) {
             return fail_ambiguous(yaml, s, err);
@@ -326,7 +333,8 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
     if (is_plain && tt_str_eq_c(text, "<<")) {
         return reject(yaml, err, "merge keys (<<) are not supported: write the fields out");
     }
-    if (is_plain && !yaml_scalar_is_key(text)) {
+    if (is_plain && !yaml_scalar_is_key(text) &&
+        !(yaml->reads_words && yaml_scalar_is_bool_word(text))) {
         if (yaml->is_kubernetes) {
             return resolve_key(yaml, key, ret, err);
         }

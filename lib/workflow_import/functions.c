@@ -1,0 +1,121 @@
+/* The functions of the source languages that have an equivalent in JSONata. An argument that is
+ * needed twice is passed to a lambda, so that it is evaluated once. */
+#include "lib/workflow_import/builder.h"
+
+#define LENGTH                                                                                     \
+    "function($v){$type($v) = 'string' ? $length($v) : $count($type($v) = 'object' ? $keys($v) : " \
+    "$v)}(%1)"
+#define TRUNCATE  "function($n){$n < 0 ? -$floor(-$n) : $floor($n)}"
+#define FIRST_SET "function($v){$exists($v) and $v != null}"
+
+/* cloud.google.com/workflows/docs/reference/stdlib/overview */
+const struct import_function import_google_functions[] = {
+    {"len", 1, 'n', LENGTH, NULL},
+    {"string", 1, 's', "$string(%1)", NULL},
+    {"int", 1, 'n', TRUNCATE "($number(%1))", NULL},
+    {"double", 1, 'n', "$number(%1)", NULL},
+    {"keys", 1, 'a', "[$keys(%1)]", NULL},
+    {"if", 3, '?', "(%1 ? %2 : %3)", NULL},
+    {"default", 2, '?', "function($v, $d){$exists($v) and $v != null ? $v : $d}(%1, %2)", NULL},
+    {"list.concat", 2, 'a', "[(%1), @2]", NULL},
+    {"list.prepend", 2, 'a', "[@2, (%1)]", NULL},
+    {"map.get", 2, '?', "($reduce(%2, function($m, $k){$lookup($m, $k)}, %1) ?? null)", NULL},
+    {"map.merge", 2, 'o', "$merge([%1, %2])", NULL},
+    {"math.abs", 1, 'n', "$abs(%1)", NULL},
+    {"math.floor", 1, 'n', "$floor(%1)", NULL},
+    {"math.max", 2, 'n', "$max([%1, %2])", NULL},
+    {"math.min", 2, 'n', "$min([%1, %2])", NULL},
+    {"text.split", 2, 'a', "$split(%1, %2)", NULL},
+    {"text.to_lower", 1, 's', "$lowercase(%1)", NULL},
+    {"text.to_upper", 1, 's', "$uppercase(%1)", NULL},
+    {"text.replace_all", 3, 's', "$replace(%1, %2, %3)", NULL},
+    {"text.substring", 3, 's',
+     "function($s, $a, $b){$substring($s, $max([$a, 0]), $b - $max([$a, 0]))}(%1, %2, %3)", NULL},
+    {"text.url_encode", 1, 's', "$encodeUrlComponent(%1)", NULL},
+    {"text.url_decode", 1, 's', "$decodeUrlComponent(%1)", NULL},
+    /* Bytes are represented as the text that they encode. */
+    {"text.encode", 1, 's', "%1", NULL},
+    {"text.decode", 1, 's', "%1", NULL},
+    {"base64.encode", 1, 's', "$base64encode(%1)", NULL},
+    {"base64.decode", 1, 's', "$base64decode(%1)", NULL},
+    {"json.decode", 1, '?', "$parse(%1)", NULL},
+    {"json.encode", 1, 's', "$replace($string([@1]), /^.|.$/, '')", NULL},
+    {"json.encode_to_string", 1, 's', "$replace($string([@1]), /^.|.$/, '')", NULL},
+    {"sys.now", 0, 'n', "($millis() / 1000)", NULL},
+    {"time.format", 1, 's', "$fromMillis(%1 * 1000)", NULL},
+    {"time.parse", 1, 'n', "($toMillis(%1) / 1000)", NULL},
+    {"uuid.generate", 0, 's', "$uuid()", NULL},
+    {0},
+};
+
+#define ADD_TIME(ms) "$fromMillis($toMillis(%1) + %2 * " ms ")"
+
+/* learn.microsoft.com/azure/logic-apps/expression-functions-reference */
+const struct import_function import_azure_functions[] = {
+    {"triggerBody", 0, '?', "$_trigger", NULL},
+    {"triggerOutputs", 0, 'o', "{'body': $_trigger}", NULL},
+    {"equals", 2, 'b', "(%1 = %2)", NULL},
+    {"less", 2, 'b', "(%1 < %2)", NULL},
+    {"lessOrEquals", 2, 'b', "(%1 <= %2)", NULL},
+    {"greater", 2, 'b', "(%1 > %2)", NULL},
+    {"greaterOrEquals", 2, 'b', "(%1 >= %2)", NULL},
+    {"and", 1, 'b', "(%1)", " and "},
+    {"or", 1, 'b', "(%1)", " or "},
+    {"not", 1, 'b', "$not(%1)", NULL},
+    {"if", 3, '?', "(%1 ? %2 : %3)", NULL},
+    {"coalesce", 1, '?', "($filter([@1], " FIRST_SET ")[0] ?? null)", ", "},
+    {"empty", 1, 'b',
+     "function($v){$not($exists($v)) or $v = null or $v = '' or $v = [] or $v = {}}(%1)", NULL},
+    {"length", 1, 'n', LENGTH, NULL},
+    {"contains", 2, 'b',
+     "function($c, $v){$type($c) = 'string' ? $contains($c, $v) : $v in ($type($c) = 'object' ? "
+     "$keys($c) : $c)}(%1, %2)",
+     NULL},
+    {"first", 1, '?',
+     "function($v){$type($v) = 'string' ? $substring($v, 0, 1) : $v[0] ?? null}(%1)", NULL},
+    {"last", 1, '?', "function($v){$type($v) = 'string' ? $substring($v, -1) : $v[-1] ?? null}(%1)",
+     NULL},
+    {"createArray", 0, 'a', "[@1]", ", "},
+    {"append item", 2, 'a', "[(%1), @2]", NULL}, /* for AppendToArrayVariable */
+    {"range", 2, 'a', "function($a, $n){[$a..$a + $n - 1]}(%1, %2)", NULL},
+    {"join", 2, 's', "$join([$map(%1, $string)], %2)", NULL},
+    {"concat", 1, 's', "$join([$map($filter([@1], " FIRST_SET "), $string)])", ", "},
+    {"split", 2, 'a', "$split(%1, %2)", NULL},
+    {"substring", 2, 's', "$substring(%1, %2)", NULL},
+    {"substring", 3, 's', "$substring(%1, %2, %3)", NULL},
+    {"replace", 3, 's', "$replace(%1, %2, %3)", NULL},
+    {"toLower", 1, 's', "$lowercase(%1)", NULL},
+    {"toUpper", 1, 's', "$uppercase(%1)", NULL},
+    {"trim", 1, 's', "$replace(%1, /^\\s+|\\s+$/, '')", NULL},
+    {"startsWith", 2, 'b',
+     "function($s, $p){$substring($s, 0, $length($p)) = $p}($lowercase(%1), $lowercase(%2))", NULL},
+    {"endsWith", 2, 'b',
+     "function($s, $p){$substring($s, -$length($p), $length($p)) = $p}($lowercase(%1), "
+     "$lowercase(%2))",
+     NULL},
+    {"string", 1, 's', "function($v){$v != null ? $string($v) : ''}(%1)", NULL},
+    {"int", 1, 'n', "$number(%1)", NULL},
+    {"float", 1, 'n', "$number(%1)", NULL},
+    {"json", 1, '?', "function($v){$type($v) = 'string' ? $parse($v) : $v}(%1)", NULL},
+    {"base64", 1, 's', "$base64encode(%1)", NULL},
+    {"base64ToString", 1, 's', "$base64decode(%1)", NULL},
+    {"encodeUriComponent", 1, 's', "$encodeUrlComponent(%1)", NULL},
+    {"uriComponent", 1, 's', "$encodeUrlComponent(%1)", NULL},
+    {"decodeUriComponent", 1, 's', "$decodeUrlComponent(%1)", NULL},
+    {"add", 2, 'n', "(%1 + %2)", NULL},
+    {"sub", 2, 'n', "(%1 - %2)", NULL},
+    {"mul", 2, 'n', "(%1 * %2)", NULL},
+    {"div", 2, 'n',
+     "function($a, $b){$a % 1 = 0 and $b % 1 = 0 ? ($a - $a % $b) / $b : $a / $b}(%1, %2)", NULL},
+    {"mod", 2, 'n', "(%1 % %2)", NULL},
+    {"min", 1, 'n', "$min([%1])", ", "},
+    {"max", 1, 'n', "$max([%1])", ", "},
+    {"rand", 2, 'n', "function($a, $b){$a + $floor($random() * ($b - $a))}(%1, %2)", NULL},
+    {"guid", 0, 's', "$uuid()", NULL},
+    {"utcNow", 0, 's', "$now()", NULL},
+    {"addSeconds", 2, 's', ADD_TIME("1000"), NULL},
+    {"addMinutes", 2, 's', ADD_TIME("60000"), NULL},
+    {"addHours", 2, 's', ADD_TIME("3600000"), NULL},
+    {"addDays", 2, 's', ADD_TIME("86400000"), NULL},
+    {0},
+};
