@@ -25,6 +25,7 @@ struct tt_yaml {
     bool is_too_complex; /* see has_too_many_definitions */
     bool is_kubernetes;  /* see tt_yaml_use_kubernetes_dialect */
     bool keeps_duplicates;
+    unsigned invalid_line; /* the first line that is not UTF-8; 0: none */
     bool reads_words; /* see tt_yaml_read_words_as_text */
 };
 
@@ -83,11 +84,24 @@ static bool has_too_many_definitions(struct tt_str text)
     return anchors > ANCHORS_MAX || directives > DIRECTIVES_MAX;
 }
 
+/* Returns the first line that is not UTF-8, or 0. libfyaml loops forever on such a directive. */
+static unsigned find_invalid_line(struct tt_str text)
+{
+    struct tt_str line;
+    for (unsigned number = 1; tt_str_cut(&text, '\n', &line); number++) {
+        if (!tt_utf8_valid(line)) {
+            return number;
+        }
+    }
+    return 0;
+}
+
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
 {
     struct tt_yaml *yaml = TT_NEW(struct tt_yaml);
     yaml->arena = arena;
     yaml->is_too_complex = has_too_many_definitions(text);
+    yaml->invalid_line = find_invalid_line(text);
     yaml->diag = new_diag();
     /* copy_member reports duplicates. */
     const struct fy_parse_cfg config = {
@@ -553,6 +567,10 @@ int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret, struct tt_e
     yaml->mark_capacity = 0;
     yaml->value_count = 0;
     yaml->line = yaml->line > 0 ? yaml->line : 1;
+    if (yaml->invalid_line > 0) {
+        yaml->line = yaml->invalid_line;
+        return reject(yaml, err, "the text is not valid UTF-8");
+    }
     if (yaml->is_too_complex) {
         return reject(yaml, err, "a document has more than 1,000 anchors or 16 %TAG directives");
     }
