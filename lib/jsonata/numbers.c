@@ -126,7 +126,7 @@ static struct jn_value fn_format_base(const struct jn_call *call)
         double digit = fmod(left, base);
         text[--at] = DIGITS[(int)digit];
         left = floor((left - digit) / base);
-    } while (left > 0 && at > 1 && jn_spend(call->run, 1));
+    } while (left > 0 && at > 1 && jn_spend(call->run, 4));
     text[at - 1] = '-';
     at -= number < 0;
     return jn_string_copy(call->run, tt_str(text + at, sizeof text - at));

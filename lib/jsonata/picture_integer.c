@@ -238,7 +238,7 @@ void jn_integer_write(struct jn_run *run, struct tt_buf *buf,
     if (format->style != '1' && !format->is_title) {
         jn_set_case(buf, start, format->is_upper);
     }
-    (void)jn_spend(run, buf->len - start);
+    (void)jn_spend(run, (buf->len - start) * (format->style == 'a' ? 4 : 1));
 }
 
 /* ---- reading ---- */

@@ -26,7 +26,7 @@ struct tt_yaml {
     bool is_kubernetes;  /* see tt_yaml_use_kubernetes_dialect */
     bool keeps_duplicates;
     unsigned invalid_line; /* the first line that is not UTF-8; 0: none */
-    bool reads_words; /* see tt_yaml_read_words_as_text */
+    bool reads_words;      /* see tt_yaml_read_words_as_text */
 };
 
 /* Creates a sink that collects errors instead of printing them. */
