@@ -5,7 +5,7 @@
  * An entry that fails, also because its Topic is missing or full, fails the task. */
 #include "reconciler/workflow/put_events.h"
 
-#include "api/admission/events/subscription.h"
+#include "api/admission/events/put_events.h"
 #include "lib/json/build.h"
 #include "model/events/put_events.h"
 #include "reconciler/engine/engine.h"
@@ -44,24 +44,12 @@ int put_events_authorize(const struct execution_step *step, yyjson_mut_val *task
                          struct tt_identity *identity, struct tt_err *err)
 {
     yyjson_mut_doc *doc = step->object.doc;
-    yyjson_val *entries = NULL;
-    yyjson_mut_val *given = tt_json_mut_get(task, "make.input.Entries");
-    if (identity->is_restricted && given != NULL) {
-        entries = admission_freeze(&identity->admission, given);
-        if (entries == NULL) {
-            return TT_TOO_LARGE(err, "the task list");
-        }
-    }
-    /* The Task fails if it has more entries. */
-    for (size_t i = 0; i < yyjson_arr_size(entries) && i < TT_PUT_ENTRIES_MAX; i++) {
-        char name[TT_PUT_TOPIC_SIZE];
-        struct tt_str topic = tt_put_entry_topic(yyjson_arr_get(entries, i), name);
-        int r = topic.len > 0
-                    ? tt_authorize_publish(&identity->admission, step->view.ref.ns, topic, err)
-                    : TT_OK;
-        if (r != TT_OK) {
-            return r;
-        }
+    int r = identity->is_restricted
+                ? tt_authorize_put_events(&identity->admission, step->view.ref.ns,
+                                          tt_json_mut_get(task, "make.input"), err)
+                : TT_OK;
+    if (r != TT_OK) {
+        return r;
     }
     const struct tt_asl_execution_info info = tt_journal_context(&step->object, step->source);
     struct tt_str user = identity->deputy != NULL ? identity->deputy->subject.user : TT_STR("");

@@ -158,6 +158,21 @@ class EventBridgeTest(states_server.StatesCase):
         )
         self.assertEqual(self.stored("guarded"), [])
 
+    def test_a_user_cannot_publish_through_a_forged_task(self):
+        rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+        rule = {"apiGroups": ["*"], "resources": ["tasks"], "verbs": ["create"]}
+        binding = {"subjects": [{"kind": "User", "name": "eve"}],
+                   "roleRef": {"kind": "Role", "name": "r"}}  # fmt: skip
+        for plural, body in (("roles", {"rules": [rule]}), ("rolebindings", binding)):
+            self.cluster.call("POST", f"{rbac}/{plural}", {"metadata": {"name": "r"}, **body},
+                              codes=(201, 409))  # fmt: skip
+        for user, message in (("eve", "topics/publish"), ("admin", "spec.publisher.user")):
+            spec = {"execution": "e", "state": "s", "resource": PUT, "publisher": {"user": user},
+                    "input": {"Entries": [entry("guarded")]}}  # fmt: skip
+            task, eve = {"metadata": {"name": "t"}, "spec": spec}, {"Impersonate-User": "eve"}
+            refusal = self.cluster.call("POST", f"{FLOWS}/tasks", task, eve, (403,))
+            self.assertIn(message, refusal["message"])
+
     def test_a_loop_through_a_workflow_ends(self):
         self.create("topics", "loop")
         self.machine("loop", states_server.task(PUT, Parameters={"Entries": [entry("loop")]}))

@@ -1,0 +1,15 @@
+/* The permissions that an events:putEvents task needs.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN names the missing permission. */
+#ifndef API_ADMISSION_EVENTS_PUT_EVENTS_H
+#define API_ADMISSION_EVENTS_PUT_EVENTS_H
+
+#include "api/admission/object.h"
+
+/* Checks that admission->subject may publish to the Topics that the `input` of a task names. */
+int tt_authorize_put_events(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *input,
+                            struct tt_err *err) TT_MUST_USE;
+
+#endif
