@@ -60,6 +60,7 @@ bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,
 {
     const struct asl_expression *x = check_expression(c, loc, path);
     if (x != NULL && (asl_expression_origin(x) != ASL_FROM_INPUT ||
+                      tt_str_ends(tt_str_trim(tt_json_mut_str_of(path)), TT_STR(ASL_LENGTH_CALL)) ||
                       !tt_json_path_is_reference(asl_expression_path(x)))) {
         asl_report(c, loc, "must be a reference path in the input, such as $.result");
         return false;

@@ -13,6 +13,7 @@ struct asl_expression {
     struct tt_str text;                  /* as written, for messages */
     struct tt_str name;                  /* variable name */
     const struct tt_json_path *path;     /* NULL: a function or a constant */
+    bool is_length;                      /* the path is followed by ".length()" */
     yyjson_mut_val *constant;            /* NULL: a path or a function */
     const struct asl_function *function; /* NULL: a path or a constant */
     const struct asl_expression **args;
@@ -85,7 +86,11 @@ static int parse_path(struct parser *p, struct tt_str text, struct asl_expressio
         out->name = tt_str_head(rest, size);
         rest = tt_str_skip(rest, size);
     }
-    return tt_json_path_parse(p->arena, rest, &out->path, p->err);
+    out->is_length = tt_str_ends(tt_str_trim(rest), TT_STR(ASL_LENGTH_CALL));
+    if (out->is_length) {
+        rest = tt_str_head(rest, tt_str_trim(rest).len - (sizeof ASL_LENGTH_CALL - 1));
+    }
+    return tt_json_path_parse_jayway(p->arena, rest, &out->path, p->err);
 }
 
 /* Returns the length of an argument, which ends at a comma, ')' or whitespace outside brackets and
@@ -301,6 +306,17 @@ static yyjson_mut_val *root_of(struct asl_eval *e, const struct asl_expression *
     return NULL;
 }
 
+/* Returns a value that a path matched or, for ".length()", its size. A scalar's size is null. */
+static yyjson_mut_val *match_value(struct asl_eval *e, const struct asl_expression *x,
+                                   yyjson_mut_val *val)
+{
+    if (!x->is_length) {
+        return tt_json_share(e->doc, val);
+    }
+    return yyjson_mut_is_ctn(val) ? yyjson_mut_uint(e->doc, yyjson_mut_get_len(val))
+                                  : yyjson_mut_null(e->doc);
+}
+
 /* Evaluates a path. Returns NULL without an error if a definite path matches nothing. */
 static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expression *x)
 {
@@ -318,11 +334,11 @@ static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expressio
         return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&err));
     }
     if (tt_json_path_is_definite(x->path)) {
-        return found.count > 0 ? asl_checked(e, tt_json_share(e->doc, found.items[0])) : NULL;
+        return found.count > 0 ? asl_checked(e, match_value(e, x, found.items[0])) : NULL;
     }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     for (size_t i = 0; i < found.count && out != NULL; i++) {
-        bool is_added = yyjson_mut_arr_append(out, tt_json_share(e->doc, found.items[i]));
+        bool is_added = yyjson_mut_arr_append(out, match_value(e, x, found.items[i]));
         out = asl_checked(e, is_added ? out : NULL);
     }
     return out;

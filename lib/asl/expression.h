@@ -10,6 +10,8 @@
 
 #include "lib/asl/eval.h"
 
+#define ASL_LENGTH_CALL ".length()" /* may end a path */
+
 enum asl_origin { ASL_FROM_INPUT, ASL_FROM_CONTEXT, ASL_FROM_VARIABLE, ASL_FROM_FUNCTION };
 
 struct asl_expression;

@@ -4,47 +4,13 @@
  * for documents, and total work by the budget. */
 #include "lib/json/path.h"
 
+#include "lib/json/path_parsed.h"
+
 enum {
     FILTER_DEPTH_MAX = 16,
     FOUND_FIRST = 8,
     SKIPS_PER_UNIT = 16, /* members or elements that a lookup passes per unit of the budget */
     BYTES_PER_UNIT = 64, /* bytes of a name that count as one more skipped member */
-};
-
-enum step_kind { STEP_NAME, STEP_INDEX, STEP_ALL, STEP_SLICE, STEP_FILTER };
-
-struct step {
-    enum step_kind kind;         /* determines which members below are used */
-    bool is_deep;                /* after "..": also applies to all descendants */
-    struct tt_str name;          /* STEP_NAME */
-    int64_t index;               /* STEP_INDEX (negative: from the end); STEP_SLICE: start */
-    int64_t end;                 /* STEP_SLICE: exclusive end; INT64_MAX: none */
-    int64_t stride;              /* STEP_SLICE: positive */
-    const struct filter *filter; /* STEP_FILTER */
-    struct step *next_selector;  /* next selector of a union such as ['a','b']; may be NULL */
-    struct step *next;           /* NULL: the last */
-};
-
-struct tt_json_path {
-    struct step *first; /* NULL: the root itself */
-};
-
-enum filter_kind { FILTER_OR, FILTER_AND, FILTER_NOT, FILTER_EXISTS, FILTER_COMPARE };
-enum compare { COMPARE_EQ, COMPARE_NE, COMPARE_LE, COMPARE_GE, COMPARE_LT, COMPARE_GT };
-
-struct operand {
-    const struct tt_json_path *path; /* NULL: a constant */
-    bool is_from_root;               /* "$": relative to the document, not the element */
-    yyjson_mut_val *constant;        /* NULL: a path */
-};
-
-struct filter {
-    enum filter_kind kind;       /* determines which members below are used */
-    enum compare compare;        /* FILTER_COMPARE */
-    const struct filter *first;  /* FILTER_OR, _AND, _NOT */
-    const struct filter *second; /* FILTER_OR, _AND */
-    struct operand left;         /* FILTER_EXISTS, _COMPARE */
-    struct operand right;        /* FILTER_COMPARE */
 };
 
 /* ---- parsing ---- */
@@ -54,6 +20,7 @@ struct parser {
     struct tt_str text;     /* the whole path, for messages */
     struct tt_str rest;     /* unparsed remainder */
     unsigned depth;         /* filter nesting */
+    bool is_jayway;         /* see tt_json_path_parse_jayway */
     struct tt_err *err;     /* borrowed; may be NULL */
 };
 
@@ -98,9 +65,10 @@ static void skip_space(struct parser *p)
     }
 }
 
-static bool ends_name(char c)
+static bool ends_name(const struct parser *p, char c)
 {
-    return c == '\0' || strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL;
+    bool is_plain = p->is_jayway && strchr(p->depth == 0 ? "@<>=!&|" : "@", c) != NULL;
+    return c == '\0' || (!is_plain && strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL);
 }
 
 /* Parses 'text' or "text", in which a backslash escapes the next character. */
@@ -218,7 +186,7 @@ static int parse_name(struct parser *p, struct tt_str *ret)
     if (out == NULL) {
         return r;
     }
-    while (at < p->rest.len && !ends_name(p->rest.ptr[at])) {
+    while (at < p->rest.len && !ends_name(p, p->rest.ptr[at])) {
         at += p->rest.ptr[at] == '\\' && at + 1 < p->rest.len;
         out[size++] = p->rest.ptr[at++];
     }
@@ -234,7 +202,7 @@ static int parse_step(struct parser *p, struct step *step)
 {
     step->is_deep = take(p, "..");
     bool is_dotted = step->is_deep || take(p, ".");
-    if ((step->is_deep || !is_dotted) && take(p, "[")) {
+    if ((step->is_deep || !is_dotted || p->is_jayway) && take(p, "[")) {
         return parse_brackets(p, step);
     }
     if (!is_dotted) {
@@ -271,7 +239,8 @@ static int parse_path(struct parser *p, const struct tt_json_path **ret)
 
 /* ---- parsing filters ---- */
 
-/* Parses a quoted string, or a number, true, false or null in JSON syntax. */
+/* Parses a quoted string, or a number, true, false or null in JSON syntax. In Jayway's dialect, any
+ * other word is a string. */
 static int parse_constant(struct parser *p, struct operand *ret)
 {
     int r = TT_OK;
@@ -283,16 +252,18 @@ static int parse_constant(struct parser *p, struct operand *ret)
         ret->constant = doc != NULL ? yyjson_mut_strn(doc, text.ptr, text.len) : NULL;
     } else {
         size_t size = 0;
-        while (size < p->rest.len && strchr(" \t<>=!&|()]", p->rest.ptr[size]) == NULL) {
+        while (size < p->rest.len && strchr(" \t<>=!&|()],", p->rest.ptr[size]) == NULL) {
             size++;
         }
         struct tt_str text = tt_str_head(p->rest, size);
-        if (size == 0 ||
-            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
+        bool is_json =
+            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK;
+        if (size == 0 || (!is_json && (!p->is_jayway || strchr("[{/~", text.ptr[0]) != NULL))) {
             return fail_here(p, "expected a path or a constant");
         }
         p->rest = tt_str_skip(p->rest, size);
-        ret->constant = yyjson_mut_doc_get_root(doc);
+        ret->constant = is_json ? yyjson_mut_doc_get_root(doc)
+                                : yyjson_mut_strncpy(tt_json_new(p->arena), text.ptr, text.len);
     }
     if (r == TT_OK && ret->constant == NULL) {
         r = TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");
@@ -300,25 +271,52 @@ static int parse_constant(struct parser *p, struct operand *ret)
     return r;
 }
 
+/* Parses the rest of a list of constants after the "[". */
+static int parse_list(struct parser *p, struct operand *ret)
+{
+    ret->constant = yyjson_mut_arr(tt_json_new(p->arena));
+    for (skip_space(p); !take(p, "]"); skip_space(p)) {
+        struct operand item = {.path = NULL};
+        if (yyjson_mut_arr_size(ret->constant) > 0 && !take(p, ",")) {
+            return fail_here(p, "expected ]");
+        }
+        skip_space(p);
+        int r = parse_constant(p, &item);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (!yyjson_mut_arr_append(ret->constant, item.constant)) {
+            return TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");
+        }
+    }
+    return TT_OK;
+}
+
 static int parse_operand(struct parser *p, struct operand *ret)
 {
     skip_space(p);
     ret->is_from_root = peek(p) == '$';
     bool is_path = take(p, "@") || take(p, "$");
-    int r = is_path ? parse_path(p, &ret->path) : parse_constant(p, ret);
+    int r = is_path                        ? parse_path(p, &ret->path)
+            : p->is_jayway && take(p, "[") ? parse_list(p, ret)
+                                           : parse_constant(p, ret);
     skip_space(p);
     return r;
 }
 
 static int parse_comparison(struct parser *p, struct filter *filter)
 {
-    static const char *const words[] = {"==", "!=", "<=", ">=", "<", ">"};
+    static const char *const words[] = {"==",      "!=",        "<=",    ">=",        "<",
+                                        ">",       "in ",       "nin ",  "subsetof ", "anyof ",
+                                        "noneof ", "contains ", "size ", "empty "};
+    size_t count = p->is_jayway ? sizeof words / sizeof words[0] : COMPARE_IN;
     int r = parse_operand(p, &filter->left);
     filter->kind = FILTER_EXISTS;
-    for (size_t i = 0; r == TT_OK && i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
         if (take(p, words[i])) {
             filter->kind = FILTER_COMPARE;
             filter->compare = (enum compare)i;
+            (void)(p->is_jayway && i <= COMPARE_NE && take(p, "=")); /* "===" and "!==" */
             return parse_operand(p, &filter->right);
         }
     }
@@ -389,19 +387,31 @@ static int parse_filter(struct parser *p, const struct filter **ret)
     return r;
 }
 
-int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct tt_json_path **ret,
-                       struct tt_err *err)
+static int parse_whole(struct parser *p, const struct tt_json_path **ret)
 {
-    struct parser p = {.arena = arena, .text = text, .rest = text, .err = err};
     const struct tt_json_path *path = NULL;
-    int r = parse_path(&p, &path);
-    if (r == TT_OK && p.rest.len > 0) {
-        r = fail_here(&p, "expected a dot or [");
+    int r = parse_path(p, &path);
+    if (r == TT_OK && (p->is_jayway ? tt_str_trim(p->rest) : p->rest).len > 0) {
+        r = fail_here(p, "expected a dot or [");
     }
     if (r == TT_OK) {
         *ret = path;
     }
     return r;
+}
+
+int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct tt_json_path **ret,
+                       struct tt_err *err)
+{
+    struct parser p = {.arena = arena, .text = text, .rest = text, .err = err};
+    return parse_whole(&p, ret);
+}
+
+int tt_json_path_parse_jayway(struct tt_arena *arena, struct tt_str text,
+                              const struct tt_json_path **ret, struct tt_err *err)
+{
+    struct parser p = {.arena = arena, .text = text, .rest = text, .is_jayway = true, .err = err};
+    return parse_whole(&p, ret);
 }
 
 bool tt_json_path_is_definite(const struct tt_json_path *path)
@@ -626,7 +636,7 @@ static bool compares(struct search *s, const struct filter *filter, yyjson_mut_v
     }
     bool has_order = tt_json_compare(left, right, &order);
     bool is_equal = has_order ? order == 0 : tt_json_equal(left, right);
-    switch (filter->compare) {
+    switch ((int)filter->compare) {
     case COMPARE_EQ:
         return is_equal;
     case COMPARE_NE:
@@ -639,8 +649,20 @@ static bool compares(struct search *s, const struct filter *filter, yyjson_mut_v
         return has_order && order < 0;
     case COMPARE_GT:
         return has_order && order > 0;
+    default:
+        return false; /* handled above */
     }
-    return false;
+}
+
+/* Applies a filter's operator. Those that are words may compare each pair of elements. */
+static bool holds(struct search *s, const struct filter *filter, yyjson_mut_val *left,
+                  yyjson_mut_val *right)
+{
+    if (filter->compare < COMPARE_IN) {
+        return compares(s, filter, left, right);
+    }
+    size_t cost = tt_json_compare_cost(left, *s->budget) * tt_json_compare_cost(right, *s->budget);
+    return charge(s, cost * SKIPS_PER_UNIT) && json_path_relates(filter->compare, left, right);
 }
 
 static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val)
@@ -664,8 +686,8 @@ static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val
     case FILTER_EXISTS:
         return operand_value(s, &filter->left, val) != NULL;
     case FILTER_COMPARE:
-        return compares(s, filter, operand_value(s, &filter->left, val),
-                        operand_value(s, &filter->right, val));
+        return holds(s, filter, operand_value(s, &filter->left, val),
+                     operand_value(s, &filter->right, val));
     }
     return false;
 }

@@ -21,6 +21,11 @@ enum { TT_JSON_PATH_STEPS_MAX = 64 };
 struct tt_json_path;
 int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct tt_json_path **ret,
                        struct tt_err *err) TT_MUST_USE;
+/* Parses a path in the dialect of Jayway JsonPath, which Step Functions uses. It also allows a dot
+ * before "[", trailing whitespace and more characters in names. Filters may have unquoted strings,
+ * lists, and the operators in, nin, subsetof, anyof, noneof, contains, size and empty. */
+int tt_json_path_parse_jayway(struct tt_arena *arena, struct tt_str text,
+                              const struct tt_json_path **ret, struct tt_err *err) TT_MUST_USE;
 bool tt_json_path_is_definite(const struct tt_json_path *path);
 bool tt_json_path_is_reference(const struct tt_json_path *path);
 

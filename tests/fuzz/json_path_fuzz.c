@@ -14,7 +14,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     yyjson_mut_doc *doc = NULL;
     yyjson_mut_val *root = NULL;
     size_t budget = 10000;
-    if (!tt_str_cut(&rest, '\n', &line) || tt_json_path_parse(arena, line, &path, NULL) != TT_OK ||
+    if (!tt_str_cut(&rest, '\n', &line) ||
+        (size % 2 == 0 ? tt_json_path_parse : tt_json_path_parse_jayway)(arena, line, &path,
+                                                                         NULL) != TT_OK ||
         tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
         return 0;
     }
