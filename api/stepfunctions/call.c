@@ -190,9 +190,9 @@ static void on_response(struct api_request *rq, int http_status, struct tt_str b
 static const struct states_operation *find(struct tt_str target)
 {
     static const struct states_operation *const lists[] = {
-        states_machine_operations,   states_version_operations,   states_alias_operations,
-        states_execution_operations, states_activity_operations,  states_task_operations,
-        states_tag_operations,       states_test_state_operations};
+        states_machine_operations,   states_version_operations,    states_alias_operations,
+        states_execution_operations, states_activity_operations,   states_task_operations,
+        states_tag_operations,       states_test_state_operations, states_map_run_operations};
     if (!tt_str_starts(target, TT_STR(TARGET))) {
         return states_find_events_operation(target);
     }

@@ -51,7 +51,8 @@ struct states_operation {
 };
 extern const struct states_operation states_machine_operations[], states_execution_operations[],
     states_version_operations[], states_alias_operations[], states_activity_operations[],
-    states_task_operations[], states_tag_operations[], states_test_state_operations[];
+    states_task_operations[], states_tag_operations[], states_test_state_operations[],
+    states_map_run_operations[];
 /* Each table ends with a NULL name. */
 /* Returns the EventBridge operation that the header X-Amz-Target names, or NULL. */
 const struct states_operation *states_find_events_operation(struct tt_str target);

@@ -106,14 +106,16 @@ struct tt_asl_signal {
 /* The immutable attributes of an execution. They are passed to every step instead of being stored
  * in the execution state. */
 struct tt_asl_execution_info {
-    struct tt_str id;           /* $$.Execution.Id */
-    struct tt_str name;         /* $$.Execution.Name */
-    struct tt_str role;         /* $$.Execution.RoleArn */
-    struct tt_str machine_id;   /* $$.StateMachine.Id */
-    struct tt_str machine_name; /* $$.StateMachine.Name */
-    struct tt_str task_prefix;  /* tokens start with "<prefix>-<task number>."; may be "" */
-    struct tt_str input;        /* JSON; "" means {} */
-    uint64_t redrive_count;     /* includes the current TT_ASL_REDRIVE */
+    struct tt_str id;                /* $$.Execution.Id */
+    struct tt_str name;              /* $$.Execution.Name */
+    struct tt_str role;              /* $$.Execution.RoleArn */
+    struct tt_str machine_id;        /* $$.StateMachine.Id */
+    struct tt_str machine_name;      /* $$.StateMachine.Name */
+    struct tt_str task_prefix;       /* tokens start with "<prefix>-<task number>."; may be "" */
+    struct tt_str input;             /* JSON; "" means {} */
+    struct tt_str object_name;       /* starts the ID of each Map Run */
+    yyjson_mut_val *map_run_updates; /* an Execution's spec.mapRuns; may be NULL */
+    uint64_t redrive_count;          /* includes the current TT_ASL_REDRIVE */
 };
 
 /* A history event. The type names are those of Step Functions. */
@@ -151,6 +153,9 @@ struct tt_asl_outcome {
     size_t task_count;
     uint64_t *cancelled; /* numbers of tasks whose results are no longer needed */
     size_t cancelled_count;
+    /* The progress of this step's distributed Maps by ID, as in an Execution's status.mapRuns, but
+     * with startTime in Unix milliseconds. NULL: none. */
+    yyjson_mut_val *map_runs;
     size_t spent; /* evaluation budget that the step used */
 };
 

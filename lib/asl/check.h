@@ -85,6 +85,13 @@ void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjs
 void asl_check_retry(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
 void asl_check_catch(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
 
+/* ---- check_map.c ---- */
+
+/* Validates ItemReader, ItemBatcher or ResultWriter, whichever `loc` names. */
+void asl_check_map_field(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val);
+/* Validates that a Map state with one of those fields is distributed. */
+void asl_check_map_mode(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state);
+
 /* ---- check_jsonata.c ---- */
 
 /* Validates the expressions in a JSONata template. */

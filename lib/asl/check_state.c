@@ -183,15 +183,6 @@ static void check_processor(struct asl_check *c, const struct asl_location *loc,
     asl_check_machine(c, loc, val, true);
 }
 
-static void reject_distributed(struct asl_check *c, const struct asl_location *loc,
-                               yyjson_mut_val *val)
-{
-    (void)val;
-    asl_report_unsupported(c, loc,
-                           "ItemReader, ItemBatcher and ResultWriter are not supported: a Map "
-                           "state reads items from its input and returns a list");
-}
-
 /* ---- field table ---- */
 
 static const struct field {
@@ -246,9 +237,9 @@ static const struct field {
     {"ToleratedFailurePercentage", MAP, check_percent, "ToleratedFailurePercentagePath"},
     {"ToleratedFailurePercentagePath", MAP, check_path, NULL},
     {"Label", MAP, check_label, NULL},
-    {"ItemReader", MAP, reject_distributed, NULL},
-    {"ItemBatcher", MAP, reject_distributed, NULL},
-    {"ResultWriter", MAP, reject_distributed, NULL},
+    {"ItemReader", MAP, asl_check_map_field, NULL},
+    {"ItemBatcher", MAP, asl_check_map_field, NULL},
+    {"ResultWriter", MAP, asl_check_map_field, NULL},
 };
 
 /* ---- states ---- */
@@ -346,6 +337,9 @@ static void check_required(struct asl_check *c, const struct asl_location *loc,
     }
     if (type == MAP && asl_item_processor(state) == NULL) {
         asl_report(c, loc, "the field ItemProcessor is missing");
+    }
+    if (type == MAP) {
+        asl_check_map_mode(c, loc, state);
     }
     if (type == WAIT) {
         check_one_of(

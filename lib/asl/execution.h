@@ -46,6 +46,7 @@ struct asl_fanout {
     yyjson_mut_val *input;    /* Map input after InputPath; NULL: must be recomputed */
     yyjson_mut_val *items;    /* Map items; valid while input is set */
     yyjson_mut_val *item;     /* next item to start; NULL: all started */
+    struct asl_map_run *run;  /* a distributed Map; it replaces the counts and outputs above */
 };
 
 /* The progress of an aborted Parallel or Map state, from which a redrive resumes. */
@@ -82,9 +83,10 @@ struct asl_thread {
     uint64_t items_seed;         /* randomness for computing a Map's Items; 0: none */
     uint64_t retry_count;        /* retries of the current state */
     uint64_t *attempts;          /* attempts per retrier; NULL: none yet */
-    struct asl_job job;          /* valid in ASL_TASK */
+    struct asl_job job;          /* valid if asl_has_task */
     struct asl_fanout fanout;    /* valid in ASL_FANOUT */
     struct asl_redrive *redrive; /* set if this state failed in this step, else NULL */
+    size_t item_count;           /* child of a Map Run: the items in its batch */
     size_t held;                 /* Map items: estimated bytes of saved state */
 };
 
@@ -118,6 +120,7 @@ struct asl_execution {
     bool is_deferred;                  /* a step limit deferred work to the next step */
     struct asl_list tasks;             /* this step's struct tt_asl_task */
     struct asl_list cancelled;         /* this step's task numbers (uint64_t) */
+    yyjson_mut_val *map_runs;          /* see struct tt_asl_outcome */
     bool is_full;                      /* arena exhausted; the step must be discarded */
 };
 
@@ -129,6 +132,13 @@ void *asl_alloc(struct asl_execution *x, size_t size);
 /* Reports whether the current state of `t`, a branch of a workflow execution, has the Type
  * `type`. */
 bool asl_is(const struct asl_thread *t, const char *type);
+
+/* Reports whether the thread waits for a task: that of a Task state, or a Map Run's request. */
+static inline bool asl_has_task(const struct asl_thread *t)
+{
+    return t->phase == ASL_TASK ||
+           (t->phase == ASL_FANOUT && t->fanout.run != NULL && t->job.number > 0);
+}
 
 struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *parent, size_t index);
 /* Prepends `t` to the list of children that starts at *first. */

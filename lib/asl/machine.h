@@ -31,4 +31,10 @@ static inline bool asl_uses_jsonata(yyjson_mut_val *root, yyjson_mut_val *state)
                                  "JSONata");
 }
 
+static inline bool asl_is_distributed(yyjson_mut_val *map)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(asl_item_processor(map), "ProcessorConfig.Mode"),
+                       "DISTRIBUTED");
+}
+
 #endif

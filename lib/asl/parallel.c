@@ -1,18 +1,19 @@
 /* Parallel and Map states run one thread per branch or item, up to the concurrency limit.
- * The state completes when all threads have finished; the first failure aborts the others. A
- * distributed Map treats its items like separate executions: they emit no events, and some may
- * fail. The items are recomputed from the state's input in each step that starts any of them. */
+ * The state completes when all threads have finished; the first failure aborts the others.
+ * The items are recomputed from the state's input in each step that starts any of them. A
+ * distributed Map continues in map_run.c. */
 #include "lib/asl/expression.h"
 #include "lib/asl/flow.h"
 #include "lib/asl/jsonata.h"
+#include "lib/asl/map_run.h"
 #include "lib/asl/states.h"
 
 enum { THREAD_SIZE = 320 }; /* bytes of saved state per thread, excluding its values */
 
+/* Reports whether a Map without a Map Run is distributed, which only an older server saves. */
 static bool is_distributed(const struct asl_thread *t)
 {
-    yyjson_mut_val *processor = asl_item_processor(t->state);
-    return tt_str_eq_c(tt_json_mut_get_str(processor, "ProcessorConfig.Mode"), "DISTRIBUTED");
+    return asl_is_distributed(t->state);
 }
 
 static void start_fanout(struct asl_execution *x, struct asl_thread *t, size_t count,
@@ -126,12 +127,14 @@ static yyjson_mut_val *jsonata_items(struct asl_execution *x, struct asl_eval *e
     return !asl_fits(x, e, items) ? NULL : items != NULL ? items : t->input;
 }
 
-/* Computes the Map's items and finds the next one to start. */
-static bool find_items(struct asl_execution *x, struct asl_eval *e, struct asl_thread *t)
+bool asl_find_items(struct asl_execution *x, struct asl_eval *e, struct asl_thread *t)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ItemsPath");
     e->input = asl_effective_input(e, t);
     t->fanout.input = e->input;
+    if (tt_json_member(t->state, TT_STR("ItemReader")) != NULL) {
+        return !asl_has_failed(e);
+    }
     e->field = TT_STR("ItemsPath");
     t->fanout.items = e->is_jsonata                          ? jsonata_items(x, e, t)
                       : e->input != NULL && path.ptr != NULL ? asl_evaluate(e, path)
@@ -156,17 +159,16 @@ static void iteration_event(struct asl_execution *x, struct asl_thread *t, struc
     asl_event(x, child, type, details_key, details);
 }
 
-/* Adds an estimate of the thread's saved size (see save.c) to the execution's total. */
-static void hold(struct asl_execution *x, struct asl_thread *child)
+void asl_hold(struct asl_execution *x, struct asl_thread *child)
 {
     size_t limit = x->run->limits->payload_size_max;
-    bool has_item = x->run->machine->uses_context && child->item != NULL;
+    bool has_item = child->item != NULL && (x->run->machine->uses_context || child->item_count > 0);
     child->held = THREAD_SIZE + (child->input != x->input ? asl_size(child->input, limit, 1) : 0) +
                   (has_item ? asl_size(child->item, limit, 1) : 0);
     x->held += child->held;
 }
 
-static void release(struct asl_execution *x, struct asl_thread *child)
+void asl_release(struct asl_execution *x, struct asl_thread *child)
 {
     TT_ASSERT(x->held >= child->held);
     x->held -= child->held;
@@ -182,31 +184,36 @@ static bool has_capacity(const struct asl_execution *x, const struct asl_fanout 
            (running == 0 || x->held < x->run->limits->state_size_max / 2);
 }
 
-static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e)
+yyjson_mut_val *asl_select_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
+                                size_t index, yyjson_mut_val *item)
 {
     yyjson_mut_val *selector = tt_json_member(t->state, TT_STR("ItemSelector"));
-    yyjson_mut_val *item = t->fanout.item;
-    yyjson_mut_val *input = item;
     if (item == NULL) {
-        return asl_fail(e, ASL_RUNTIME,
-                        "The items of the Map state changed during the execution") != NULL;
+        return asl_fail(e, ASL_RUNTIME, "The items of the Map state changed during the execution");
     }
     selector = selector != NULL ? selector : tt_json_member(t->state, TT_STR("Parameters"));
-    if (selector != NULL) {
-        e->input = t->fanout.input;
-        asl_eval_item(x, e, t->fanout.started, item);
-        e->field = TT_STR("ItemSelector");
-        input = asl_interpolate(e, selector);
-        e->field = t->at;
-        input = asl_fits(x, e, input) ? input : NULL;
+    if (selector == NULL) {
+        return item;
     }
+    e->input = t->fanout.input;
+    asl_eval_item(x, e, index, item);
+    e->field = TT_STR("ItemSelector");
+    yyjson_mut_val *input = asl_interpolate(e, selector);
+    e->field = t->at;
+    return asl_fits(x, e, input) ? input : NULL;
+}
+
+static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e)
+{
+    yyjson_mut_val *item = t->fanout.item;
+    yyjson_mut_val *input = asl_select_item(x, t, e, t->fanout.started, item);
     struct asl_thread *child = input != NULL ? start_thread(x, t, input) : NULL;
     if (child == NULL) {
         return false;
     }
     child->item = item;
     child->is_quiet = t->is_quiet || is_distributed(t);
-    hold(x, child);
+    asl_hold(x, child);
     t->fanout.item = t->fanout.started < t->fanout.count ? item->next : NULL;
     iteration_event(x, t, child, "MapIterationStarted", "mapIterationStartedEventDetails");
     return true;
@@ -231,10 +238,13 @@ static void abort_thread(struct asl_execution *x, struct asl_thread *t, uint64_t
     for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
         abort_thread(x, child, cause_event);
     }
-    if (t->phase == ASL_TASK) {
+    if (asl_has_task(t)) {
         asl_cancel_task(x, t);
     }
-    release(x, t);
+    if (t->phase == ASL_FANOUT && t->fanout.run != NULL) {
+        asl_map_run_report(x, t, "Aborted");
+    }
+    asl_release(x, t);
     t->last_event = cause_event;
     if (t->phase != ASL_ENTER && !has_ended) {
         emit_aborted(x, t);
@@ -258,10 +268,14 @@ static void end_fanout(struct asl_execution *x, struct asl_thread *t)
     t->ended = NULL;
 }
 
-static void drop_threads(struct asl_execution *x, struct asl_thread *t)
+void asl_drop_threads(struct asl_execution *x, struct asl_thread *t)
 {
     for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
         abort_thread(x, child, t->last_event);
+    }
+    if (asl_has_task(t)) {
+        asl_cancel_task(x, t);
+        t->job = (struct asl_job){.number = 0};
     }
     end_fanout(x, t);
 }
@@ -287,13 +301,13 @@ static bool start_items(struct asl_execution *x, struct asl_thread *t)
         return true;
     }
     asl_eval_init(x, t, &e);
-    bool ok = fanout->input != NULL || find_items(x, &e, t);
+    bool ok = fanout->input != NULL || asl_find_items(x, &e, t);
     while (ok && may_start(x, fanout)) {
         e.budget = asl_budget(x);
         ok = start_item(x, t, &e);
     }
     if (!ok) {
-        drop_threads(x, t);
+        asl_drop_threads(x, t);
         asl_raise_eval(x, t, &e);
     }
     return ok;
@@ -307,7 +321,7 @@ void asl_run_map(struct asl_execution *x, struct asl_thread *t)
     asl_eval_init(x, t, &e);
     t->fanout = (struct asl_fanout){.count = 0};
     t->items_seed = e.is_jsonata ? tt_rng_u64(&x->rng) >> 11 : 0;
-    if (find_items(x, &e, t)) {
+    if (asl_find_items(x, &e, t)) {
         e.input = t->fanout.input;
         (void)asl_number(&e, t, "MaxConcurrency", &concurrency, &is_present);
     }
@@ -323,9 +337,11 @@ void asl_run_map(struct asl_execution *x, struct asl_thread *t)
         asl_raise_eval(x, t, &e);
         return;
     }
-    start_fanout(x, t, count, (size_t)concurrency);
-    if (is_distributed(t)) {
-        asl_event(x, t, "MapRunStarted", NULL, NULL);
+    double percent;
+    if (asl_is_distributed(t->state) && percentage(&e, t, &percent)) {
+        asl_map_run_start(x, t, &e, (uint64_t)concurrency, percent);
+    } else {
+        start_fanout(x, t, count, (size_t)concurrency);
     }
 }
 
@@ -333,11 +349,12 @@ void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t)
 {
     for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
         if (asl_is(t, "Map")) {
-            hold(x, child);
+            asl_hold(x, child);
         }
         asl_schedule_maps(x, child);
     }
-    if (t->children != NULL && asl_is(t, "Map") && has_capacity(x, &t->fanout)) {
+    if (t->fanout.run != NULL ||
+        (t->children != NULL && asl_is(t, "Map") && has_capacity(x, &t->fanout))) {
         asl_ready(x, t, ASL_FANOUT);
     }
 }
@@ -348,7 +365,7 @@ void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t)
 static void fail_fanout(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child,
                         struct tt_str error, struct tt_str cause)
 {
-    drop_threads(x, t);
+    asl_drop_threads(x, t);
     if (t->redrive != NULL) { /* a redrive must run it again */
         asl_thread_add(&t->redrive->children, child);
         t->redrive->fanout.done--;
@@ -383,7 +400,7 @@ static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_th
                                           : "mapIterationSucceededEventDetails");
     }
     asl_thread_remove(child);
-    release(x, child);
+    asl_release(x, child);
     t->fanout.done++;
     if (!child->has_failed && t->fanout.done == t->fanout.count) {
         last_event = child->last_event; /* only the last child's end event has a successor */
@@ -408,7 +425,7 @@ static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_th
     return true;
 }
 
-static struct asl_thread *take_ended(struct asl_thread *t)
+struct asl_thread *asl_take_ended(struct asl_thread *t)
 {
     struct asl_thread *in_order = NULL;
     while (t->ended != NULL) {
@@ -456,7 +473,7 @@ void asl_resume_fanout(struct asl_execution *x, struct asl_thread *t)
     asl_ready(x, t, ASL_FANOUT);
 }
 
-void asl_rewind(struct asl_thread *t)
+void asl_rewind(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_thread *next;
     if (t->redrive != NULL) {
@@ -466,16 +483,21 @@ void asl_rewind(struct asl_thread *t)
     }
     for (struct asl_thread *child = t->children; child != NULL; child = next) {
         next = child->next;
-        if (child->phase == ASL_ENDED && !child->has_failed) {
+        bool has_succeeded = child->phase == ASL_ENDED && !child->has_failed;
+        if (has_succeeded && t->fanout.run != NULL) {
+            asl_map_run_record(x, t, child);
+            asl_thread_remove(child);
+        } else if (has_succeeded) {
             t->fanout.outputs[child->index] = child->input;
             t->fanout.done++;
             asl_thread_remove(child);
         } else {
-            asl_rewind(child);
+            asl_rewind(x, child);
         }
     }
     t->phase = t->fanout.outputs != NULL ? ASL_FANOUT : ASL_ENTER;
     t->due_ms = 0;
+    t->job = (struct asl_job){.number = 0};
     t->retry_count = 0;
     t->attempts = NULL;
     t->has_failed = false;
@@ -487,7 +509,11 @@ void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t)
     if (t->fanout.outputs == NULL) {
         return; /* is_full */
     }
-    for (struct asl_thread *child = take_ended(t); child != NULL; child = next) {
+    if (t->fanout.run != NULL) {
+        asl_map_run_continue(x, t);
+        return;
+    }
+    for (struct asl_thread *child = asl_take_ended(t); child != NULL; child = next) {
         next = child->queued;
         if (!collect(x, t, child)) {
             return;

@@ -3,7 +3,7 @@
  * execution.h. Data that is passed to every step is not saved, except in state written before ADR
  * 0135, which keeps it until the execution ends. */
 #include "base/json.h"
-#include "lib/asl/execution.h"
+#include "lib/asl/map_run.h"
 
 /* ---- writing ---- */
 
@@ -45,6 +45,9 @@ static void write_fanout(struct tt_json_writer *w, const struct asl_fanout *fano
     put_number(w, "done", fanout->done);
     put_number(w, "failed", fanout->failed);
     put_number(w, "concurrency", fanout->concurrency);
+    if (fanout->run != NULL) {
+        asl_map_run_save(w, fanout->run);
+    }
     tt_json_array(w, "outputs");
     for (size_t i = 0; i < fanout->started; i++) {
         if (fanout->outputs[i] != NULL) {
@@ -79,7 +82,9 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_str(w, "at", t->at);
     /* Omit if it is the execution input. */
     put_value(w, "input", t->input != x->input ? t->input : NULL);
-    put_value(w, "item", x->run->machine->uses_context ? t->item : NULL); /* needed only for "$$" */
+    /* Only "$$" and the results of a Map Run need the item. */
+    put_value(w, "item", x->run->machine->uses_context || t->item_count > 0 ? t->item : NULL);
+    put_number(w, "items", t->item_count);
     put_value(w, "variables", t->scope.variables);
     put_number(w, "lastEvent", t->last_event);
     put_number(w, "enteredEvent", t->entered_event);
@@ -89,9 +94,10 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_number(w, "retries", t->retry_count);
     put_number(w, "quiet", t->is_quiet);
     write_attempts(w, t);
-    if (t->phase == ASL_TASK) {
+    if (asl_has_task(t)) {
         write_job(w, &t->job);
-    } else if (t->phase == ASL_FANOUT) {
+    }
+    if (t->phase == ASL_FANOUT) {
         write_fanout(w, &t->fanout);
     }
     tt_json_object_end(w);
@@ -165,6 +171,7 @@ static bool read_fanout(struct asl_execution *x, yyjson_mut_val *saved, struct a
     size_t i, count;
     yyjson_mut_val *item;
     size_t at = 0;
+    fanout->run = asl_map_run_load(x, tt_json_member(saved, TT_STR("run")));
     fanout->count = number(saved, "count");
     fanout->started = number(saved, "begun");
     fanout->done = number(saved, "done");
@@ -231,9 +238,8 @@ static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct a
         asl_ready(x, t, ASL_ENTER);
     }
     t->due_ms = number(saved, "due");
-    if (t->phase == ASL_TASK) {
-        read_job(saved, &t->job);
-    }
+    t->item_count = number(saved, "items");
+    read_job(saved, &t->job);
     return t->phase != ASL_FANOUT || read_fanout(x, saved, &t->fanout);
 }
 

@@ -20,6 +20,9 @@ void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 /* ---- task.c ---- */
 
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
+/* Schedules a task for a thread in ASL_FANOUT, without history events or a timeout. */
+void asl_request(struct asl_execution *x, struct asl_thread *t, struct tt_str resource,
+                 yyjson_mut_val *input);
 /* Cancels the task of `t` because it or its heartbeat timed out, and fails the Task state with
  * States.Timeout, applying its Retry and Catch rules. A missed heartbeat before the deadline fails
  * with States.HeartbeatTimeout instead if one of those rules names that error. */
@@ -43,7 +46,7 @@ void asl_run_map(struct asl_execution *x, struct asl_thread *t);
 void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */
-void asl_rewind(struct asl_thread *t);
+void asl_rewind(struct asl_execution *x, struct asl_thread *t);
 /* Adds the estimated state size of the running Map items below `t` to x->held, and queues the Map
  * states that can start more items. Call it once on the root thread, after asl_load. */
 void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t);

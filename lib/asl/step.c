@@ -1,6 +1,7 @@
 /* A step delivers the signal to the thread that it concerns. All ready threads then take turns
  * until each waits for external input or the step reaches its limits. */
 #include "lib/asl/flow.h"
+#include "lib/asl/map_run.h"
 #include "lib/asl/states.h"
 
 const struct tt_asl_limits tt_asl_limits_default = {
@@ -98,7 +99,7 @@ static struct asl_thread *find_task(struct asl_thread *t, const struct tt_asl_si
     bool is_match = signal->task > 0
                         ? t->job.number == signal->task
                         : signal->token.len > 0 && tt_str_eq(t->job.token, signal->token);
-    if (t->phase == ASL_TASK && is_match) {
+    if (asl_has_task(t) && is_match) {
         return t;
     }
     struct asl_thread *found = NULL;
@@ -111,7 +112,7 @@ static struct asl_thread *find_task(struct asl_thread *t, const struct tt_asl_si
 
 static void cancel_tasks(struct asl_execution *x, struct asl_thread *t)
 {
-    if (t->phase == ASL_TASK) {
+    if (asl_has_task(t)) {
         asl_cancel_task(x, t);
     }
     for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
@@ -149,6 +150,10 @@ static int apply_signal(struct asl_execution *x, const struct tt_asl_signal *sig
     }
     if (own.kind != TT_ASL_TIME) {
         struct asl_thread *t = find_task(x->root, &own);
+        if (t != NULL && t->phase == ASL_FANOUT) {
+            asl_map_response(x, t, &own);
+            return TT_OK;
+        }
         return t != NULL
                    ? asl_task_signal(x, t, &own, err)
                    : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
@@ -182,7 +187,7 @@ static void save(struct asl_execution *x, struct tt_asl_outcome *out)
     struct tt_err err;
     tt_err_init(&err);
     if (x->status != TT_ASL_RUNNING && x->status != TT_ASL_SUCCEEDED && x->root->state != NULL) {
-        asl_rewind(x->root);
+        asl_rewind(x, x->root);
         if (asl_save(x, &out->state, &err) != TT_OK) {
             out->state = TT_STR(""); /* it cannot be redriven */
         }
@@ -205,6 +210,7 @@ static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, stru
     }
     out.status = x->status;
     out.spent = x->spent;
+    out.map_runs = x->map_runs;
     out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;
     out.error = x->root->error;
     out.cause = x->root->cause;

@@ -179,6 +179,20 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
     schedule(x, t, e.input);
 }
 
+void asl_request(struct asl_execution *x, struct asl_thread *t, struct tt_str resource,
+                 yyjson_mut_val *input)
+{
+    struct tt_asl_task *task = asl_append(x, &x->tasks, sizeof *task);
+    t->job = (struct asl_job){.number = ++x->task_count};
+    if (task != NULL) {
+        *task = (struct tt_asl_task){.number = t->job.number,
+                                     .state = t->at,
+                                     .resource = resource,
+                                     .token = create_token(x, t->job.number),
+                                     .input = input};
+    }
+}
+
 /* ---- results ---- */
 
 static void fail_task(struct asl_execution *x, struct asl_thread *t, enum task_event task_event,

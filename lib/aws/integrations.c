@@ -35,6 +35,8 @@ const struct aws_integration aws_integrations[] = {
     {"lambda", "lambda", "invoke", "Lambda", "AWSLambda", "AWSLambdaException"},
     {"mediaconvert", "mediaconvert", "createJob", "MediaConvert", "AWSMediaConvert",
      "AWSMediaConvertException"},
+    /* The resources of a distributed Map's ItemReader and ResultWriter. */
+    {"s3", "s3", "getObject listObjectsV2 putObject", "S3", "Amazon S3", "AmazonS3Exception"},
     {"sagemaker", "sagemaker",
      "createEndpoint createEndpointConfig createHyperParameterTuningJob createLabelingJob "
      "createModel createProcessingJob createTrainingJob createTransformJob updateEndpoint",

@@ -65,7 +65,8 @@ bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *ou
             state = tt_json_mut_get_str(outcome->events[i].details, "name");
         }
     }
-    return (state.ptr == NULL ||
+    return (outcome->map_runs == NULL || journal_set_map_runs(journal, outcome->map_runs)) &&
+           (state.ptr == NULL ||
             tt_json_set_str(object->doc, object->root, "status.state", state)) &&
            (outcome->event_count == 0 ||
             tt_json_set(
@@ -246,13 +247,15 @@ struct tt_asl_execution_info tt_journal_context(const struct tt_object *executio
     struct tt_str name = title.len > 0 ? title : tt_object_name(execution);
     struct tt_str machine_name = tt_workflow_title(machine);
     int64_t redrives = tt_json_mut_get_i64(execution->root, "status.redriveCount", 0);
-    return (struct tt_asl_execution_info){.id = tt_execution_arn(arena, machine_name, name),
-                                          .name = tt_workflow_execution_name(name),
-                                          .role = tt_json_get_str(machine, "spec.roleArn"),
-                                          .machine_id =
-                                              tt_workflow_arn(arena, "stateMachine", machine_name),
-                                          .machine_name = machine_name,
-                                          .task_prefix = tt_journal_task_prefix(execution),
-                                          .input = input_of(execution),
-                                          .redrive_count = redrives > 0 ? (uint64_t)redrives : 0};
+    return (struct tt_asl_execution_info){
+        .id = tt_execution_arn(arena, machine_name, name),
+        .name = tt_workflow_execution_name(name),
+        .role = tt_json_get_str(machine, "spec.roleArn"),
+        .machine_id = tt_workflow_arn(arena, "stateMachine", machine_name),
+        .machine_name = machine_name,
+        .task_prefix = tt_journal_task_prefix(execution),
+        .input = input_of(execution),
+        .object_name = tt_object_name(execution),
+        .map_run_updates = tt_json_mut_get(execution->root, "spec.mapRuns"),
+        .redrive_count = redrives > 0 ? (uint64_t)redrives : 0};
 }

@@ -14,6 +14,7 @@
 
 #include "base/intmath.h"
 #include "lib/json/build.h"
+#include "model/execution/map_runs.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/pass_expiry.h"
 #include "reconciler/workflow/step.h"
@@ -329,8 +330,9 @@ static int resume(struct execution_step *step, struct tt_err *err)
     if (r == TT_OK && step->now.status == TT_ASL_RUNNING) {
         r = tasks_poll(step, err);
     }
-    if (r == TT_OK && step->now.status == TT_ASL_RUNNING && step->wake_ms > 0 &&
-        step->wake_ms <= step->pass->now_ms) {
+    if (r == TT_OK && step->now.status == TT_ASL_RUNNING &&
+        ((step->wake_ms > 0 && step->wake_ms <= step->pass->now_ms) ||
+         tt_map_runs_need_step(&step->object))) {
         const struct tt_asl_signal time = {.kind = TT_ASL_TIME};
         r = step_advance(step, &time, err);
     }

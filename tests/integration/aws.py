@@ -82,12 +82,15 @@ class Proxy(BaseHTTPRequestHandler):
         if fault == "lose":
             self.close_connection = True
             return
-        self.reply(response.status, response.headers.get("Content-Type", ""), response.body)
+        self.reply(response.status, response.headers.get("Content-Type", ""), response.body,
+                   response.headers.get("ETag"))
 
     do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = handle_request
 
-    def reply(self, status, kind, body):
+    def reply(self, status, kind, body, etag=None):
         self.send_response(status)
+        if etag:
+            self.send_header("ETag", etag)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
