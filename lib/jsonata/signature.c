@@ -11,7 +11,7 @@ static uint8_t types_of(char symbol)
     if (symbol == 'x' || symbol == 'j') {
         return symbol == 'x' ? 0xff : 0xff & ~(1 << JN_FUNCTION);
     }
-    return found != NULL ? (uint8_t)(1 << (found - SYMBOLS)) : 0;
+    return (uint8_t)(found != NULL ? 1U << (found - SYMBOLS) : 0U);
 }
 
 /* Removes and returns the text up to the bracket that closes one that has been removed. */
