@@ -5,11 +5,13 @@
  * forbidden addresses. Credentials are read from a Secret in the workflow's namespace and are not
  * stored elsewhere. Functions use a separate effect class, because they may run for many minutes.
  */
+#include <ctype.h>
+
 #include "base/egress.h"
 #include "base/json.h"
 #include "lib/curl/client.h"
-#include "lib/curl/url.h"
 #include "model/kinds/workflow/resource.h"
+#include "reconciler/provider/form.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
 
@@ -19,6 +21,7 @@ enum {
     STARTS_PER_S = 1000,
     RESPONSE_SIZE_MAX = 256 << 10, /* the payload limit */
     RESPONSES_SIZE_MAX = 32 << 20, /* total of all responses being read */
+    RESPONSE_HEADERS_MAX = 256,
     URL_SIZE_MAX = 8 << 10,
     BODY_SIZE_MAX = TT_EFFECT_REQUEST_SIZE_MAX, /* the body is part of the effect's request */
     SCRATCH_CHUNK = 16 << 10,
@@ -42,19 +45,30 @@ static void finish(struct work *work, const struct tt_effect_end *end)
     tt_free(work);
 }
 
-/* Writes the response headers that tasks need. Transport headers are omitted. */
-static void write_headers(struct tt_json_writer *w, const struct tt_web_result *end)
+/* Writes the response headers as lists of values under lowercase names. */
+static void write_headers(struct tt_json_writer *w, struct tt_arena *arena,
+                          const struct tt_web_result *end)
 {
-    static const char *const names[] = {"content-type", "x-amz-executed-version",
-                                        "x-amz-function-error", "x-amzn-errortype"};
+    struct tt_web_header headers[RESPONSE_HEADERS_MAX];
+    size_t count = end->code == TT_OK ? tt_web_headers(end, headers, RESPONSE_HEADERS_MAX) : 0;
     tt_json_object(w, "Headers");
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        struct tt_str value = tt_web_header(end, names[i]);
-        if (value.len > 0 || i == 0) {
-            tt_json_array(w, names[i]);
-            tt_json_str(w, NULL, value);
-            tt_json_array_end(w);
+    for (size_t i = 0; i < count; i++) {
+        struct tt_str name = headers[i].name;
+        char *lower = name.len > 0 ? tt_arena_strndup(arena, name.ptr, name.len) : NULL;
+        if (lower == NULL || !tt_utf8_valid(name)) {
+            continue;
         }
+        for (size_t c = 0; c < name.len; c++) {
+            lower[c] = (char)tolower((unsigned char)lower[c]);
+        }
+        tt_json_array(w, lower);
+        for (size_t j = i; j < count; j++) {
+            if (tt_str_eq_nocase(headers[j].name, name)) {
+                tt_json_str(w, NULL, headers[j].value);
+                headers[j].name = TT_STR(""); /* written */
+            }
+        }
+        tt_json_array_end(w);
     }
     tt_json_object_end(w);
 }
@@ -74,7 +88,7 @@ static void done(void *ctx, const struct tt_web_result *end)
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     tt_json_u64(&w, "StatusCode", end->status);
-    write_headers(&w, end);
+    write_headers(&w, scratch, end);
     if (is_json) {
         tt_json_raw(&w, "ResponseBody", TT_STR(""));
         tt_json_write(&text, yyjson_doc_get_root(doc));
@@ -105,35 +119,51 @@ static struct tt_str text_of(struct tt_arena *arena, yyjson_val *value)
     return tt_str(copy, copy != NULL ? text.len : 0);
 }
 
-/* Writes the body. With isJson, a string is JSON-encoded too. */
-static void write_body(struct work *work, yyjson_val *body)
+static bool is_form(yyjson_val *input)
 {
-    if (yyjson_is_true(yyjson_obj_get(work->call->request, "isJson"))) {
+    return tt_str_eq_c(tt_json_get_str(input, "Transform.RequestBodyEncoding"), "URL_ENCODED");
+}
+
+/* Writes the body. With isJson, a string is JSON-encoded too. */
+static int write_body(struct work *work, yyjson_val *input, struct tt_err *err)
+{
+    yyjson_val *body = yyjson_obj_get(input, "RequestBody");
+    if (body == NULL) {
+        return TT_OK;
+    }
+    if (is_form(input) && yyjson_is_obj(body)) {
+        form_write(&work->body, body,
+                   tt_json_get_str(input, "Transform.RequestEncodingOptions.ArrayFormat"));
+    } else if (is_form(input) && !yyjson_is_str(body)) {
+        return TT_FAIL(err, TT_EINVALID, "a URL_ENCODED RequestBody must be an object or a string");
+    } else if (yyjson_is_true(yyjson_obj_get(work->call->request, "isJson"))) {
         tt_json_write(&work->body, body);
     } else {
         tt_buf_str(&work->body, text_of(work->call->arena, body));
     }
+    return TT_OK;
 }
 
 static void write_url(struct work *work, yyjson_val *input)
 {
-    size_t i, count;
-    yyjson_val *key, *value;
     struct tt_str url = tt_json_get_str(input, "ApiEndpoint");
-    char mark = tt_str_find(url, '?') >= 0 ? '&' : '?';
+    yyjson_val *query = yyjson_obj_get(input, "QueryParameters");
     tt_buf_str(&work->url, url);
-    yyjson_obj_foreach(yyjson_obj_get(input, "QueryParameters"), i, count, key, value)
-    {
-        tt_buf_char(&work->url, mark);
-        url_escape(&work->url, tt_json_str_of(key));
-        tt_buf_char(&work->url, '=');
-        url_escape(&work->url, text_of(work->call->arena, value));
-        mark = '&';
+    if (yyjson_get_len(query) == 0) {
+        return;
+    }
+    tt_buf_char(&work->url, tt_str_find(url, '?') >= 0 ? '&' : '?');
+    if (yyjson_is_str(query)) {
+        tt_buf_str(&work->url, tt_json_str_of(query));
+    } else {
+        form_write(&work->url, query, TT_STR("REPEAT"));
     }
 }
 
+/* Fills `headers`, with one entry for each item of a list. Returns their number, which exceeds
+ * TT_WEB_HEADERS_MAX if there are too many. */
 static size_t read_headers(struct work *work, yyjson_val *input,
-                           struct tt_web_header headers[TT_WEB_HEADERS_MAX])
+                           struct tt_web_header headers[TT_WEB_HEADERS_MAX + 1])
 {
     size_t i, count, taken = 0;
     yyjson_val *key, *value;
@@ -141,14 +171,17 @@ static size_t read_headers(struct work *work, yyjson_val *input,
     yyjson_obj_foreach(yyjson_obj_get(input, "Headers"), i, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        if (taken + 1 < TT_WEB_HEADERS_MAX) {
-            headers[taken++] = (struct tt_web_header){name, text_of(work->call->arena, value)};
-            has_type = has_type || tt_str_eq_nocase(name, TT_STR("content-type"));
+        bool is_list = yyjson_is_arr(value);
+        size_t value_count = is_list ? yyjson_arr_size(value) : 1;
+        for (size_t v = 0; v < value_count && taken <= TT_WEB_HEADERS_MAX; v++) {
+            yyjson_val *each = is_list ? yyjson_arr_get(value, v) : value;
+            headers[taken++] = (struct tt_web_header){name, text_of(work->call->arena, each)};
         }
+        has_type = has_type || tt_str_eq_nocase(name, TT_STR("content-type"));
     }
-    if (!has_type) {
-        headers[taken++] =
-            (struct tt_web_header){TT_STR("content-type"), TT_STR("application/json")};
+    if (!has_type && taken <= TT_WEB_HEADERS_MAX) {
+        const char *type = is_form(input) ? "application/x-www-form-urlencoded" : "application/json";
+        headers[taken++] = (struct tt_web_header){TT_STR("content-type"), tt_str_c(type)};
     }
     return taken;
 }
@@ -205,8 +238,7 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
 {
     struct tt_effect_call *call = work->call;
     yyjson_val *input = yyjson_obj_get(call->request, "input");
-    yyjson_val *body = yyjson_obj_get(input, "RequestBody");
-    struct tt_web_header headers[TT_WEB_HEADERS_MAX];
+    struct tt_web_header headers[TT_WEB_HEADERS_MAX + 1];
     struct tt_str url = tt_json_get_str(input, "ApiEndpoint");
     if (!tt_egress_allows(url, self->hosts)) {
         return TT_FAIL(
@@ -214,8 +246,9 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
             "calls to %s%.*s are not allowed: add the host to the servers' --egress option",
             tt_egress_is_plain(url) ? "http://" : "https://", TT_STR_ARG(tt_egress_host(url)));
     }
-    if (body != NULL) {
-        write_body(work, body);
+    int r = write_body(work, input, err);
+    if (r != TT_OK) {
+        return r;
     }
     write_url(work, input);
     struct tt_web_request request = {.method = tt_json_get_str(input, "Method"),
@@ -229,7 +262,7 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
                                      .response_size_max = RESPONSE_SIZE_MAX,
                                      .done = done,
                                      .ctx = work};
-    int r = tt_buf_ok(&work->url) && tt_buf_ok(&work->body)
+    r = tt_buf_ok(&work->url) && tt_buf_ok(&work->body)
                 ? load_credentials(call, input, &request, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     return r == TT_OK ? tt_web_start(self->client, &request, &work->request, err) : r;

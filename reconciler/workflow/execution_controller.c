@@ -545,7 +545,7 @@ static int sync_execution(struct execution_step *step, struct tt_err *err)
 
 struct execution_controller {
     struct tt_controller base; /* first member */
-    /* From a root execution (namespace/name) to its descendants at depth 2 or more. */
+    /* From a root execution (namespace/name) to the descendants that count as running. */
     struct tt_index *nested;
     struct tt_rbac *rbac; /* owned; for tt_pass_identity */
 };
@@ -570,11 +570,11 @@ static struct tt_str term_of(char text[TERM_SIZE], const struct tt_view *view)
 }
 
 /* Each Map item may start an execution with another Map, so a few levels could exceed any cluster's
- * capacity. Finished executions count until they are deleted. */
+ * capacity. Finished executions do not count, so a chain of successors has no limit. */
 bool step_may_start_child(const struct execution_step *step)
 {
     char text[TERM_SIZE];
-    return tt_view_i64(&step->view, "spec.depth", 0) == 0 ||
+    return tt_view_str(&step->view, "spec.outermost").len == 0 ||
            tt_index_count(step->nested, term_of(text, &step->view)) < NESTED_MAX;
 }
 
@@ -582,10 +582,12 @@ static void index_nested(const struct execution_controller *self, const struct t
                          bool exists)
 {
     char text[TERM_SIZE];
-    if (tt_view_i64(view, "spec.depth", 0) < 2) {
-        return;
+    struct tt_str root = tt_view_str(view, "spec.outermost"), kind, owner, uid;
+    if (root.len == 0 ||
+        (tt_view_controller(view, &kind, &owner, &uid) && tt_str_eq(owner, root))) {
+        return; /* the root's own state limits the children that it waits for */
     }
-    if (exists) {
+    if (exists && tt_view_str(view, "status.completionTime").len == 0) {
         tt_index_add(self->nested, term_of(text, view), view->ref.name);
     } else {
         tt_index_remove(self->nested, term_of(text, view), view->ref.name);

@@ -6,17 +6,19 @@
  *   object:create, object:apply, object:delete      this controller (object_task.c)
  *   anything else                                   a worker, through a Task
  *
- * A child Execution is owned by its parent and is stopped and deleted with it. */
+ * A child Execution of a .sync task is owned by its parent and is stopped and deleted with it. Any
+ * other child is independent. With .waitForTaskToken, a Task holds the token, and a second record
+ * with the same number starts the child. */
 #include "lib/json/build.h"
 #include "model/kinds/workflow/lookup.h"
 #include "model/kinds/workflow/resource.h"
 #include "reconciler/workflow/step.h"
 
 enum {
-    NAME_KEPT = 40,      /* of the parent's name; a name must be a DNS label */
-    TITLE_SIZE_MAX = 80, /* the API's limit for execution names */
+    NAME_KEPT = 40, /* of the parent's name; a name must be a DNS label */
 };
 #define NESTED      "arn:aws:states:::states:startExecution"
+#define CALLBACK    ".waitForTaskToken"
 #define MACHINE_ARN TT_ARN_PREFIX "stateMachine:"
 #define ACTIVITY    TT_ARN_PREFIX "activity:"
 
@@ -35,6 +37,17 @@ static size_t executor_of(struct tt_str resource)
         return BUILTIN;
     }
     return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? APPROVER : WORKER;
+}
+
+static bool is_sync_resource(struct tt_str resource)
+{
+    return tt_str_starts(resource, TT_STR(NESTED ".sync"));
+}
+
+bool executor_is_independent(yyjson_mut_val *task)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(task, "kind"), "Execution") &&
+           !tt_str_starts(tt_json_mut_get_str(task, "sync"), TT_STR(".sync"));
 }
 
 /* Returns the executor of a task record. */
@@ -103,6 +116,21 @@ bool executor_has_activity(void *context, struct tt_str resource)
 
 /* ---- backing objects ---- */
 
+/* Copies a Task's input. An HTTP task's InvocationConfig becomes Authentication, its older name, so
+ * that one member selects the Secret that is authorized, audited and used. */
+static yyjson_mut_val *task_input(yyjson_mut_doc *doc, const struct tt_asl_task *task)
+{
+    yyjson_mut_val *input = tt_json_copy(doc, task->input);
+    yyjson_mut_val *config = tt_json_member(input, TT_STR("InvocationConfig"));
+    if (config == NULL || !tt_str_eq_c(task->resource, "arn:aws:states:::http:invoke") ||
+        tt_json_member(input, TT_STR("Authentication")) != NULL) {
+        return input;
+    }
+    (void)tt_json_remove(input, TT_STR("InvocationConfig")); /* known to exist */
+    return tt_json_put(doc, input, TT_STR("Authentication"), tt_json_copy(doc, config)) ? input
+                                                                                        : NULL;
+}
+
 static yyjson_mut_val *task_spec(const struct execution_step *step, const struct tt_asl_task *task,
                                  struct tt_str deadline)
 {
@@ -110,7 +138,7 @@ static yyjson_mut_val *task_spec(const struct execution_step *step, const struct
     return TT_JSON_BUILD(
         doc, "{execution: %, state: %, resource: %, number: %, input: %, token: %, deadline: %?}",
         TT_IN(step->view.ref.name), TT_IN(task->state), TT_IN(task->resource),
-        TT_IN((int64_t)task->number), TT_IN(tt_json_copy(doc, task->input)), TT_IN(task->token),
+        TT_IN((int64_t)task->number), TT_IN(task_input(doc, task)), TT_IN(task->token),
         TT_IN(deadline));
 }
 
@@ -170,12 +198,15 @@ static struct tt_str machine_of(const struct execution_step *step, const struct 
 static struct tt_str title_of(const struct execution_step *step, const struct tt_asl_task *task)
 {
     struct tt_arena *arena = step->pass->arena;
-    struct tt_str name = tt_utf8_head(tt_json_mut_get_str(task->input, "Name"), TITLE_SIZE_MAX);
+    struct tt_str name = tt_json_mut_get_str(task->input, "Name");
     const struct tt_object_ref ref =
         tt_workflow_machine(arena, step->view.ref.ns, machine_of(step, task), 0);
     struct tt_view machine;
     char uuid[TT_UUID_TEXT_SIZE];
-    if (name.len == 0 || tt_pass_get(step->pass, &ref, &machine, NULL) != TT_OK ||
+    if (!tt_workflow_is_title(name)) {
+        return TT_STR(""); /* absent, or the task fails (argument_error) */
+    }
+    if (tt_pass_get(step->pass, &ref, &machine, NULL) != TT_OK ||
         !tt_str_eq_c(tt_view_str(&machine, "spec.type"), "Express")) {
         return name;
     }
@@ -184,21 +215,52 @@ static struct tt_str title_of(const struct execution_step *step, const struct tt
     return title != NULL ? tt_str_c(title) : name;
 }
 
-/* Builds the spec of a child Execution. */
+/* Returns the child's input. As in the StartExecution API, a string is the JSON that it contains.
+ * Returns NULL if that JSON is invalid. */
+static yyjson_mut_val *child_input(const struct execution_step *step,
+                                   const struct tt_asl_task *task)
+{
+    yyjson_mut_val *input = tt_json_member(task->input, TT_STR("Input"));
+    yyjson_mut_doc *parsed = NULL;
+    if (yyjson_mut_is_str(input)) {
+        int r = tt_json_parse(step->pass->arena, tt_json_mut_str_of(input),
+                              TT_JSON_DUPLICATES_REJECT, NULL, &parsed, NULL);
+        return r == TT_OK ? tt_json_copy(step->object.doc, yyjson_mut_doc_get_root(parsed)) : NULL;
+    }
+    return input != NULL ? tt_json_copy(step->object.doc, input) : yyjson_mut_obj(step->object.doc);
+}
+
+/* Returns the error with which StartExecution would reject the task's arguments, or "". */
+static const char *argument_error(const struct tt_asl_task *task, yyjson_mut_val *spec)
+{
+    struct tt_str name = tt_json_mut_get_str(task->input, "Name");
+    if (name.len > 0 && !tt_workflow_is_title(name)) {
+        return "StepFunctions.InvalidNameException";
+    }
+    return tt_json_member(spec, TT_STR("input")) == NULL
+               ? "StepFunctions.InvalidExecutionInputException"
+               : "";
+}
+
+/* Builds the spec of a child Execution. An independent one is not nested, and has the retention
+ * period of its own state machine. */
 static yyjson_mut_val *execution_spec(const struct execution_step *step,
                                       const struct tt_asl_task *task, struct tt_str title)
 {
     yyjson_mut_doc *doc = step->object.doc;
-    yyjson_mut_val *input = tt_json_member(task->input, TT_STR("Input"));
+    yyjson_mut_val *input = child_input(step, task);
     const struct tt_workflow_target choice = choice_of(task);
+    bool is_sync = is_sync_resource(task->resource);
     int64_t ttl_s = tt_view_i64(&step->view, "spec.ttlSecondsAfterFinished", -1);
     yyjson_mut_val *spec = TT_JSON_BUILD(
         doc,
-        "{stateMachine: %, version: %?, alias: %?, title: %?, input: %, depth: %, outermost: %}",
+        "{stateMachine: %, version: %?, alias: %?, title: %?, depth: %?, outermost: %}",
         TT_IN(machine_of(step, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
-        TT_IN(input != NULL ? tt_json_copy(doc, input) : yyjson_mut_obj(doc)),
-        TT_IN(tt_view_i64(&step->view, "spec.depth", 0) + 1), TT_IN(step_root_name(&step->view)));
-    bool ok = ttl_s < 0 || tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s);
+        TT_IN((int64_t)(is_sync ? tt_view_i64(&step->view, "spec.depth", 0) + 1 : 0)),
+        TT_IN(step_root_name(&step->view)));
+    bool ok = (input == NULL || tt_json_put(doc, spec, TT_STR("input"), input)) &&
+              (!is_sync || ttl_s < 0 ||
+               tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s));
     return ok ? spec : NULL;
 }
 
@@ -254,12 +316,12 @@ static const char *name_of(const struct execution_step *step, const struct tt_as
                            (unsigned long long)task->number);
 }
 
-yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task)
+static yyjson_mut_val *record_of(const struct execution_step *step, const struct tt_asl_task *task,
+                                 size_t executor)
 {
     yyjson_mut_doc *doc = step->object.doc;
     char text[TT_TIME_TEXT_SIZE];
     size_t size = task->deadline_ms > 0 ? tt_time_format(task->deadline_ms, text) : 0;
-    size_t executor = executor_of(task->resource);
     if (executor == BUILTIN) {
         return object_task_record(step, task);
     }
@@ -271,9 +333,24 @@ yyjson_mut_val *executor_record(const struct execution_step *step, const struct 
     struct tt_str sync =
         tt_str_skip(task->resource, executor == MACHINE ? sizeof NESTED - 1 : SIZE_MAX);
     struct tt_str machine = executor == MACHINE ? choice_of(task).title : TT_STR("");
-    return TT_JSON_BUILD(doc, "{number: %, name: %, kind: %, sync: %?, machine: %?, make: %}",
-                         TT_IN((int64_t)task->number), TT_IN(name), TT_IN(executors[executor].kind),
-                         TT_IN(sync), TT_IN(machine), TT_IN(spec));
+    const char *invalid = executor == MACHINE ? argument_error(task, spec) : "";
+    return TT_JSON_BUILD(
+        doc, "{number: %, name: %, kind: %, sync: %?, machine: %?, invalid: %?, make: %}",
+        TT_IN((int64_t)task->number), TT_IN(name), TT_IN(executors[executor].kind), TT_IN(sync),
+        TT_IN(machine), TT_IN(invalid), TT_IN(spec));
+}
+
+bool executor_record(const struct execution_step *step, const struct tt_asl_task *task)
+{
+    yyjson_mut_doc *doc = step->object.doc;
+    yyjson_mut_val *record = record_of(step, task, executor_of(task->resource));
+    if (!yyjson_mut_arr_append(step->tasks, record)) {
+        return false;
+    }
+    /* The Task comes first, so that it exists before the child can use the token. */
+    return !tt_str_eq_c(task->resource, NESTED CALLBACK) ||
+           (tt_json_put(doc, record, TT_STR("started"), yyjson_mut_true(doc)) &&
+            yyjson_mut_arr_append(step->tasks, record_of(step, task, MACHINE)));
 }
 
 /* ---- results ---- */
@@ -447,6 +524,34 @@ static bool submit(const struct execution_step *step, yyjson_mut_val *task,
                        yyjson_mut_true(step->object.doc));
 }
 
+bool executor_keep_response(const struct execution_step *step, yyjson_mut_val *task,
+                            yyjson_mut_val *child)
+{
+    struct tt_str title = tt_json_mut_get_str(child, "spec.title");
+    struct tt_str arn = tt_execution_arn(step->pass->arena, tt_json_mut_get_str(task, "machine"),
+                                         title.len > 0 ? title : tt_json_mut_get_str(task, "name"));
+    uint64_t start_ms = step->pass->now_ms;
+    (void)tt_time_parse(tt_json_mut_get_str(child, "status.startTime"), &start_ms); /* optional */
+    return tt_json_put(step->object.doc, task, TT_STR("response"),
+                       TT_JSON_BUILD(step->object.doc, "{ExecutionArn: %, StartDate: %}",
+                                     TT_IN(arn), TT_IN((int64_t)start_ms)));
+}
+
+/* Reports the start of an independent child from its record, because the child may be gone. */
+static bool poll_independent(const struct execution_step *step, yyjson_mut_val *task,
+                             struct tt_asl_signal *signal)
+{
+    yyjson_mut_doc *doc = step->object.doc;
+    bool by_token = tt_json_mut_get_str(task, "sync").len > 0;
+    if (begin(step, task, signal)) {
+        return true;
+    }
+    signal->kind = by_token ? TT_ASL_TASK_SUBMITTED : TT_ASL_TASK_SUCCEEDED;
+    signal->output = serialize(step, tt_json_member(task, TT_STR("response")));
+    return tt_json_member(task, TT_STR("drop")) == NULL &&
+           tt_json_put(doc, task, TT_STR("drop"), yyjson_mut_true(doc));
+}
+
 static bool poll_child(const struct execution_step *step, yyjson_mut_val *task,
                        const struct tt_view *view, struct tt_asl_signal *signal)
 {
@@ -456,7 +561,7 @@ static bool poll_child(const struct execution_step *step, yyjson_mut_val *task,
         return fail(signal, TT_STR("StepFunctions.ExecutionAlreadyExistsException"),
                     TT_STR("an execution with this name already exists"));
     }
-    bool is_sync = tt_json_mut_get_str(task, "sync").len > 0;
+    bool is_sync = !executor_is_independent(task); /* older servers own independent children too */
     if (begin(step, task, signal) || (is_sync && submit(step, task, view, signal))) {
         return true; /* a result, if any, is read next */
     }
@@ -477,9 +582,17 @@ bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
     if (executor_is_builtin(task)) {
         return object_task_poll(step, task, view, signal);
     }
+    if (tt_json_member(task, TT_STR("response")) != NULL) {
+        return poll_independent(step, task, signal);
+    }
+    if (tt_json_member(task, TT_STR("invalid")) != NULL) {
+        return fail(signal, tt_json_mut_get_str(task, "invalid"),
+                    TT_STR("Name must have 1 to 80 characters without spaces or reserved "
+                           "punctuation, and an Input that is a string must contain JSON"));
+    }
     if (tt_json_member(task, TT_STR("refused")) != NULL) {
         return fail(signal, TT_STR("StepFunctions.ExecutionLimitExceeded"),
-                    TT_STR("the root execution has too many nested executions"));
+                    TT_STR("too many executions that descend from one execution are running"));
     }
     if (tt_json_member(task, TT_STR("machineMissing")) != NULL) {
         struct tt_arena *arena = step->pass->arena;
@@ -524,7 +637,7 @@ int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
     bool is_child =
         tt_view_controller(view, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(&step->view));
     bool has_ended = tt_view_str(view, "status.completionTime").len > 0;
-    if (!is_child || has_ended || tt_json_mut_get_str(task, "sync").len == 0) {
+    if (!is_child || has_ended || executor_is_independent(task)) {
         return TT_OK; /* kept as a record, or runs independently */
     }
     int r = tt_pass_edit(step->pass, view, &object, err);

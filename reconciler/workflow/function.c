@@ -14,6 +14,7 @@
 
 enum {
     URL_SIZE_MAX = 2048,
+    ERROR_SIZE_MAX = 256, /* as in Step Functions */
 };
 #define FUNCTION_ARN "arn:aws:lambda:"
 #define INVOKE       "arn:aws:states:::lambda:invoke"
@@ -136,13 +137,14 @@ static yyjson_mut_val *service_error(yyjson_mut_doc *doc, int64_t code, yyjson_v
     return fail(doc, tt_str(error, (size_t)size), yyjson_obj_get(result, "ResponseBody"));
 }
 
-/* Reports whether the function raised an error. AWS's runtime emulator reports it only in the
- * body. */
+/* Reports whether the function raised an error. AWS's runtime emulator, which sends none of the
+ * Invoke API's headers, reports it only in the body. */
 static bool has_raised(yyjson_val *result)
 {
     yyjson_val *body = yyjson_obj_get(result, "ResponseBody");
     return header(result, "x-amz-function-error").len > 0 ||
-           (yyjson_is_str(yyjson_obj_get(body, "errorType")) &&
+           (header(result, "x-amz-executed-version").len == 0 &&
+            yyjson_is_str(yyjson_obj_get(body, "errorType")) &&
             yyjson_is_str(yyjson_obj_get(body, "errorMessage")));
 }
 
@@ -151,7 +153,7 @@ yyjson_mut_val *function_status(yyjson_mut_doc *doc, const struct function_task 
 {
     yyjson_val *body = yyjson_obj_get(result, "ResponseBody");
     int64_t code = tt_json_get_i64(result, "StatusCode", 0);
-    struct tt_str error = tt_json_get_str(body, "errorType"),
+    struct tt_str error = tt_utf8_head(tt_json_get_str(body, "errorType"), ERROR_SIZE_MAX),
                   version = header(result, "x-amz-executed-version");
     if (code >= 300) { /* redirects are not followed */
         return service_error(doc, code, result);

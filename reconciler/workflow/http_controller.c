@@ -9,13 +9,13 @@
  *
  * Function tasks without an endpoint are left to workers. Unclaimed ones are indexed, so that a
  * Function created later picks them up. */
-#include "base/elide.h"
 #include "lib/json/build.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/workflow/function.h"
+#include "reconciler/workflow/http_task.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -85,10 +85,10 @@ static yyjson_mut_val *fail(const struct http_pass *rec, const char *error, stru
                          TT_IN(error), TT_IN(cause));
 }
 
-/* Fails a Task whose request is too large, because a retry cannot succeed. */
-static int fail_too_large(struct http_pass *rec, struct tt_err *err)
+/* Fails a Task whose request cannot be sent. */
+static int reject(struct http_pass *rec, const char *error, struct tt_str cause, struct tt_err *err)
 {
-    yyjson_mut_val *status = fail(rec, TOO_LARGE, TT_STR("the request exceeds the size limit"));
+    yyjson_mut_val *status = fail(rec, error, cause);
     return status != NULL && tt_json_set(rec->object.doc, rec->object.root, "status", status)
                ? tt_pass_replace(rec->pass, &rec->view, &rec->object, err)
                : TT_TOO_LARGE(err, "the task status");
@@ -128,7 +128,7 @@ static int begin(struct http_pass *rec, yyjson_mut_val *input, struct tt_str sco
     int r = effect.request != NULL ? tt_effect_begin(rec->pass, &rec->view, &effect, &why)
                                    : TT_ETOOLARGE;
     if (r == TT_ETOOLARGE) {
-        return fail_too_large(rec, err);
+        return reject(rec, TOO_LARGE, TT_STR("the request exceeds the size limit"), err);
     }
     if (r != TT_OK) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
@@ -145,7 +145,9 @@ static int claim(struct http_pass *rec, struct tt_err *err)
     struct tt_view endpoint;
     if (!is_function(rec)) {
         yyjson_val *input = tt_json_get(rec->view.root, "spec.input");
-        return begin(rec, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
+        const char *problem = http_task_problem(rec->pass->arena, input);
+        return problem != NULL ? reject(rec, "States.Runtime", tt_str_c(problem), err)
+                               : begin(rec, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
     }
     int r = find_endpoint(rec, &endpoint, err);
     if (r != TT_OK || endpoint.item == NULL) {
@@ -166,29 +168,17 @@ static int claim(struct http_pass *rec, struct tt_err *err)
 static yyjson_mut_val *status_of(const struct http_pass *rec)
 {
     yyjson_mut_doc *doc = rec->object.doc;
-    struct tt_arena *arena = rec->pass->arena;
-    int64_t code = tt_json_get_i64(rec->call.result, "StatusCode", 0);
-    TT_AUTO_BUF struct tt_buf body;
     if (rec->call.code != TT_OK) {
         const char *error = rec->call.code == TT_EFORBIDDEN  ? "States.Permissions"
                             : rec->call.code == TT_ETIMEOUT  ? "States.Timeout"
                             : rec->call.code == TT_ETOOLARGE ? TOO_LARGE
                             : is_function(rec)               ? "Lambda.SdkClientException"
+                            : rec->call.code == TT_EINVALID  ? "States.Runtime"
                                                              : "States.Http.Socket";
         return fail(rec, error, rec->call.message);
     }
-    if (is_function(rec)) {
-        return function_status(doc, &rec->function, rec->call.result);
-    }
-    if (code < 400) {
-        return TT_JSON_BUILD(doc, "{phase: %, output: %}", TT_IN("Succeeded"),
-                             TT_IN(rec->call.result));
-    }
-    tt_buf_init(&body, TT_EFFECT_RESULT_SIZE_MAX);
-    tt_json_write(&body, yyjson_obj_get(rec->call.result, "ResponseBody"));
-    const char *error = tt_arena_printf(arena, "States.Http.StatusCode.%lld", (long long)code);
-    return fail(rec, error != NULL ? error : "States.Http.Socket",
-                tt_elide_copy(arena, tt_buf_view(&body), TT_MESSAGE_SIZE + 1));
+    return is_function(rec) ? function_status(doc, &rec->function, rec->call.result)
+                            : http_task_status(rec->pass->arena, doc, rec->call.result);
 }
 
 /* Removes the effect and the finalizer once the Task has its result or is being deleted. */

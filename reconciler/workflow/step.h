@@ -47,10 +47,10 @@ int step_advance(struct execution_step *step, const struct tt_asl_signal *signal
  * milliseconds, or 0 if there is none or the result is false. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution: always for a root execution,
- * otherwise only while its root has fewer than 10,000 executions at depth 2 or more, including
- * finished ones. */
+ * otherwise only while its root has fewer than 10,000 running descendants, not counting the children
+ * that the root waits for. */
 bool step_may_start_child(const struct execution_step *step);
-/* Returns the name of the root execution, which is its own if it is not nested. */
+/* Returns the name of the root execution, which is its own if no execution started it. */
 struct tt_str step_root_name(const struct tt_view *view);
 /* Deletes an expired Execution with all its internal records, or marks it for deletion if it has
  * other finalizers. If the history is too long for one pass, deletes only a batch of it and sets
@@ -84,9 +84,15 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
 bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                          struct tt_str message, bool *ret_changed) TT_MUST_USE;
 
-/* Builds the JSON entry of a newly scheduled task for the execution's list of open tasks. Its field
- * `make` holds the spec of the API object to create. Returns NULL if the arena is full. */
-yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task);
+/* Appends the entries of a newly scheduled task to step->tasks. The field `make` of an entry holds
+ * the spec of the API object to create. Returns false if the arena is full. */
+bool executor_record(const struct execution_step *step, const struct tt_asl_task *task) TT_MUST_USE;
+/* Reports whether `task`, an entry of step->tasks, starts an execution that it does not own. */
+bool executor_is_independent(yyjson_mut_val *task);
+/* Stores the StartExecution response for `child`, the independent Execution that this pass creates,
+ * in `task`. Returns false if the arena is full. */
+bool executor_keep_response(const struct execution_step *step, yyjson_mut_val *task,
+                            yyjson_mut_val *child) TT_MUST_USE;
 /* Returns `val` as JSON text, allocated in the pass's arena. Returns "null" if `val` is NULL, the
  * text exceeds TT_OBJECT_SIZE_MAX or the arena is full. */
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);

@@ -3,7 +3,9 @@
  *
  *   number       the task's number
  *   name, kind   of the backing object
- *   sync         wait for the child execution to finish
+ *   sync         the suffix of a child execution's resource, such as ".sync"
+ *   response     the result of starting an independent child
+ *   invalid      the error name for arguments with which no child can start
  *   make         the spec to create; removed once the object is created
  *   uid          of the created object; no other object is accepted
  *   refused      no object was created: too many nested executions
@@ -30,23 +32,25 @@ static bool has(yyjson_mut_val *task, const char *member)
     return yyjson_mut_obj_get(task, member) != NULL;
 }
 
-static yyjson_mut_val *find(const struct execution_step *step, uint64_t number)
+static bool mark(const struct execution_step *step, yyjson_mut_val *task, const char *member)
+{
+    yyjson_mut_doc *doc = step->object.doc;
+    return tt_json_put(doc, task, tt_str_c(member), yyjson_mut_true(doc));
+}
+
+/* Marks all records of a task for removal. */
+static bool drop(const struct execution_step *step, uint64_t number)
 {
     size_t i, count;
     yyjson_mut_val *task;
     yyjson_mut_arr_foreach(step->tasks, i, count, task)
     {
-        if ((uint64_t)tt_json_mut_get_i64(task, "number", 0) == number) {
-            return task;
+        if ((uint64_t)tt_json_mut_get_i64(task, "number", 0) == number &&
+            !mark(step, task, "drop")) {
+            return false;
         }
     }
-    return NULL;
-}
-
-static bool mark(const struct execution_step *step, yyjson_mut_val *task, const char *member)
-{
-    yyjson_mut_doc *doc = step->object.doc;
-    return task == NULL || tt_json_put(doc, task, tt_str_c(member), yyjson_mut_true(doc));
+    return true;
 }
 
 int tasks_update(struct execution_step *step, struct tt_err *err)
@@ -55,12 +59,12 @@ int tasks_update(struct execution_step *step, struct tt_err *err)
     size_t i, count;
     yyjson_mut_val *task;
     for (i = 0; i < now->task_count; i++) {
-        if (!yyjson_mut_arr_append(step->tasks, executor_record(step, &now->tasks[i]))) {
+        if (!executor_record(step, &now->tasks[i])) {
             return TT_TOO_LARGE(err, "the task list");
         }
     }
     for (i = 0; i < now->cancelled_count; i++) {
-        if (!mark(step, find(step, now->cancelled[i]), "drop")) {
+        if (!drop(step, now->cancelled[i])) {
             return TT_TOO_LARGE(err, "the task list");
         }
     }
@@ -92,7 +96,7 @@ static bool next_signal(const struct execution_step *step, yyjson_mut_val *task,
                         const struct tt_view *view, struct tt_asl_signal *ret)
 {
     bool has_signal = executor_poll(step, task, view, ret);
-    return has_signal && (!is_end(ret) || mark(step, task, "drop"));
+    return has_signal && (!is_end(ret) || drop(step, ret->task));
 }
 
 int tasks_poll(struct execution_step *step, struct tt_err *err)
@@ -176,13 +180,32 @@ static void write_seed(const struct execution_step *step, yyjson_mut_val *task, 
     }
 }
 
+/* Removes the owner from the Execution `root` if it is independent. */
+static void disown(yyjson_mut_val *task, yyjson_mut_val *root)
+{
+    if (executor_is_independent(task)) {
+        (void)tt_json_remove_path(root, "metadata.ownerReferences"); /* known to exist */
+    }
+}
+
+/* Records the object `root` that this pass creates for the task. */
+static int record_object(struct execution_step *step, yyjson_mut_val *task, yyjson_mut_val *root,
+                         struct tt_err *err)
+{
+    bool is_independent = executor_is_independent(task);
+    step->is_unfinished |= is_independent; /* its creation does not enqueue this execution */
+    return !is_independent || executor_keep_response(step, task, root)
+               ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err)
+               : TT_TOO_LARGE(err, "the task list");
+}
+
 static int create_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
     struct tt_pass *pass = step->pass;
     const struct tt_object_ref ref = executor_ref(step, task);
     struct tt_view existing;
     int r = tt_pass_get(pass, &ref, &existing, err);
-    if (r != TT_OK || existing.item != NULL) {
+    if (r != TT_OK || existing.item != NULL || has(task, "invalid")) {
         return r != TT_OK ? r : record_created(step, task, TT_STR(""), err);
     }
     const char *obstacle =
@@ -211,10 +234,10 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
     if (root == NULL || !tt_buf_ok(&seed)) {
         return TT_TOO_LARGE(err, "the task list");
     }
+    disown(task, root);
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create_derived(pass, kind, step->view.ref.ns, doc, tt_buf_view(&seed), err);
-    return r == TT_OK ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err)
-                      : r;
+    return r == TT_OK ? record_object(step, task, root, err) : r;
 }
 
 static int remove_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)

@@ -49,16 +49,30 @@ class Functions(http.server.BaseHTTPRequestHandler):
             result = {"errorType": "Declined", "errorMessage": "that is too much"}
         if isinstance(payload, str):
             result = payload
+        elif "returns" in payload:
+            result = payload["returns"]
         elif "bytes" in payload:
             result = "x" * (payload["bytes"] - 2)
         body = json.dumps(result).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
-        if "errorType" in result:
+        self.send_header("X-Amz-Executed-Version", "$LATEST")
+        if total > 100:
             self.send_header("X-Amz-Function-Error", "Unhandled")
         self.end_headers()
         with contextlib.suppress(BrokenPipeError):  # the caller may have timed out
             self.wfile.write(body)
+
+    def do_PUT(self):  # pylint: disable=invalid-name
+        """Returns the request, with the status code in its X-Status header."""
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        headers = {name.lower(): self.headers.get_all(name) for name in self.headers}
+        body = json.dumps({"path": self.path, "body": sent, "headers": headers}).encode()
+        self.send_response(int(self.headers.get("X-Status", 202)))
+        for header in (("Content-Length", str(len(body))), ("Link", "a"), ("link", "b")):
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass

@@ -25,3 +25,20 @@ struct tt_str tt_connection_secret(struct tt_str arn)
     slash = tt_str_find(rest, '/');
     return slash < 0 ? rest : tt_str_head(rest, (size_t)slash);
 }
+
+bool tt_workflow_is_title(struct tt_str title)
+{
+    enum { TITLE_MAX = 80 };
+    static const char forbidden[] = " <>{}[]?*\"#%\\^|~`$&,;:/";
+    size_t count = 0;
+    for (size_t i = 0; i < title.len; i++) {
+        unsigned char c = (unsigned char)title.ptr[i];
+        /* C1 control characters are two bytes: 0xc2, then 0x80 to 0x9f. */
+        if (c < 0x20 || c == 0x7f || strchr(forbidden, c) != NULL ||
+            (c == 0xc2 && i + 1 < title.len && (unsigned char)title.ptr[i + 1] < 0xa0)) {
+            return false;
+        }
+        count += (c & 0xc0) != 0x80;
+    }
+    return count > 0 && count <= TITLE_MAX && tt_utf8_valid(title);
+}

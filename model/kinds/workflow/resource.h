@@ -19,5 +19,8 @@ struct tt_str tt_object_task_action(struct tt_str resource);
 /* Returns the name of the Secret for a ConnectionArn, which is "arn:...:connection/NAME/..." or the
  * name itself. */
 struct tt_str tt_connection_secret(struct tt_str arn);
+/* Reports whether `title` is a valid Step Functions name: 1 to 80 characters of UTF-8 without
+ * spaces, control characters, brackets, wildcards or the other punctuation that AWS forbids. */
+bool tt_workflow_is_title(struct tt_str title);
 
 #endif

@@ -463,17 +463,20 @@ static void create_nested(struct world *world, int number)
 {
     char text[200];
     (void)snprintf(text, sizeof text,
-                   "{\"metadata\":{\"name\":\"inner-%d\"},\"spec\":{\"stateMachine\":\"none\","
+                   "{\"metadata\":{\"name\":\"inner-%d\"},\"spec\":{\"stateMachine\":\"waits\","
                    "\"depth\":2,\"outermost\":\"e\"}}",
                    number);
     world_create(world, GROUP "/v1", "Execution", "shop", text);
 }
 
-/* Finished executions also count as long as they exist. */
 static void executions_within_executions_are_counted(void **state)
 {
     enum { INNER = 10000, BATCH = 1000 };
     struct world *world = *state;
+    world_create(world, GROUP "/v1", "StateMachine", "shop",
+                 "{\"metadata\":{\"name\":\"waits\"},\"spec\":{\"definition\":"
+                 "\"{\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{\\\"Type\\\":"
+                 "\\\"Wait\\\",\\\"Seconds\\\":100000,\\\"End\\\":true}}}\"}}");
     for (int i = 0; i < INNER; i++) {
         create_nested(world, i);
         if (i % BATCH == BATCH - 1) {

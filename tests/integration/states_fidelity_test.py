@@ -1,0 +1,132 @@
+"""Tests that child executions, HTTP tasks and API operations behave as Step Functions documents."""
+
+import json
+import unittest
+
+from cluster import HANG_S, wait_for
+from states_server import StatesCase, task
+
+START = "arn:aws:states:::states:startExecution"
+OBJECTS = "/apis/workflow.tutti.dev/v1/namespaces/default"
+
+
+def definition(**states):
+    return json.dumps({"StartAt": next(iter(states)), "States": states})
+
+
+class Fidelity(StatesCase):
+    count = 0
+
+    def start(self, text, **more):
+        """Starts a new state machine with this definition, and returns the execution's ARN."""
+        Fidelity.count += 1
+        arn = self.machine(f"m{Fidelity.count}", text)
+        return self.states.good("StartExecution", stateMachineArn=arn, **more)["executionArn"]
+
+    def run_task(self, resource, **parameters):
+        return self.end(self.start(task(resource, Parameters=parameters)), HANG_S)
+
+    def executions(self, arn, **more):
+        return self.states.good("ListExecutions", stateMachineArn=arn, **more)["executions"]
+
+    def test_a_child_that_is_not_awaited_is_independent(self):
+        child = self.machine("long", definition(W={"Type": "Wait", "Seconds": 3600, "End": True}))
+        started = json.loads(self.run_task(START, StateMachineArn=child, Name="free")["output"])
+        found = self.states.good("DescribeExecution", executionArn=started["ExecutionArn"])
+        self.assertEqual(round(found["startDate"] * 1000), started["StartDate"])
+        with self.cluster.servers["s1"].client() as admin:
+            stored = admin.call("GET", f"{OBJECTS}/executions/free").json
+        self.assertNotIn("ownerReferences", stored["metadata"])
+        for arguments, error in (
+            ({"Name": "free"}, "ExecutionAlreadyExists"),
+            ({"Name": "a b"}, "InvalidName"),
+            ({"Input": "not JSON"}, "InvalidExecutionInput"),
+        ):
+            failed = self.run_task(START, StateMachineArn=child, **arguments)
+            self.assertEqual(failed["error"], f"StepFunctions.{error}Exception")
+
+    def test_a_chain_of_successors_is_not_nested(self):
+        successor = {"StateMachineArn": "chain", "Input": {"n.$": "States.MathAdd($.n, 1)"}}
+        more = {"Variable": "$.n", "NumericLessThan": 12, "Next": "Go"}
+        text = definition(
+            More={"Type": "Choice", "Choices": [more], "Default": "Done"},
+            Go={"Type": "Task", "Resource": START, "Parameters": successor, "End": True},
+            Done={"Type": "Succeed"},
+        )
+        arn = self.machine("chain", text)
+        self.states.good("StartExecution", stateMachineArn=arn, input='{"n": 1}')
+        wait_for(
+            "all succeed", lambda: len(self.executions(arn, statusFilter="SUCCEEDED")) == 12, HANG_S
+        )
+
+    def test_a_child_receives_the_task_token(self):
+        inner, resource = self.machine("inner"), f"{START}.waitForTaskToken"
+        given = {"StateMachineArn": inner, "Input.$": "States.JsonToString($$.Task)"}
+        outer = self.start(task(resource, Parameters=given))
+
+        def events():
+            history = self.states.good("GetExecutionHistory", executionArn=outer)
+            return [event["type"] for event in history["events"]]
+
+        wait_for("the child starts", lambda: "TaskSubmitted" in events(), HANG_S)
+        child = self.end(self.executions(inner)[0]["executionArn"], HANG_S)
+        token = json.loads(child["output"])["Token"]
+        self.states.good("SendTaskHeartbeat", taskToken=token)
+        self.states.good("SendTaskSuccess", taskToken=token, output="7")
+        self.assertEqual(self.end(outer, HANG_S)["output"], "7")
+        self.assertEqual(
+            events()[2:6], ["TaskScheduled", "TaskStarted", "TaskSubmitted", "TaskSucceeded"]
+        )
+        failed = self.run_task(resource, StateMachineArn="none")
+        self.assertEqual(failed["error"], "StepFunctions.StateMachineDoesNotExistException")
+
+    def http(self, **parameters):
+        return self.run_task(
+            "arn:aws:states:::http:invoke", ApiEndpoint=self.endpoint(), Method="PUT", **parameters
+        )
+
+    def test_http_tasks_use_every_parameter(self):
+        with self.cluster.servers["s1"].client() as admin:
+            secret = {"metadata": {"name": "pay"}, "stringData": {"token": "t"}}
+            admin.call("POST", "/api/v1/namespaces/default/secrets", secret)
+        found = self.http(
+            InvocationConfig={"ConnectionArn": "arn:aws:events:us-east-1:1:connection/pay/1"},
+            QueryParameters={"q": ["a b", 2]},
+            Headers={"X-Many": ["1", "2"]},
+        )
+        output = json.loads(found["output"])
+        sent = output["ResponseBody"]
+        self.assertEqual((output["StatusText"], output["Headers"]["link"]), ("Accepted", ["a", "b"]))
+        self.assertEqual(sent["path"], "/?q=a%20b&q=2")
+        self.assertEqual(sent["headers"]["authorization"], ["Bearer t"])
+        self.assertEqual(sent["headers"]["x-many"], ["1", "2"])
+        for form, pairs in (
+            ("INDICES", "l%5B0%5D=1&l%5B1%5D=x"),
+            ("REPEAT", "l=1&l=x"),
+            ("COMMAS", "l=1,x"),
+            ("BRACKETS", "l%5B%5D=1&l%5B%5D=x"),
+        ):
+            options = {"ArrayFormat": form}
+            transform = {"RequestBodyEncoding": "URL_ENCODED", "RequestEncodingOptions": options}
+            found = self.http(Transform=transform, RequestBody={"l": [1, "x"], "o": {"k": "&"}})
+            body = json.loads(found["output"])["ResponseBody"]["body"]
+            self.assertEqual(body, f"{pairs}&o%5Bk%5D=%26")
+
+    def test_http_tasks_reject_what_they_cannot_use(self):
+        for parameters in (
+            {"Body": "x"},
+            {"Transform": {"RequestBodyEncoding": "XML"}},
+            {"Headers": {f"X-{i}": "1" for i in range(70)}},
+        ):
+            self.assertEqual(self.http(**parameters)["error"], "States.Runtime", parameters)
+        moved = self.http(Headers={"X-Status": "302"})
+        self.assertEqual(moved["error"], "States.Http.StatusCode.302")
+
+    def test_a_function_may_return_an_error_as_its_result(self):
+        result = {"errorType": "Declined", "errorMessage": "no"}
+        found = self.run_task(self.function("relay"), returns=result)
+        self.assertEqual(json.loads(found["output"]), result)
+
+
+if __name__ == "__main__":
+    unittest.main()
