@@ -27,7 +27,7 @@ OPERATIONS = {
 }
 # Service names in state machines: for the optimized integration, and after "aws-sdk:".
 NAMES = {"events": ("events", "eventbridge"), "stepfunctions": ("states", "sfn")}
-LETTERS = {"string": "s", "blob": "s", "boolean": "b", "timestamp": "a"}
+LETTERS = {"string": "s", "blob": "s", "boolean": "b", "timestamp": "s"}
 HEAD = """/* AWS response shapes, written by tools/step_functions_mocks.py from botocore %s.
  *
  * mock.c explains the notation. */

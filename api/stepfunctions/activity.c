@@ -1,14 +1,19 @@
 /* Activity operations. Activity objects exist so that clients get an error for a wrong name. The
  * work itself consists of Tasks whose resource is the activity's ARN (task.c). */
 #include "api/stepfunctions/call.h"
+#include "api/stepfunctions/request.h"
 
 #define MISSING "ActivityDoesNotExist"
 
-static void respond_activity(struct states_call *call, const char *template)
+static void respond_activity(struct states_call *call)
 {
     states_respond(
-        call, TT_JSON_BUILD(call->doc, template, TT_IN(call->arn), TT_IN(call->title),
-                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
+        call, TT_JSON_BUILD(call->doc,
+                            "{activityArn: %, name: %, creationDate: %, "
+                            "encryptionConfiguration: {type: %}}",
+                            TT_IN(call->arn), TT_IN(call->title),
+                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp")),
+                            TT_IN("AWS_OWNED_KEY")));
 }
 
 /* Handles the create response. CreateActivity is idempotent. */
@@ -30,7 +35,7 @@ static void on_create(struct states_call *call)
 static void create(struct states_call *call)
 {
     call->title = states_text(call, "name");
-    if (!states_check_name(call, call->title)) {
+    if (!states_check_name(call, call->title) || !states_check_encryption(call)) {
         return;
     }
     call->name = states_object_name(call, call->title, "activities");
@@ -49,7 +54,7 @@ static void create(struct states_call *call)
 static void on_describe(struct states_call *call)
 {
     if (call->http_status == 200) {
-        respond_activity(call, "{activityArn: %, name: %, creationDate: %}");
+        respond_activity(call);
     } else if (call->http_status == 404) {
         states_fail_missing(call, MISSING);
     } else {

@@ -51,7 +51,11 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
     const struct tt_workflow_target target =
         tt_workflow_target(tt_str_starts(arn, prefix) ? tt_str_skip(arn, prefix.len) : arn);
     if (target.version == 0) {
-        return reject_routing(call, "each item must specify a version ARN");
+        states_fail(call, "ValidationException",
+                    "Routing configuration must contain state machine version ARNs. Received: "
+                    "[%.*s]",
+                    TT_STR_ARG(arn));
+        return false;
     }
     if (call->title.len > 0 && !tt_str_eq(call->title, target.title)) {
         return reject_routing(call, "all versions must belong to the same state machine");
@@ -131,8 +135,8 @@ static void on_existing(struct states_call *call)
         respond_created(call);
     } else {
         states_fail(call, "ConflictException",
-                    "Alias '%.*s' already exists with a different configuration",
-                    TT_STR_ARG(call->alias));
+                    "Failed to create alias because an alias with the same name and a different "
+                    "routing configuration already exists.");
     }
 }
 
@@ -262,7 +266,7 @@ static void on_update(struct states_call *call)
                        TT_JSON_BUILD(call->doc, "{updateDate: %}",
                                      TT_IN(states_time(call, call->out, "status.updateTime"))));
     } else if (call->http_status == 404) {
-        states_fail_missing(call, MISSING);
+        states_fail(call, MISSING, "Request references a resource that does not exist.");
     } else {
         states_forward_error(call);
     }

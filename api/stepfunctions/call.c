@@ -3,6 +3,7 @@
  * operation is known also arrive here and are returned in the same format. */
 #include "api/stepfunctions/call.h"
 #include "api/auth/signature.h"
+#include "api/stepfunctions/request.h"
 #include "api/stepfunctions/states.h"
 #include "api/stepfunctions/work.h"
 #include "base/elided.h"
@@ -66,6 +67,7 @@ void states_forward_error(struct states_call *call)
                   {403, 400, "AccessDeniedException"},
                   {404, 400, "ResourceNotFound"},
                   {409, 400, "ConflictException"},
+                  {410, 400, "InvalidToken"},
                   {429, 400, "ThrottlingException"},
                   {500, 500, "InternalFailure"},
                   {503, 503, "ServiceUnavailable"},
@@ -76,6 +78,11 @@ void states_forward_error(struct states_call *call)
             fail(call, errors[i].to, errors[i].type, message);
             return;
         }
+    }
+    if (call->http_status == 400 && tt_str_find_str(message, TT_STR("continue")) >= 0 &&
+        states_text(call, "nextToken").len > 0) {
+        fail(call, 400, "InvalidToken", TT_STR("Invalid Token: 'Invalid token'"));
+        return;
     }
     fail(call, 400, "ValidationException", message);
 }
@@ -234,7 +241,9 @@ static int begin(struct api_request *rq, struct tt_err *err)
         states_fail(call, "SerializationException", "the request body is not a JSON object");
         return TT_OK;
     }
-    operation->begin(call);
+    if (states_check_request(call, operation->name)) {
+        operation->begin(call);
+    }
     return TT_OK;
 }
 
@@ -287,7 +296,7 @@ bool states_page(struct states_call *call, size_t token_max, struct tt_buf *quer
     for (size_t i = 0; i < token.len; i++) { /* only base64url, because it goes into a query */
         char c = token.ptr[i];
         if (c != '-' && c != '_' && c != '=' && !isalnum((unsigned char)c)) {
-            states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));
+            states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
             return false;
         }
     }

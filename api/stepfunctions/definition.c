@@ -1,64 +1,80 @@
 /* Validates definitions from clients against the States Language and the restrictions of the state
  * machine type.
- * An activity worker may poll at any time, but a client waits only five minutes for an EXPRESS
+ * An activity, a callback or a job may take any time, but a client waits only five minutes for an EXPRESS
  * execution. Step Functions rejects that combination, so this API does too. */
 #include "api/stepfunctions/call.h"
 #include "lib/asl/asl.h"
 
 enum { LOCATION_SIZE_MAX = 16 << 10 };
 
-/* ---- activities ---- */
+/* ---- Express restrictions ---- */
 
-static bool find_activity(yyjson_val *machine, struct tt_buf *location);
+/* Returns why an Express state machine cannot use `resource`, in AWS's words, or NULL if it can. */
+static const char *restriction_of(struct tt_str resource)
+{
+    if (tt_str_starts(resource, TT_STR(STATES_ACTIVITY))) {
+        return "Express state machine does not support Activity ARN";
+    }
+    if (!tt_str_starts(resource, TT_STR("arn:aws:states:::"))) {
+        return NULL;
+    }
+    if (tt_str_ends(resource, TT_STR(".waitForTaskToken"))) {
+        return "Express state machine does not support '.waitForTaskToken' service integration ";
+    }
+    return tt_str_find_str(resource, TT_STR(".sync")) >= 0
+               ? "Express state machine does not support '.sync' service integration"
+               : NULL;
+}
 
-/* Searches a nested state machine for an activity. Leaves location unchanged if there is none. */
-static bool find_nested(yyjson_val *machine, struct tt_buf *location, const char *member,
-                        size_t index)
+static const char *find_restricted(yyjson_val *machine, struct tt_buf *location);
+
+/* Searches a nested state machine. Leaves location unchanged if it has no restricted task. */
+static const char *find_nested(yyjson_val *machine, struct tt_buf *location, const char *member,
+                               size_t index)
 {
     size_t size = location->len;
     tt_buf_printf(location, "/%s", member);
     if (index != SIZE_MAX) {
         tt_buf_printf(location, "/%zu", index);
     }
-    bool is_found = find_activity(machine, location);
-    location->len = is_found ? location->len : size;
-    return is_found;
+    const char *found = find_restricted(machine, location);
+    location->len = found != NULL ? location->len : size;
+    return found;
 }
 
-static bool find_in_state(yyjson_val *state, struct tt_buf *location)
+static const char *find_in_state(yyjson_val *state, struct tt_buf *location)
 {
     size_t i, count;
     yyjson_val *branch;
-    if (tt_str_starts(tt_json_get_str(state, "Resource"), TT_STR(STATES_ACTIVITY))) {
+    const char *found = restriction_of(tt_json_get_str(state, "Resource"));
+    if (found != NULL) {
         tt_buf_c(location, "/Resource");
-        return true;
     }
     yyjson_arr_foreach(yyjson_obj_get(state, "Branches"), i, count, branch)
     {
-        if (find_nested(branch, location, "Branches", i)) {
-            return true;
-        }
+        found = found != NULL ? found : find_nested(branch, location, "Branches", i);
     }
-    return find_nested(yyjson_obj_get(state, "ItemProcessor"), location, "ItemProcessor",
-                       SIZE_MAX) ||
-           find_nested(yyjson_obj_get(state, "Iterator"), location, "Iterator", SIZE_MAX);
+    const char *inner = yyjson_obj_get(state, "Iterator") != NULL ? "Iterator" : "ItemProcessor";
+    return found != NULL ? found
+                         : find_nested(yyjson_obj_get(state, inner), location, inner, SIZE_MAX);
 }
 
-/* Finds the first activity and appends its path to location. Recursion is bounded by the depth
- * limit of documents. */
-static bool find_activity(yyjson_val *machine, struct tt_buf *location)
+/* Returns the restriction of the first task that has one, and appends its path to location.
+ * Recursion is bounded by the depth limit of documents. */
+static const char *find_restricted(yyjson_val *machine, struct tt_buf *location)
 {
     size_t i, count, size = location->len;
     yyjson_val *key, *state;
     yyjson_obj_foreach(yyjson_obj_get(machine, "States"), i, count, key, state)
     {
         tt_buf_printf(location, "/States/%.*s", TT_STR_ARG(tt_json_str_of(key)));
-        if (find_in_state(state, location)) {
-            return true;
+        const char *found = find_in_state(state, location);
+        if (found != NULL) {
+            return found;
         }
         location->len = size;
     }
-    return false;
+    return NULL;
 }
 
 /* ---- definitions ---- */
@@ -69,8 +85,10 @@ static void check_express(const struct states_call *call, struct tt_str definiti
     TT_AUTO_BUF struct tt_buf location;
     yyjson_doc *doc = NULL;
     tt_buf_init(&location, LOCATION_SIZE_MAX);
-    if (tt_json_read(call->arena, definition, &doc, NULL) == TT_OK &&
-        find_activity(yyjson_doc_get_root(doc), &location)) {
+    const char *restriction = tt_json_read(call->arena, definition, &doc, NULL) == TT_OK
+                                  ? find_restricted(yyjson_doc_get_root(doc), &location)
+                                  : NULL;
+    if (restriction != NULL) {
         char *copy = tt_arena_strndup(call->arena, location.ptr, location.len);
         diagnostics->items = tt_arena_alloc(call->arena, sizeof *diagnostics->items);
         diagnostics->count = diagnostics->items != NULL;
@@ -78,7 +96,7 @@ static void check_express(const struct states_call *call, struct tt_str definiti
         if (diagnostics->items != NULL) {
             diagnostics->items[0] = (struct tt_asl_diagnostic){
                 .path = tt_str_c(copy != NULL ? copy : "/"),
-                .message = TT_STR("Express state machine does not support Activity ARN")};
+                .message = tt_str_c(restriction)};
         }
     }
 }

@@ -3,13 +3,19 @@
  * namespace. If another state machine's execution has the name, the new one is stored under a name
  * derived from both. Express executions with the same name have distinct ARNs. */
 #include "api/stepfunctions/call.h"
+#include "api/stepfunctions/request.h"
 
 #include "base/rng.h"
-#include "lib/asl/asl.h"
 
 #include <inttypes.h>
 
-enum { SYNC_MS_MAX = 300 * 1000 };
+enum {
+    SYNC_MS_MAX = 300 * 1000,
+    BILLED_MS = 100, /* the units in which AWS reports the cost of an Express execution */
+    BILLED_MB = 64,
+};
+#define TRACE_HEADER    "workflow.tutti.dev/trace-header" /* annotations */
+#define REDRIVE_TOKEN   "workflow.tutti.dev/redrive-token"
 #define MISSING         "ExecutionDoesNotExist"
 #define MACHINE_MISSING "StateMachineDoesNotExist"
 
@@ -109,12 +115,46 @@ static bool add(const struct states_call *call, yyjson_mut_val *to, const char *
     return value == NULL || tt_json_put(call->doc, to, tt_str_c(name), value);
 }
 
-static yyjson_mut_val *included(const struct states_call *call, yyjson_val *value)
+static struct tt_str annotation(yyjson_val *execution, const char *name)
 {
-    if (value == NULL) {
-        return NULL;
-    }
-    return TT_JSON_BUILD(call->doc, "{included: %}", TT_IN((bool)true));
+    return tt_json_str_of(yyjson_obj_get(tt_json_get(execution, "metadata.annotations"), name));
+}
+
+/* Adds an input or output and its details. */
+static bool add_payload(const struct states_call *call, yyjson_mut_val *to, const char *name,
+                        const char *details, yyjson_mut_val *text)
+{
+    bool is_included = states_includes_data(call);
+    return text == NULL ||
+           (add(call, to, name, is_included ? text : NULL) &&
+            add(call, to, details, TT_JSON_BUILD(call->doc, "{included: %}", TT_IN(is_included))));
+}
+
+static bool add_redrive_status(const struct states_call *call, yyjson_mut_val *to)
+{
+    yyjson_mut_doc *doc = call->doc;
+    yyjson_val *execution = call->object;
+    const char *reason = tt_arena_printf(call->arena, "Execution is %s and cannot be redriven",
+                                         tt_workflow_status(execution));
+    bool is_possible = is_redrivable(execution);
+    return tt_json_put_i64(doc, to, TT_STR("redriveCount"),
+                           tt_json_get_i64(execution, "status.redriveCount", 0)) &&
+           add(call, to, "redriveDate", states_time(call, execution, "status.redriveTime")) &&
+           add(call, to, "redriveStatus",
+               yyjson_mut_str(doc, is_possible ? "REDRIVABLE" : "NOT_REDRIVABLE")) &&
+           add(call, to, "redriveStatusReason", is_possible ? NULL : yyjson_mut_str(doc, reason));
+}
+
+/* Adds the duration, rounded up, and the smallest memory size. Nothing is billed. */
+static bool add_billing_details(const struct states_call *call, yyjson_mut_val *to)
+{
+    uint64_t start_ms = 0, end_ms = 0;
+    bool is_timed = tt_time_parse(tt_json_get_str(call->object, "status.startTime"), &start_ms) &&
+                    tt_time_parse(tt_json_get_str(call->object, "status.completionTime"), &end_ms);
+    uint64_t units = is_timed && end_ms > start_ms ? (end_ms - start_ms - 1) / BILLED_MS + 1 : 1;
+    return add(call, to, "billingDetails",
+               TT_JSON_BUILD(call->doc, "{billedMemoryUsedInMB: %, billedDurationInMilliseconds: %}",
+                             TT_IN((int64_t)BILLED_MB), TT_IN((int64_t)(units * BILLED_MS))));
 }
 
 static void respond_execution(struct states_call *call)
@@ -122,24 +162,24 @@ static void respond_execution(struct states_call *call)
     yyjson_val *execution = call->object;
     yyjson_val *input = tt_json_get(execution, "spec.input");
     yyjson_val *output = tt_json_get(execution, "status.output");
+    yyjson_val *status = states_includes_data(call) ? yyjson_obj_get(execution, "status") : NULL;
     yyjson_mut_val *result = TT_JSON_BUILD(
         call->doc,
-        "{executionArn: %, stateMachineArn: %, name: %, status: %, startDate: %, input: %, "
-        "inputDetails: {included: true}, error: %?, cause: %?, redriveCount: %, redriveStatus: %}",
+        "{executionArn: %, stateMachineArn: %, name: %, status: %, startDate: %, error: %?, "
+        "cause: %?, traceHeader: %?}",
         TT_IN(call->arn), TT_IN(tt_workflow_arn(call->arena, "stateMachine", machine_title(call))),
         TT_IN(tt_workflow_execution_name(call->title)), TT_IN(tt_workflow_status(execution)),
-        TT_IN(start_date(call, execution)),
-        TT_IN(input != NULL ? states_json_text(call, input) : yyjson_mut_str(call->doc, "{}")),
-        TT_IN(tt_json_get_str(execution, "status.error")),
-        TT_IN(tt_json_get_str(execution, "status.cause")),
-        TT_IN(tt_json_get_i64(execution, "status.redriveCount", 0)),
-        TT_IN(is_redrivable(execution) ? "REDRIVABLE" : "NOT_REDRIVABLE"));
-    bool ok =
-        add_target_arns(call, result, machine_title(call), execution) &&
-        add(call, result, "stopDate", states_time(call, execution, "status.completionTime")) &&
-        add(call, result, "redriveDate", states_time(call, execution, "status.redriveTime")) &&
-        add(call, result, "output", output != NULL ? states_json_text(call, output) : NULL) &&
-        add(call, result, "outputDetails", included(call, output));
+        TT_IN(start_date(call, execution)), TT_IN(tt_json_get_str(status, "error")),
+        TT_IN(tt_json_get_str(status, "cause")), TT_IN(annotation(execution, TRACE_HEADER)));
+    bool ok = add(call, result, "stopDate", states_time(call, execution, "status.completionTime")) &&
+              add_payload(call, result, "input", "inputDetails",
+                          input != NULL ? states_json_text(call, input)
+                                        : yyjson_mut_str(call->doc, "{}")) &&
+              add_payload(call, result, "output", "outputDetails",
+                          output != NULL ? states_json_text(call, output) : NULL) &&
+              (call->is_sync ? add_billing_details(call, result)
+                             : add_target_arns(call, result, machine_title(call), execution) &&
+                                   add_redrive_status(call, result));
     states_respond(call, ok ? result : NULL);
 }
 
@@ -237,18 +277,24 @@ static void on_create(struct states_call *call)
     }
 }
 
+/* Sets the annotation `name` of `object` to the request's member `member`, if it has one. Returns
+ * the object, or NULL if out of memory. */
+static yyjson_mut_val *annotate(const struct states_call *call, yyjson_mut_val *object,
+                                const char *name, const char *member)
+{
+    struct tt_str value = states_text(call, member);
+    yyjson_mut_val *annotations = value.len > 0 ? yyjson_mut_obj(call->doc) : NULL;
+    return value.len == 0 || (tt_json_put_str(call->doc, annotations, tt_str_c(name), value) &&
+                              tt_json_set(call->doc, object, "metadata.annotations", annotations))
+               ? object
+               : NULL;
+}
+
 static void send_create(struct states_call *call)
 {
     yyjson_val *given = yyjson_obj_get(call->in, "input");
     struct tt_str input = given != NULL ? states_text(call, "input") : TT_STR("{}");
     yyjson_doc *doc = NULL;
-    if (input.len > tt_asl_limits_default.payload_size_max) {
-        states_fail(call, "ValidationException",
-                    "1 validation error detected: Value at 'input' failed to satisfy constraint: "
-                    "Member must have length less than or equal to %zu",
-                    tt_asl_limits_default.payload_size_max);
-        return;
-    }
     if (tt_json_read(call->arena, input, &doc, NULL) != TT_OK) {
         states_fail(call, "InvalidExecutionInput",
                     "Invalid State Machine Execution Input: 'Invalid execution input.'");
@@ -264,8 +310,10 @@ static void send_create(struct states_call *call)
     const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "executions",
-        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
-                              TT_IN(spec)),
+        .body = annotate(call,
+                         TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}",
+                                       TT_IN(call->name), TT_IN(spec)),
+                         TRACE_HEADER, "traceHeader"),
         .next = on_create};
     states_send(call, &request);
 }
@@ -345,7 +393,11 @@ static void start_named(struct states_call *call)
 {
     assign_name(call, call->title);
     if (states_check_name(call, call->title)) {
-        send_create(call);
+        if (call->is_sync) {
+            start_another(call);
+        } else {
+            send_create(call);
+        }
     }
 }
 
@@ -435,7 +487,13 @@ static void stop_found(struct states_call *call)
         .body = TT_JSON_BUILD(call->doc, "{spec: {stop: true, stopError: %?, stopCause: %?}}",
                               TT_IN(states_text(call, "error")), TT_IN(states_text(call, "cause"))),
         .next = on_stop};
-    states_send(call, &request);
+    yyjson_mut_val *end = states_time(call, call->object, "status.completionTime");
+    if (end != NULL && tt_json_get_i64(call->object, "spec.redrive", 0) <=
+                           tt_json_get_i64(call->object, "status.redriveCount", 0)) {
+        states_respond(call, TT_JSON_BUILD(call->doc, "{stopDate: %}", TT_IN(end)));
+    } else {
+        states_send(call, &request);
+    }
 }
 
 static void stop(struct states_call *call)
@@ -463,9 +521,15 @@ static void redrive_found(struct states_call *call)
         .method = TT_HTTP_PATCH,
         .plural = "executions",
         .name = call->name,
-        .body = TT_JSON_BUILD(call->doc, "{spec: {redrive: %}}", TT_IN(count + 1)),
+        .body = annotate(call, TT_JSON_BUILD(call->doc, "{spec: {redrive: %}}", TT_IN(count + 1)),
+                         REDRIVE_TOKEN, "clientToken"),
         .next = on_redrive};
-    if (is_redrivable(call->object)) {
+    struct tt_str token = states_text(call, "clientToken");
+    yyjson_mut_val *date = states_time(call, call->object, "status.redriveTime");
+    if (token.len > 0 && tt_str_eq(token, annotation(call->object, REDRIVE_TOKEN)) &&
+        date != NULL && tt_json_get_i64(call->object, "spec.redrive", 0) <= count) {
+        states_respond(call, TT_JSON_BUILD(call->doc, "{redriveDate: %}", TT_IN(date)));
+    } else if (is_redrivable(call->object)) {
         states_send(call, &request);
     } else {
         states_fail(call, "ExecutionNotRedrivable", "Execution is %s and cannot be redriven",

@@ -103,7 +103,9 @@ static bool check_fields(struct states_mock *mock, struct tt_str field, struct t
         name = tt_str_skip(name, is_required ? 1 : 0);
         yyjson_mut_val *member = tt_json_member(value, name);
         if (member == NULL && is_required && mock->is_strict) {
-            return reject(mock, name, "is required");
+            (void)snprintf(mock->error, sizeof mock->error, "Required field '%.*s' is missing",
+                           TT_STR_ARG(name)); /* the names of the shapes fit */
+            return false;
         }
         if (member != NULL && !check_value(mock, name, shape, member)) {
             return false;

@@ -156,7 +156,7 @@ const struct states_shape states_shapes[] = {
     {"s3:listObjectsV2", "@s3.ListObjectsV2Output"},
     {"s3:listBuckets", "@s3.ListBucketsOutput"},
     {"s3.GetObjectOutput",
-     "Body:s DeleteMarker:b AcceptRanges:s Expiration:s Restore:s LastModified:a "
+     "Body:s DeleteMarker:b AcceptRanges:s Expiration:s Restore:s LastModified:s "
      "ContentLength:n ETag:s ChecksumCRC32:s ChecksumCRC32C:s ChecksumCRC64NVME:s "
      "ChecksumSHA1:s ChecksumSHA256:s ChecksumType:@s3.ChecksumType MissingMeta:n VersionId:s "
      "CacheControl:s ContentDisposition:s ContentEncoding:s ContentLanguage:s ContentRange:s "
@@ -164,7 +164,7 @@ const struct states_shape states_shapes[] = {
      "ServerSideEncryption:@s3.ServerSideEncryption Metadata:{s SSECustomerAlgorithm:s "
      "SSECustomerKeyMD5:s SSEKMSKeyId:s BucketKeyEnabled:b StorageClass:@s3.StorageClass "
      "RequestCharged:@s3.RequestCharged ReplicationStatus:@s3.ReplicationStatus PartsCount:n "
-     "TagCount:n ObjectLockMode:@s3.ObjectLockMode ObjectLockRetainUntilDate:a "
+     "TagCount:n ObjectLockMode:@s3.ObjectLockMode ObjectLockRetainUntilDate:s "
      "ObjectLockLegalHoldStatus:@s3.ObjectLockLegalHoldStatus"},
     {"s3.ChecksumType",
      "|COMPOSITE|FULL_OBJECT|"},
@@ -189,14 +189,14 @@ const struct states_shape states_shapes[] = {
      "RequestCharged:@s3.RequestCharged"},
     {"s3.HeadObjectOutput",
      "DeleteMarker:b AcceptRanges:s Expiration:s Restore:s ArchiveStatus:@s3.ArchiveStatus "
-     "LastModified:a ContentLength:n ChecksumCRC32:s ChecksumCRC32C:s ChecksumCRC64NVME:s "
+     "LastModified:s ContentLength:n ChecksumCRC32:s ChecksumCRC32C:s ChecksumCRC64NVME:s "
      "ChecksumSHA1:s ChecksumSHA256:s ChecksumType:@s3.ChecksumType ETag:s MissingMeta:n "
      "VersionId:s CacheControl:s ContentDisposition:s ContentEncoding:s ContentLanguage:s "
      "ContentType:s ContentRange:s Expires:s WebsiteRedirectLocation:s "
      "ServerSideEncryption:@s3.ServerSideEncryption Metadata:{s SSECustomerAlgorithm:s "
      "SSECustomerKeyMD5:s SSEKMSKeyId:s BucketKeyEnabled:b StorageClass:@s3.StorageClass "
      "RequestCharged:@s3.RequestCharged ReplicationStatus:@s3.ReplicationStatus PartsCount:n "
-     "TagCount:n ObjectLockMode:@s3.ObjectLockMode ObjectLockRetainUntilDate:a "
+     "TagCount:n ObjectLockMode:@s3.ObjectLockMode ObjectLockRetainUntilDate:s "
      "ObjectLockLegalHoldStatus:@s3.ObjectLockLegalHoldStatus"},
     {"s3.ArchiveStatus",
      "|ARCHIVE_ACCESS|DEEP_ARCHIVE_ACCESS|"},
@@ -208,7 +208,7 @@ const struct states_shape states_shapes[] = {
      "SSEKMSKeyId:s SSEKMSEncryptionContext:s BucketKeyEnabled:b "
      "RequestCharged:@s3.RequestCharged"},
     {"s3.CopyObjectResult",
-     "ETag:s LastModified:a ChecksumType:@s3.ChecksumType ChecksumCRC32:s ChecksumCRC32C:s "
+     "ETag:s LastModified:s ChecksumType:@s3.ChecksumType ChecksumCRC32:s ChecksumCRC32C:s "
      "ChecksumCRC64NVME:s ChecksumSHA1:s ChecksumSHA256:s"},
     {"s3.ListObjectsV2Output",
      "IsTruncated:b Contents:[@s3.Object Name:s Prefix:s Delimiter:s MaxKeys:n "
@@ -216,7 +216,7 @@ const struct states_shape states_shapes[] = {
      "ContinuationToken:s NextContinuationToken:s StartAfter:s "
      "RequestCharged:@s3.RequestCharged"},
     {"s3.Object",
-     "Key:s1- LastModified:a ETag:s ChecksumAlgorithm:[@s3.ChecksumAlgorithm "
+     "Key:s1- LastModified:s ETag:s ChecksumAlgorithm:[@s3.ChecksumAlgorithm "
      "ChecksumType:@s3.ChecksumType Size:n StorageClass:@s3.ObjectStorageClass Owner:@s3.Owner "
      "RestoreStatus:@s3.RestoreStatus"},
     {"s3.ChecksumAlgorithm",
@@ -227,7 +227,7 @@ const struct states_shape states_shapes[] = {
     {"s3.Owner",
      "DisplayName:s ID:s"},
     {"s3.RestoreStatus",
-     "IsRestoreInProgress:b RestoreExpiryDate:a"},
+     "IsRestoreInProgress:b RestoreExpiryDate:s"},
     {"s3.CommonPrefix",
      "Prefix:s"},
     {"s3.EncodingType",
@@ -235,7 +235,7 @@ const struct states_shape states_shapes[] = {
     {"s3.ListBucketsOutput",
      "Buckets:[@s3.Bucket Owner:@s3.Owner ContinuationToken:s Prefix:s"},
     {"s3.Bucket",
-     "Name:s CreationDate:a BucketRegion:s BucketArn:s1-128"},
+     "Name:s CreationDate:s BucketRegion:s BucketArn:s1-128"},
     {"kms:encrypt", "@kms.EncryptResponse"},
     {"kms:decrypt", "@kms.DecryptResponse"},
     {"kms:generateDataKey", "@kms.GenerateDataKeyResponse"},
@@ -274,9 +274,9 @@ const struct states_shape states_shapes[] = {
     {"states:describeExecution", "@stepfunctions.DescribeExecutionOutput"},
     {"sfn:describeExecution", "@stepfunctions.DescribeExecutionOutput"},
     {"stepfunctions.StartExecutionOutput",
-     "!ExecutionArn:s1-256 !StartDate:a"},
+     "!ExecutionArn:s1-256 !StartDate:s"},
     {"stepfunctions.StartSyncExecutionOutput",
-     "!ExecutionArn:s1-256 StateMachineArn:s1-256 Name:s1-80 !StartDate:a !StopDate:a "
+     "!ExecutionArn:s1-256 StateMachineArn:s1-256 Name:s1-80 !StartDate:s !StopDate:s "
      "!Status:@stepfunctions.SyncExecutionStatus Error:s0-256 Cause:s0-32768 Input:s-262144 "
      "InputDetails:@stepfunctions.CloudWatchEventsExecutionDataDetails Output:s-262144 "
      "OutputDetails:@stepfunctions.CloudWatchEventsExecutionDataDetails TraceHeader:s0-256 "
@@ -289,11 +289,11 @@ const struct states_shape states_shapes[] = {
      "BilledMemoryUsedInMB:n0- BilledDurationInMilliseconds:n0-"},
     {"stepfunctions.DescribeExecutionOutput",
      "!ExecutionArn:s1-256 !StateMachineArn:s1-256 Name:s1-80 "
-     "!Status:@stepfunctions.ExecutionStatus !StartDate:a StopDate:a Input:s-262144 "
+     "!Status:@stepfunctions.ExecutionStatus !StartDate:s StopDate:s Input:s-262144 "
      "InputDetails:@stepfunctions.CloudWatchEventsExecutionDataDetails Output:s-262144 "
      "OutputDetails:@stepfunctions.CloudWatchEventsExecutionDataDetails TraceHeader:s0-256 "
      "MapRunArn:s1-2000 Error:s0-256 Cause:s0-32768 StateMachineVersionArn:s1-256 "
-     "StateMachineAliasArn:s1-256 RedriveCount:n RedriveDate:a "
+     "StateMachineAliasArn:s1-256 RedriveCount:n RedriveDate:s "
      "RedriveStatus:@stepfunctions.ExecutionRedriveStatus RedriveStatusReason:s-262144"},
     {"stepfunctions.ExecutionStatus",
      "|RUNNING|SUCCEEDED|FAILED|TIMED_OUT|ABORTED|PENDING_REDRIVE|"},
@@ -302,13 +302,13 @@ const struct states_shape states_shapes[] = {
     {"secretsmanager:getSecretValue", "@secretsmanager.GetSecretValueResponse"},
     {"secretsmanager.GetSecretValueResponse",
      "ARN:s20-2048 Name:s1-256 VersionId:s32-64 SecretBinary:s1-65536 SecretString:s1-65536 "
-     "VersionStages:[s1-256 CreatedDate:a"},
+     "VersionStages:[s1-256 CreatedDate:s"},
     {"ssm:getParameter", "@ssm.GetParameterResult"},
     {"ssm.GetParameterResult",
      "Parameter:@ssm.Parameter"},
     {"ssm.Parameter",
      "Name:s1-2048 Type:@ssm.ParameterType Value:s Version:n Selector:s0-128 SourceResult:s "
-     "LastModifiedDate:a ARN:s DataType:s0-128"},
+     "LastModifiedDate:s ARN:s DataType:s0-128"},
     {"ssm.ParameterType",
      "|String|StringList|SecureString|"},
     {NULL, NULL},

@@ -3,8 +3,7 @@
 
 #include "api/serve/worker.h"
 #include "model/kinds/workflow/lookup.h"
-
-enum { TITLE_SIZE_MAX = 80 };
+#include "model/kinds/workflow/resource.h"
 
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing)
@@ -20,6 +19,12 @@ bool states_parse_arn(struct states_call *call, const char *member, const char *
         if (tt_str_cut(&rest, ':', &part) && tt_str_eq_c(part, kind) && rest.len > 0) {
             call->title = rest;
             return true;
+        }
+        if (rest.len > 0) {
+            states_fail(call, "InvalidArn",
+                        "Invalid Arn: 'Resource type not valid in this context: %.*s'",
+                        TT_STR_ARG(part));
+            return false;
         }
     }
     states_fail_missing(call, missing);
@@ -60,6 +65,10 @@ void states_fail_missing(struct states_call *call, const char *type)
 {
     char words[100];
     size_t used = 0;
+    if (strcmp(type, "ResourceNotFound") == 0) {
+        states_fail(call, type, "Resource not found: '%.*s'", TT_STR_ARG(call->arn));
+        return;
+    }
     for (const char *at = type; *at != '\0' && used + 2 < sizeof words; at++) {
         if (*at >= 'A' && *at <= 'Z' && at != type) {
             words[used++] = ' ';
@@ -72,16 +81,7 @@ void states_fail_missing(struct states_call *call, const char *type)
 
 bool states_check_name(struct states_call *call, struct tt_str title)
 {
-    static const char forbidden[] = " <>{}[]?*\"#%\\^|~`$&,;:/";
-    bool is_valid = title.len > 0 && title.len <= TITLE_SIZE_MAX && tt_utf8_valid(title);
-    for (size_t i = 0; is_valid && i < title.len; i++) {
-        unsigned char c = (unsigned char)title.ptr[i];
-        /* C1 control characters are two bytes: 0xc2, then 0x80 to 0x9f. */
-        bool is_control =
-            c < 0x20 || c == 0x7f ||
-            (c == 0xc2 && i + 1 < title.len && (unsigned char)title.ptr[i + 1] < 0xa0);
-        is_valid = !is_control && strchr(forbidden, c) == NULL;
-    }
+    bool is_valid = tt_workflow_is_title(title);
     if (!is_valid) {
         states_fail(call, "InvalidName", "Invalid Name: '%.*s'", TT_STR_ARG(title));
     }

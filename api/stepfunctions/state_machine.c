@@ -1,6 +1,7 @@
 /* State machine operations, on StateMachine objects. Unsupported options (tracing, customer managed
  * keys) are rejected, never ignored. */
 #include "api/stepfunctions/call.h"
+#include "api/stepfunctions/request.h"
 
 #include <openssl/evp.h>
 
@@ -14,19 +15,15 @@ static bool should_publish(const struct states_call *call)
 /* Validates the request's optional settings. Returns false after responding with an error. */
 static bool check_options(struct states_call *call)
 {
-    struct tt_str key = tt_json_get_str(call->in, "encryptionConfiguration.type");
     if (yyjson_is_true(tt_json_get(call->in, "tracingConfiguration.enabled"))) {
         states_fail(call, "InvalidTracingConfiguration", "tracing is not supported");
-    } else if (key.len > 0 && !tt_str_eq_c(key, "AWS_OWNED_KEY")) {
-        states_fail(call, "InvalidEncryptionConfiguration",
-                    "customer managed keys are not supported");
     } else if (states_text(call, "versionDescription").len > 0 && !should_publish(call)) {
         states_fail(call, "ValidationException",
                     "Version description can only be set when publish is true");
     } else {
         return states_check_description(call, states_text(call, "versionDescription"),
                                         "versionDescription") &&
-               states_check_logging(call);
+               states_check_encryption(call) && states_check_logging(call);
     }
     return false;
 }
@@ -77,6 +74,23 @@ static int64_t heaviest_version(yyjson_val *alias)
     return version;
 }
 
+/* Responds with `result` and the members that both operations that describe `machine` return. */
+static void respond_described(struct states_call *call, yyjson_val *machine, yyjson_mut_val *result)
+{
+    yyjson_mut_doc *doc = call->doc;
+    struct tt_str definition =
+        states_includes_data(call) ? tt_json_get_str(machine, "spec.definition") : TT_STR("{}");
+    struct tt_str revision = tt_str_c(states_revision(call, machine));
+    bool ok =
+        tt_json_put_str(doc, result, TT_STR("definition"), definition) &&
+        tt_json_put(doc, result, TT_STR("loggingConfiguration"), states_logging(call, machine)) &&
+        tt_json_set(doc, result, "tracingConfiguration.enabled", yyjson_mut_false(doc)) &&
+        tt_json_set_str(doc, result, "encryptionConfiguration.type", TT_STR("AWS_OWNED_KEY")) &&
+        (revision.len == 0 || tt_json_put_str(doc, result, TT_STR("revisionId"), revision)) &&
+        states_add_variable_references(call, result, definition);
+    states_respond(call, ok ? result : NULL);
+}
+
 static void on_describe(struct states_call *call)
 {
     yyjson_val *machine = call->out;
@@ -94,20 +108,17 @@ static void on_describe(struct states_call *call)
         states_get_target(call, NULL, on_describe);
         return;
     }
-    yyjson_mut_val *logs = states_logging(call, machine);
-    states_respond(
-        call,
+    respond_described(
+        call, machine,
         TT_JSON_BUILD(call->doc,
-                      "{stateMachineArn: %, name: %, status: %, definition: %, roleArn: %, type: %,"
-                      " description: %?, creationDate: %, loggingConfiguration: %, "
-                      "tracingConfiguration: {enabled: "
-                      "%}, revisionId: %?}",
-                      TT_IN(call->arn), TT_IN(call->title), TT_IN("ACTIVE"),
-                      TT_IN(tt_json_get_str(machine, "spec.definition")),
+                      "{stateMachineArn: %, name: %, status: %, roleArn: %, type: %, "
+                      "description: %?, creationDate: %}",
+                      TT_IN(call->arn), TT_IN(call->title),
+                      TT_IN(tt_json_get(machine, "metadata.deletionTimestamp") != NULL ? "DELETING"
+                                                                                      : "ACTIVE"),
                       TT_IN(tt_json_get_str(machine, "spec.roleArn")), TT_IN(type_of(machine)),
                       TT_IN(tt_json_get_str(machine, "spec.description")),
-                      TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
-                      TT_IN((bool)false), TT_IN(states_revision(call, machine))));
+                      TT_IN(states_time(call, machine, "metadata.creationTimestamp"))));
 }
 
 static void request_machine(struct states_call *call, enum tt_http_method method,
@@ -279,12 +290,12 @@ static void update(struct states_call *call)
     }
     if (definition.len == 0 && states_text(call, "roleArn").len == 0 &&
         yyjson_obj_get(call->in, "loggingConfiguration") == NULL &&
-        yyjson_obj_get(call->in, "tracingConfiguration") == NULL) {
+        yyjson_obj_get(call->in, "tracingConfiguration") == NULL &&
+        yyjson_obj_get(call->in, "encryptionConfiguration") == NULL) {
         states_fail(call, "MissingRequiredParameter",
                     "Either the definition, the role ARN, the LoggingConfiguration, or the "
                     "TracingConfiguration must be specified");
-    } else if (tt_str_find_str(definition, TT_STR(STATES_ACTIVITY)) >= 0) {
-        /* Express state machines cannot use activities. */
+    } else if (definition.len > 0) { /* the type restricts the definition */
         request_machine(call, TT_HTTP_GET, NULL, on_type);
     } else {
         send_update(call);
@@ -352,17 +363,12 @@ static void on_snapshot(struct states_call *call)
         return;
     }
     struct tt_str title = tt_workflow_title(machine);
-    yyjson_mut_val *logs = states_logging(call, machine);
-    states_respond(
-        call, TT_JSON_BUILD(
-                  call->doc,
-                  "{stateMachineArn: %, name: %, definition: %, roleArn: %, updateDate: %, "
-                  "loggingConfiguration: %, tracingConfiguration: {enabled: %}, revisionId: %?}",
-                  TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)), TT_IN(title),
-                  TT_IN(tt_json_get_str(machine, "spec.definition")),
-                  TT_IN(tt_json_get_str(machine, "spec.roleArn")),
-                  TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
-                  TT_IN((bool)false), TT_IN(states_revision(call, machine))));
+    respond_described(
+        call, machine,
+        TT_JSON_BUILD(call->doc, "{stateMachineArn: %, name: %, roleArn: %, updateDate: %}",
+                      TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)), TT_IN(title),
+                      TT_IN(tt_json_get_str(machine, "spec.roleArn")),
+                      TT_IN(states_time(call, machine, "metadata.creationTimestamp"))));
 }
 
 static void execution_found(struct states_call *call)

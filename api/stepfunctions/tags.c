@@ -1,5 +1,6 @@
 /* Tag operations for state machines and activities, on spec.tags. */
 #include "api/stepfunctions/call.h"
+#include "api/stepfunctions/request.h"
 
 /* Sends a subrequest for the object named by the request's resourceArn. */
 static void request_resource(struct states_call *call, enum tt_http_method method,
@@ -9,6 +10,10 @@ static void request_resource(struct states_call *call, enum tt_http_method metho
     bool is_activity = tt_str_starts(arn, TT_STR(TT_ARN_PREFIX "activity:"));
     if (!states_parse_arn(call, "resourceArn", is_activity ? "activity" : "stateMachine",
                           "ResourceNotFound")) {
+        return;
+    }
+    if (tt_str_find(call->title, ':') >= 0) { /* versions and aliases have no tags */
+        states_fail_missing(call, "ResourceNotFound");
         return;
     }
     const struct states_subrequest request = {
@@ -34,12 +39,21 @@ yyjson_mut_val *states_tags(struct states_call *call)
     return ok ? tags : NULL;
 }
 
+/* Reports whether the subrequest succeeded, and otherwise responds with its error. */
+static bool has_succeeded(struct states_call *call)
+{
+    if (call->http_status == 404) {
+        states_fail_missing(call, "ResourceNotFound");
+    } else if (call->http_status != 200) {
+        states_forward_error(call);
+    }
+    return call->http_status == 200;
+}
+
 static void on_patch(struct states_call *call)
 {
-    if (call->http_status == 200) {
+    if (has_succeeded(call)) {
         states_respond(call, yyjson_mut_obj(call->doc));
-    } else {
-        states_forward_error(call);
     }
 }
 
@@ -52,9 +66,28 @@ static void patch_tags(struct states_call *call, yyjson_mut_val *tags)
     request_resource(call, TT_HTTP_PATCH, body, on_patch);
 }
 
+static void on_tagged_resource(struct states_call *call)
+{
+    if (!has_succeeded(call)) {
+        return;
+    }
+    yyjson_mut_val *tags = states_tags(call);
+    size_t i, count, total = yyjson_mut_obj_size(tags);
+    yyjson_val *key, *value;
+    yyjson_obj_foreach(tt_json_get(call->out, "spec.tags"), i, count, key, value)
+    {
+        total += tt_json_member(tags, tt_json_str_of(key)) == NULL;
+    }
+    if (total > STATES_TAGS_MAX) {
+        states_fail(call, "TooManyTags", "A resource can have at most %d tags", STATES_TAGS_MAX);
+    } else {
+        patch_tags(call, tags);
+    }
+}
+
 static void tag(struct states_call *call)
 {
-    patch_tags(call, states_tags(call));
+    request_resource(call, TT_HTTP_GET, NULL, on_tagged_resource);
 }
 
 static void untag(struct states_call *call)
@@ -77,8 +110,7 @@ static void on_list(struct states_call *call)
     yyjson_val *key, *value;
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
     bool ok = true;
-    if (call->http_status != 200) {
-        states_forward_error(call);
+    if (!has_succeeded(call)) {
         return;
     }
     yyjson_obj_foreach(tt_json_get(call->out, "spec.tags"), i, count, key, value)

@@ -72,9 +72,10 @@ static struct tt_asl_run run_with(const struct states_call *call,
                                   const struct tt_asl_machine *machine, struct tt_str input)
 {
     struct tt_str title = TT_STR("test");
+    struct tt_str express = TT_STR("test:00000000-0000-4000-8000-000000000000");
     struct tt_asl_run run = {
         .machine = machine,
-        .info = {.id = tt_execution_arn(call->arena, title, title),
+        .info = {.id = tt_execution_arn(call->arena, title, express),
                  .name = title,
                  .role = tt_json_get_str(call->in, "roleArn"),
                  .machine_id = tt_workflow_arn(call->arena, "stateMachine", title),
@@ -324,7 +325,8 @@ static bool add_map_stages(const struct test_state *test, yyjson_mut_val *data, 
 static bool add_input_stages(const struct test_state *test, yyjson_mut_val *data,
                              struct tt_str input, yyjson_mut_val *parameters)
 {
-    if (!add_stage(test, data, "variables", test_state_object_arg(test->call, "variables"))) {
+    yyjson_mut_val *variables = test_state_object_arg(test->call, "variables");
+    if (yyjson_mut_obj_size(variables) > 0 && !add_stage(test, data, "variables", variables)) {
         return false;
     }
     if (test_state_is_map(test)) {
@@ -383,7 +385,7 @@ static bool add_error_details(const struct test_state *test, yyjson_mut_val *dat
 static yyjson_mut_val *parameters_of(const struct test_state *test, struct tt_str input)
 {
     yyjson_mut_doc *doc = NULL;
-    if (!test->is_jsonata) {
+    if (!test->is_jsonata && (test->arguments.len == 0 || test_state_is_fanout(test))) {
         return run_pass(test, pass_fields(test, "InputPath", "InputPath", "Parameters"), input);
     }
     int r = tt_json_parse(test->call->arena, test->arguments, TT_JSON_DUPLICATES_REJECT, NULL, &doc,
@@ -493,7 +495,7 @@ static void run_state(struct test_state *test, const struct tt_asl_machine *mach
     if (r == TT_OK) {
         record_events(test);
     }
-    if (r == TT_OK && test->is_jsonata && test->outcome.task_count > 0) {
+    if (r == TT_OK && test->outcome.task_count > 0) {
         test->arguments = test_state_json(test->call, test->outcome.tasks[0].input);
     }
     if (r == TT_OK && test->mock == NULL && test->outcome.task_count > 0) {
@@ -535,6 +537,12 @@ static void run_test(struct states_call *call)
                     TT_STR_ARG(why));
     } else if (!find_items(test, test->input)) {
         respond(test);
+    } else if (test->items != NULL &&
+               tt_json_get_i64(test->configuration, "mapIterationFailureCount", 0) >
+                   (int64_t)yyjson_mut_arr_size(test->items)) {
+        states_fail(call, "ValidationException",
+                    "Map iteration failure count must be less than or equal to the number of Map "
+                    "iterations");
     } else {
         find_error(test);
         run_state(test, machine);

@@ -26,7 +26,7 @@ struct test_state {
     struct tt_str map_input;                     /* a Map's input after InputPath */
     yyjson_mut_val *items;                       /* a Map's items; NULL: none or unknown */
     const struct tt_asl_event *exit, *next;      /* exit and next entry events; NULL: none yet */
-    struct tt_str arguments;                     /* a JSONata task's input as JSON; "": none */
+    struct tt_str arguments;                     /* the task's input as JSON; "": none */
     struct tt_str result;                        /* the task's result as JSON; "": none */
     struct tt_str error, cause;                  /* the task's failure; ptr NULL: none */
     void (*done)(struct test_state *test_state); /* called when the task completes */

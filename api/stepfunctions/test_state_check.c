@@ -212,6 +212,10 @@ static bool check_mock(const struct test_state *test)
                     "errorOutput].");
         return false;
     }
+    if (result.len > 0 && test_state_result(test) == NULL) {
+        states_fail(test->call, "ValidationException", "Mocked result must be valid JSON");
+        return false;
+    }
     return test_state_is_fanout(test) && result.len > 0 ? check_fanout_result(test)
                                                         : check_mock_result(test);
 }

@@ -13,7 +13,7 @@ enum {
     TTL_S = 60,
     WIRE_SIZE_MAX = 64 << 10, /* for a URL, or for all headers */
 };
-#define NESTED     "arn:aws:states:::states:startExecution"
+#define NESTED     "arn:aws:states:::states:startExecution.sync"
 #define HTTP       "arn:aws:states:::http:invoke"
 #define HTTP_ERROR "States.Http.StatusCode." /* followed by the HTTP status */
 

@@ -38,9 +38,8 @@ metadata: {name: default, namespace: default}
 spec: {endpoint: "ENDPOINT"}
 """
 # Members that have no meaning here or whose values were not recorded.
-IGNORED = {"ResponseMetadata", "encryptionConfiguration", "variableReferences", "roleArn"}
-IGNORED |= {"activityArn", "creationDate", "message", "location", "redriveStatusReason",
-            "billingDetails"}  # fmt: skip
+IGNORED = {"ResponseMetadata", "roleArn", "activityArn", "creationDate", "message", "location"}
+IGNORED |= {"billedDurationInMilliseconds"}
 # Transport metadata in a function's response.
 IGNORED |= {"AllHttpHeaders", "HttpHeaders", "SdkResponseMetadata"}
 

@@ -4,7 +4,7 @@ import json
 import unittest
 
 from cluster import HANG_S, wait_for
-from states_server import StatesCase, task
+from states_server import PASS, ROLE, StatesCase, task
 
 START = "arn:aws:states:::states:startExecution"
 OBJECTS = "/apis/workflow.tutti.dev/v1/namespaces/default"
@@ -126,6 +126,56 @@ class Fidelity(StatesCase):
         result = {"errorType": "Declined", "errorMessage": "no"}
         found = self.run_task(self.function("relay"), returns=result)
         self.assertEqual(json.loads(found["output"]), result)
+
+    def test_requests_must_fit_the_model(self):
+        arn = self.machine("limits")
+        tags = [{"key": f"k{i}", "value": ""} for i in range(50)]
+        self.states.good("TagResource", resourceArn=arn, tags=tags)
+        self.states.good("TagResource", resourceArn=arn, tags=tags[:1])
+        create = {"name": "new", "roleArn": ROLE, "type": "EXPRESS"}
+        key = {"type": "CUSTOMER_MANAGED_KMS_KEY"}
+        invalid = "ValidationException"
+        for operation, request, error in (
+            ("TagResource", {"resourceArn": arn, "tags": [{"key": "x"}]}, "TooManyTags"),
+            ("TagResource", {"resourceArn": arn, "tags": [{"key": "x" * 129}]}, invalid),
+            ("SendTaskFailure", {"taskToken": "a.b", "cause": "x" * 32769}, invalid),
+            ("SendTaskSuccess", {"taskToken": "a.b"}, invalid),
+            ("StartExecution", {"stateMachineArn": arn, "input": {}}, "SerializationException"),
+            ("DescribeExecution", {"executionArn": arn}, "InvalidArn"),
+            ("ListStateMachines", {"nextToken": "AAAA"}, "InvalidToken"),
+            ("CreateStateMachine", {**create, "definition": PASS, "type": "FAST"}, invalid),
+            ("CreateStateMachine", {**create, "definition": task(f"{START}.sync")},
+             "InvalidDefinition"),
+            ("CreateActivity", {"name": "a", "encryptionConfiguration": key},
+             "InvalidEncryptionConfiguration"),
+        ):  # fmt: skip
+            self.assertEqual(self.states.error(operation, **request), error, operation)
+
+    def test_variable_references(self):
+        parameters = {"a.$": "States.Format('$no {}', $y)", "b.$": "$x.z", "Path": "$literal"}
+        inner = {"Type": "Pass", "QueryLanguage": "JSONata", "End": True,
+                 "Output": "{% $map([$y], function($v) { $v }) %}"}  # fmt: skip
+        text = definition(
+            Set={"Type": "Pass", "Assign": {"x": {"z": 1}, "y": 2}, "Next": "Both"},
+            Both={"Type": "Parallel", "Parameters": parameters, "End": True,
+                  "Branches": [json.loads(definition(Inner=inner))]},
+        )  # fmt: skip
+        arn = self.machine("variables", text)
+        found = self.states.good("DescribeStateMachine", stateMachineArn=arn)
+        self.assertEqual(found["variableReferences"], {"Both": ["x", "y"], "Inner": ["y"]})
+
+    def test_execution_members_and_repeated_calls(self):
+        arn = self.start(definition(F={"Type": "Fail"}), traceHeader="Root=1")
+        ended = self.end(arn, HANG_S)
+        self.assertEqual(ended["traceHeader"], "Root=1")
+        stopped = self.states.good("StopExecution", executionArn=arn)
+        self.assertEqual(stopped["stopDate"], ended["stopDate"])
+        found = self.states.good("DescribeExecution", executionArn=arn, includedData="METADATA_ONLY")
+        self.assertEqual((found.get("input"), found["inputDetails"]), (None, {"included": False}))
+        self.states.good("RedriveExecution", executionArn=arn, clientToken="t")
+        wait_for("it is redriven", lambda: self.end(arn, HANG_S)["redriveCount"] == 1, HANG_S)
+        again = self.states.good("RedriveExecution", executionArn=arn, clientToken="t")
+        self.assertEqual(again["redriveDate"], self.end(arn, HANG_S)["redriveDate"])
 
 
 if __name__ == "__main__":

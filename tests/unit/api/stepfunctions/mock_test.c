@@ -35,7 +35,7 @@ static void response_must_match_operation_shape(void **state)
         {"aws-sdk:lambda:getFunction", "{\"Configuration\": {\"MemorySize\": 10241}}",
          "Field 'MemorySize' exceeds the maximum value", true},
         {"lambda:invoke", "{\"Payload\": [1], \"StatusCode\": 200}", NULL, true},
-        {"states:startExecution", "{}", "Field 'ExecutionArn' is required", true},
+        {"states:startExecution", "{}", "Required field 'ExecutionArn' is missing", true},
         {"states:startExecution", "{}", NULL, false},
     };
     struct tt_arena *arena = tt_arena_new(1 << 12, 1 << 20);
