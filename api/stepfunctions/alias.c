@@ -344,7 +344,7 @@ static void list_found(struct states_call *call)
         states_fail_missing(call, "StateMachineDoesNotExist");
     } else if (call->http_status != 200) {
         states_forward_error(call);
-    } else if (states_page(call, STATES_TOKEN_MAX, &query)) {
+    } else if (states_page(call, &query)) {
         call->object = call->out;
         tt_buf_printf(&query, "&fieldSelector=spec.stateMachine%%3D%.*s",
                       TT_STR_ARG(call->machine));

@@ -238,7 +238,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     int r = tt_json_read(rq->arena, body.len > 0 ? body : TT_STR("{}"), &doc, err);
     call->in = yyjson_doc_get_root(doc);
     if (r != TT_OK || !yyjson_is_obj(call->in)) {
-        states_fail(call, "SerializationException", "the request body is not a JSON object");
+        states_reject_body(call, body);
         return TT_OK;
     }
     if (states_check_request(call, operation->name)) {
@@ -278,19 +278,11 @@ bool states_page_size(struct states_call *call, size_t *ret_size)
     return true;
 }
 
-bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query)
+bool states_page(struct states_call *call, struct tt_buf *query)
 {
     size_t limit = 0;
     struct tt_str token = states_text(call, "nextToken");
     if (!states_page_size(call, &limit)) {
-        return false;
-    }
-    if (token.len > token_max || (token.len == 0 && yyjson_obj_get(call->in, "nextToken"))) {
-        states_fail(call, "ValidationException",
-                    "1 validation error detected: Value '%.*s' at 'nextToken' failed to satisfy "
-                    "constraint: Member must have length %s than or equal to %zu",
-                    TT_STR_ARG(token), token.len == 0 ? "greater" : "less",
-                    token.len == 0 ? 1 : token_max);
         return false;
     }
     for (size_t i = 0; i < token.len; i++) { /* only base64url, because it goes into a query */

@@ -101,10 +101,10 @@ struct tt_str states_text(const struct states_call *call, const char *member);
  * responding with an error if it is negative or above 1000. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
-/* Appends the request's maxResults and nextToken (at most `token_max` characters) to `query` as
+/* Appends the request's maxResults and nextToken to `query` as
  * "?limit=N[&continue=TOKEN]", for a Kubernetes list. Returns false after responding with an
  * error. */
-bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query);
+bool states_page(struct states_call *call, struct tt_buf *query);
 /* Returns the timestamp at the path `dotted` of `object`, such as "metadata.creationTimestamp", as
  * a JSON number of Unix seconds with milliseconds, or NULL if there is none. */
 yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, const char *dotted);

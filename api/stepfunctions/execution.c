@@ -619,7 +619,7 @@ static void list_found(struct states_call *call)
     const char *phase = phase_of(states_text(call, "statusFilter"));
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, 4096);
-    if (!check_filters(call) || !states_page(call, STATES_EXECUTIONS_TOKEN_MAX, &query)) {
+    if (!check_filters(call) || !states_page(call, &query)) {
         return;
     }
     tt_buf_printf(&query, "&newestFirst=true&fieldSelector=spec.stateMachine%%3D%.*s",

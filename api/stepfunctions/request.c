@@ -1,5 +1,5 @@
 /* A member has the same constraints in every operation that has it, so one table describes them.
- * Names, page sizes, page tokens and routing configurations are checked by their operations. The
+ * Names and routing configurations are checked by their operations. The
  * messages follow AWS's. */
 #include "api/stepfunctions/request.h"
 
@@ -35,7 +35,6 @@ static const struct constraint {
     {"mock.errorOutput.error", TEXT, 0, 256, NULL},
     {"mock.result", BYTES, 0, PAYLOAD_MAX, NULL},
     {"name", TEXT, 0, 0, NULL},
-    {"nextToken", TEXT, 1, 0, NULL},
     {"output", BYTES, 0, PAYLOAD_MAX, NULL},
     {"publish", BOOLEAN, 0, 0, NULL},
     {"resourceArn", TEXT, 1, ARN_MAX, NULL},
@@ -202,7 +201,24 @@ bool states_check_request(struct states_call *call, const char *operation)
             return false;
         }
     }
-    return check_tags(call);
+    const struct constraint token = {
+        "nextToken", TEXT, 1,
+        strcmp(operation, "ListExecutions") == 0 ? STATES_EXECUTIONS_TOKEN_MAX : STATES_TOKEN_MAX,
+        NULL};
+    return check_value(call, &token, yyjson_obj_get(call->in, token.path)) && check_tags(call);
+}
+
+void states_reject_body(struct states_call *call, struct tt_str body)
+{
+    /* tt_json_read refuses U+0000, for which AWS has a specific error if it is in a name. */
+    yyjson_doc *doc = body.len <= SHOWN_SIZE_MAX ? yyjson_read(body.ptr, body.len, 0) : NULL;
+    struct tt_str name = tt_json_get_str(yyjson_doc_get_root(doc), "name");
+    if (name.len > 0 && tt_str_find(name, '\0') >= 0) {
+        states_fail(call, "InvalidName", "Invalid Name: it contains the character U+0000");
+    } else {
+        states_fail(call, "SerializationException", "the request body is not a JSON object");
+    }
+    yyjson_doc_free(doc);
 }
 
 bool states_check_encryption(struct states_call *call)

@@ -14,6 +14,8 @@ enum { STATES_TAGS_MAX = 50 }; /* of one resource */
 /* Checks that the request has the members that `operation` requires, and that each member has its
  * type, length, range and values. Returns false after responding with an error. */
 bool states_check_request(struct states_call *call, const char *operation);
+/* Responds with the error for a request body that cannot be parsed as a JSON object. */
+void states_reject_body(struct states_call *call, struct tt_str body);
 /* Rejects customer managed keys. Returns false after responding with an error. */
 bool states_check_encryption(struct states_call *call);
 /* Reports whether the request's includedData permits definitions, inputs and outputs. */

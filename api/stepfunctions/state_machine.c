@@ -342,7 +342,7 @@ static void list(struct states_call *call)
 {
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, 4096);
-    if (states_page(call, STATES_TOKEN_MAX, &query)) {
+    if (states_page(call, &query)) {
         const struct states_subrequest request = {
             .plural = "statemachines", .suffix = query.ptr, .next = on_list};
         states_send(call, &request);

@@ -243,6 +243,10 @@ static bool find_items(struct test_state *test, struct tt_str input)
     if (!test_state_is_map(test)) {
         return true;
     }
+    if (test->items != NULL) { /* from mapItemReaderData */
+        test->map_input = input;
+        return true;
+    }
     if (test->is_jsonata) {
         return find_jsonata_items(test, input);
     }

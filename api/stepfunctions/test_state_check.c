@@ -67,9 +67,6 @@ static const char *configuration_error(const struct test_state *test)
     yyjson_val *failures = yyjson_obj_get(given, "mapIterationFailureCount");
     struct tt_str cause = tt_json_get_str(given, "errorCausedByState");
     int64_t retries = tt_json_get_i64(given, "retrierRetryCount", 0);
-    if (yyjson_obj_get(given, "mapItemReaderData") != NULL) {
-        return "mapItemReaderData is not supported";
-    }
     if (test->mock == NULL && failures != NULL) {
         return "TestState does not support MapIterationFailureCount when a mock is not specified.";
     }
@@ -348,7 +345,31 @@ static bool check_context(const struct test_state *test)
     return false;
 }
 
+/* Replaces a Map state's ItemReader with the items in mapItemReaderData. Returns false after
+ * responding with an error. */
+static bool read_items(struct test_state *test)
+{
+    yyjson_val *data = yyjson_obj_get(test->configuration, "mapItemReaderData");
+    yyjson_mut_doc *doc = NULL;
+    if (data == NULL) {
+        return true;
+    }
+    if (!tt_json_remove(test->state, TT_STR("ItemReader"))) {
+        states_fail(test->call, "ValidationException",
+                    "mapItemReaderData applies only to Map states with an ItemReader");
+        return false;
+    }
+    if (tt_json_parse(test->call->arena, tt_json_str_of(data), TT_JSON_DUPLICATES_REJECT, NULL, &doc,
+                      NULL) != TT_OK ||
+        !yyjson_mut_is_arr(yyjson_mut_doc_get_root(doc))) {
+        states_fail(test->call, "ValidationException", "mapItemReaderData must be a JSON array");
+        return false;
+    }
+    test->items = yyjson_mut_doc_get_root(doc);
+    return true;
+}
+
 bool test_state_validate(struct test_state *test)
 {
-    return find_state(test) && check_mock(test) && check_context(test);
+    return find_state(test) && check_mock(test) && check_context(test) && read_items(test);
 }

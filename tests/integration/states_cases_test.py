@@ -103,7 +103,6 @@ NAMES = {
 
 # Skipped recordings, by keyword, with the reason.
 SKIPPED = {
-    "mapItemReaderData": "ItemReader is not supported",
     "test_deleted_log_group": "there are no log groups",
     "test_update_logging_configuration": "what was sent was changed before it was recorded",
 }

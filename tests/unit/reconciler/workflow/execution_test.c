@@ -473,6 +473,12 @@ static void executions_within_executions_are_counted(void **state)
 {
     enum { INNER = 10000, BATCH = 1000 };
     struct world *world = *state;
+    const struct tt_key_queue_limits limits = {
+        .key_count_max = 2 * INNER, .backoff_ms_min = 10, .backoff_ms_max = 1000};
+    for (size_t i = 0; i < world->controller_count; i++) { /* room for every timer */
+        tt_key_queue_free(world->queues[i]);
+        world->queues[i] = tt_key_queue_new(&limits);
+    }
     world_create(world, GROUP "/v1", "StateMachine", "shop",
                  "{\"metadata\":{\"name\":\"waits\"},\"spec\":{\"definition\":"
                  "\"{\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{\\\"Type\\\":"
