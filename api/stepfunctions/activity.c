@@ -7,13 +7,13 @@
 
 static void respond_activity(struct states_call *call)
 {
-    states_respond(
-        call, TT_JSON_BUILD(call->doc,
-                            "{activityArn: %, name: %, creationDate: %, "
-                            "encryptionConfiguration: {type: %}}",
-                            TT_IN(call->arn), TT_IN(call->title),
-                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp")),
-                            TT_IN("AWS_OWNED_KEY")));
+    states_respond(call,
+                   TT_JSON_BUILD(call->doc,
+                                 "{activityArn: %, name: %, creationDate: %, "
+                                 "encryptionConfiguration: {type: %}}",
+                                 TT_IN(call->arn), TT_IN(call->title),
+                                 TT_IN(states_time(call, call->out, "metadata.creationTimestamp")),
+                                 TT_IN("AWS_OWNED_KEY")));
 }
 
 /* Handles the create response. CreateActivity is idempotent. */

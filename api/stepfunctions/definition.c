@@ -95,8 +95,7 @@ static void check_express(const struct states_call *call, struct tt_str definiti
         diagnostics->dropped = diagnostics->items == NULL;
         if (diagnostics->items != NULL) {
             diagnostics->items[0] = (struct tt_asl_diagnostic){
-                .path = tt_str_c(copy != NULL ? copy : "/"),
-                .message = tt_str_c(restriction)};
+                .path = tt_str_c(copy != NULL ? copy : "/"), .message = tt_str_c(restriction)};
         }
     }
 }

@@ -153,7 +153,8 @@ static bool add_billing_details(const struct states_call *call, yyjson_mut_val *
                     tt_time_parse(tt_json_get_str(call->object, "status.completionTime"), &end_ms);
     uint64_t units = is_timed && end_ms > start_ms ? (end_ms - start_ms - 1) / BILLED_MS + 1 : 1;
     return add(call, to, "billingDetails",
-               TT_JSON_BUILD(call->doc, "{billedMemoryUsedInMB: %, billedDurationInMilliseconds: %}",
+               TT_JSON_BUILD(call->doc,
+                             "{billedMemoryUsedInMB: %, billedDurationInMilliseconds: %}",
                              TT_IN((int64_t)BILLED_MB), TT_IN((int64_t)(units * BILLED_MS))));
 }
 
@@ -171,15 +172,16 @@ static void respond_execution(struct states_call *call)
         TT_IN(tt_workflow_execution_name(call->title)), TT_IN(tt_workflow_status(execution)),
         TT_IN(start_date(call, execution)), TT_IN(tt_json_get_str(status, "error")),
         TT_IN(tt_json_get_str(status, "cause")), TT_IN(annotation(execution, TRACE_HEADER)));
-    bool ok = add(call, result, "stopDate", states_time(call, execution, "status.completionTime")) &&
-              add_payload(call, result, "input", "inputDetails",
-                          input != NULL ? states_json_text(call, input)
-                                        : yyjson_mut_str(call->doc, "{}")) &&
-              add_payload(call, result, "output", "outputDetails",
-                          output != NULL ? states_json_text(call, output) : NULL) &&
-              (call->is_sync ? add_billing_details(call, result)
-                             : add_target_arns(call, result, machine_title(call), execution) &&
-                                   add_redrive_status(call, result));
+    bool ok =
+        add(call, result, "stopDate", states_time(call, execution, "status.completionTime")) &&
+        add_payload(call, result, "input", "inputDetails",
+                    input != NULL ? states_json_text(call, input)
+                                  : yyjson_mut_str(call->doc, "{}")) &&
+        add_payload(call, result, "output", "outputDetails",
+                    output != NULL ? states_json_text(call, output) : NULL) &&
+        (call->is_sync ? add_billing_details(call, result)
+                       : add_target_arns(call, result, machine_title(call), execution) &&
+                             add_redrive_status(call, result));
     states_respond(call, ok ? result : NULL);
 }
 

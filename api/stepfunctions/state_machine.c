@@ -115,7 +115,7 @@ static void on_describe(struct states_call *call)
                       "description: %?, creationDate: %}",
                       TT_IN(call->arn), TT_IN(call->title),
                       TT_IN(tt_json_get(machine, "metadata.deletionTimestamp") != NULL ? "DELETING"
-                                                                                      : "ACTIVE"),
+                                                                                       : "ACTIVE"),
                       TT_IN(tt_json_get_str(machine, "spec.roleArn")), TT_IN(type_of(machine)),
                       TT_IN(tt_json_get_str(machine, "spec.description")),
                       TT_IN(states_time(call, machine, "metadata.creationTimestamp"))));

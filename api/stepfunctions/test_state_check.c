@@ -359,8 +359,8 @@ static bool read_items(struct test_state *test)
                     "mapItemReaderData applies only to Map states with an ItemReader");
         return false;
     }
-    if (tt_json_parse(test->call->arena, tt_json_str_of(data), TT_JSON_DUPLICATES_REJECT, NULL, &doc,
-                      NULL) != TT_OK ||
+    if (tt_json_parse(test->call->arena, tt_json_str_of(data), TT_JSON_DUPLICATES_REJECT, NULL,
+                      &doc, NULL) != TT_OK ||
         !yyjson_mut_is_arr(yyjson_mut_doc_get_root(doc))) {
         states_fail(test->call, "ValidationException", "mapItemReaderData must be a JSON array");
         return false;

@@ -89,7 +89,8 @@ static void scan(struct search *search, struct tt_str text, bool is_jsonata)
 /* Searches the field of a state that begins at `key`. */
 static void scan_field(struct search *search, yyjson_val *key)
 {
-    bool is_template = is_among(key, "Parameters ItemSelector ResultSelector Assign Arguments Output");
+    bool is_template =
+        is_among(key, "Parameters ItemSelector ResultSelector Assign Arguments Output");
     for (yyjson_val *at = key + 1, *end = unsafe_yyjson_get_next(at); at < end; at++) {
         struct tt_str text = tt_json_str_of(at), name = tt_json_str_of(at - 1);
         bool is_path = tt_str_ends(name, TT_STR("Path")) || tt_str_eq_c(name, "Variable");

@@ -180,7 +180,8 @@ static size_t read_headers(struct work *work, yyjson_val *input,
         has_type = has_type || tt_str_eq_nocase(name, TT_STR("content-type"));
     }
     if (!has_type && taken <= TT_WEB_HEADERS_MAX) {
-        const char *type = is_form(input) ? "application/x-www-form-urlencoded" : "application/json";
+        const char *type =
+            is_form(input) ? "application/x-www-form-urlencoded" : "application/json";
         headers[taken++] = (struct tt_web_header){TT_STR("content-type"), tt_str_c(type)};
     }
     return taken;
@@ -263,8 +264,8 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
                                      .done = done,
                                      .ctx = work};
     r = tt_buf_ok(&work->url) && tt_buf_ok(&work->body)
-                ? load_credentials(call, input, &request, err)
-                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+            ? load_credentials(call, input, &request, err)
+            : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     return r == TT_OK ? tt_web_start(self->client, &request, &work->request, err) : r;
 }
 

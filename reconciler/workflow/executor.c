@@ -253,8 +253,7 @@ static yyjson_mut_val *execution_spec(const struct execution_step *step,
     bool is_sync = is_sync_resource(task->resource);
     int64_t ttl_s = tt_view_i64(&step->view, "spec.ttlSecondsAfterFinished", -1);
     yyjson_mut_val *spec = TT_JSON_BUILD(
-        doc,
-        "{stateMachine: %, version: %?, alias: %?, title: %?, depth: %?, outermost: %}",
+        doc, "{stateMachine: %, version: %?, alias: %?, title: %?, depth: %?, outermost: %}",
         TT_IN(machine_of(step, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
         TT_IN((int64_t)(is_sync ? tt_view_i64(&step->view, "spec.depth", 0) + 1 : 0)),
         TT_IN(step_root_name(&step->view)));
