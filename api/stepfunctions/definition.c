@@ -1,7 +1,7 @@
 /* Validates definitions from clients against the States Language and the restrictions of the state
  * machine type.
- * An activity, a callback or a job may take any time, but a client waits only five minutes for an EXPRESS
- * execution. Step Functions rejects that combination, so this API does too. */
+ * An activity, a callback or a job may take any time, but a client waits only five minutes for an
+ * EXPRESS execution. Step Functions rejects that combination, so this API does too. */
 #include "api/stepfunctions/call.h"
 #include "lib/asl/asl.h"
 

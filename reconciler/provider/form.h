@@ -1,4 +1,4 @@
-/* Encodes a JSON object as application/x-www-form-urlencoded, as an HTTP task of Step Functions does.
+/* Encodes a JSON object as application/x-www-form-urlencoded, as Step Functions does.
  *
  * Ownership: arguments are borrowed.
  * Thread: any.

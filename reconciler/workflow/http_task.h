@@ -1,5 +1,5 @@
-/* The parameters and the result of an `http:invoke` task, as the Step Functions guide describes them
- * in "Call HTTPS APIs". http_controller.c sends the request.
+/* The parameters and the result of an `http:invoke` task, as the Step Functions guide describes
+ * them in "Call HTTPS APIs". http_controller.c sends the request.
  *
  * Ownership: results are in the given arena or document.
  * Thread: the engine's loop.
@@ -11,8 +11,8 @@
 
 /* Returns what is wrong with the task's parameters, or NULL if they are valid. */
 const char *http_task_problem(struct tt_arena *arena, yyjson_val *input);
-/* Converts `result`, the HTTP effector's response, into the Task's status. Returns NULL if the arena
- * is full. */
+/* Converts `result`, the HTTP effector's response, into the Task's status. Returns NULL if the
+ * arena is full. */
 yyjson_mut_val *http_task_status(struct tt_arena *arena, yyjson_mut_doc *doc, yyjson_val *result);
 
 #endif

@@ -40,6 +40,20 @@ static int64_t hops_of(const struct execution_step *step)
                : hops_in(&root);
 }
 
+bool put_events_inherit_hops(const struct execution_step *step, yyjson_mut_doc *doc,
+                             yyjson_mut_val *child)
+{
+    int64_t hops = hops_of(step);
+    if (hops == 0) {
+        return true;
+    }
+    char digits[TT_U64_DIGITS_MAX];
+    struct tt_str text = tt_str(digits, tt_u64_digits((uint64_t)hops, digits));
+    yyjson_mut_val *annotations = yyjson_mut_obj(doc);
+    return tt_json_put_str(doc, annotations, TT_STR(TT_EVENT_HOPS_ANNOTATION), text) &&
+           tt_json_set(doc, child, "metadata.annotations", annotations);
+}
+
 int put_events_authorize(const struct execution_step *step, yyjson_mut_val *task,
                          struct tt_identity *identity, struct tt_err *err)
 {

@@ -47,8 +47,8 @@ int step_advance(struct execution_step *step, const struct tt_asl_signal *signal
  * milliseconds, or 0 if there is none or the result is false. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution: always for a root execution,
- * otherwise only while its root has fewer than 10,000 running descendants, not counting the children
- * that the root waits for. */
+ * otherwise only while its root has fewer than 10,000 running descendants, not counting the
+ * children that the root waits for. */
 bool step_may_start_child(const struct execution_step *step);
 /* Returns the name of the root execution, which is its own if no execution started it. */
 struct tt_str step_root_name(const struct tt_view *view);

@@ -19,6 +19,7 @@
 #include "model/kinds/workflow/resource.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_derive.h"
+#include "reconciler/workflow/put_events.h"
 #include "reconciler/workflow/step.h"
 
 enum {
@@ -180,12 +181,16 @@ static void write_seed(const struct execution_step *step, yyjson_mut_val *task, 
     }
 }
 
-/* Removes the owner from the Execution `root` if it is independent. */
-static void disown(yyjson_mut_val *task, yyjson_mut_val *root)
+/* Removes the owner from the Execution `root` if it is independent. Returns false if `root` is NULL
+ * or the arena is full. */
+static bool disown(const struct execution_step *step, yyjson_mut_val *task, yyjson_mut_doc *doc,
+                   yyjson_mut_val *root)
 {
-    if (executor_is_independent(task)) {
-        (void)tt_json_remove_path(root, "metadata.ownerReferences"); /* known to exist */
+    if (root == NULL || !executor_is_independent(task)) {
+        return root != NULL;
     }
+    (void)tt_json_remove_path(root, "metadata.ownerReferences"); /* known to exist */
+    return put_events_inherit_hops(step, doc, root);
 }
 
 /* Records the object `root` that this pass creates for the task. */
@@ -231,10 +236,9 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
     TT_AUTO_BUF struct tt_buf seed;
     tt_buf_init(&seed, SEED_SIZE_MAX);
     write_seed(step, task, &seed);
-    if (root == NULL || !tt_buf_ok(&seed)) {
+    if (!disown(step, task, doc, root) || !tt_buf_ok(&seed)) {
         return TT_TOO_LARGE(err, "the task list");
     }
-    disown(task, root);
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create_derived(pass, kind, step->view.ref.ns, doc, tt_buf_view(&seed), err);
     return r == TT_OK ? record_object(step, task, root, err) : r;

@@ -2,8 +2,8 @@
 """Measures the server CPU time of a workflow of three worker tasks, on one tutti server and on
 `temporal server start-dev` with a database file.
 
-Both servers write to the same disk. Each workflow is started by a client, and a worker completes its
-three tasks one after the other. The time of the clients and the workers is not counted. tutti is
+Both servers write to the same disk. Each workflow is started by a client, and a worker completes
+its three tasks in sequence. The time of the clients and the workers is not counted. tutti is
 called through the Step Functions API with TLS and signed requests; Temporal through its Python SDK,
 without TLS. Requires the `temporal` executable and the Python package `temporalio`.
 """
@@ -82,7 +82,8 @@ class Workers:
             if task.get("taskToken"):
                 value = json.loads(task["input"])
                 value["n"] += 1
-                states.good("SendTaskSuccess", taskToken=task["taskToken"], output=json.dumps(value))
+                output = json.dumps(value)
+                states.good("SendTaskSuccess", taskToken=task["taskToken"], output=output)
                 if value["n"] == TASKS:
                     self.ends[value["client"]].set()
 
@@ -92,8 +93,9 @@ def tutti_round(cluster, workers, arguments, count):
         states, end = connect(cluster, 1), workers.ends.setdefault(number, threading.Event())
         for _ in range(number, count, arguments.outstanding):
             end.clear()
-            arn = states.good("StartExecution", stateMachineArn=workers.machine,
-                              input=json.dumps({"client": number, "n": 0}))["executionArn"]  # fmt: skip
+            given = json.dumps({"client": number, "n": 0})
+            started = states.good("StartExecution", stateMachineArn=workers.machine, input=given)
+            arn = started["executionArn"]
             if not end.wait(ROUND_S):
                 raise BenchError(f"{arn} has not finished")
             output = wait_until(
@@ -130,7 +132,7 @@ def main():
     if arguments.quick:
         arguments.rounds, arguments.workflows = 1, 96
     if not shutil.which(arguments.temporal):
-        raise BenchError("install the Temporal CLI (conda-forge: temporalio-cli), or use --temporal")
+        raise BenchError("install the Temporal CLI (temporalio-cli), or use --temporal")
     results = Results("temporal")
     with work_dir() as work:
         with Temporal(work, arguments.base_port + 300, 1, arguments.temporal) as server:

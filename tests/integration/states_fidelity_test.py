@@ -7,6 +7,7 @@ from cluster import HANG_S, wait_for
 from states_server import PASS, ROLE, StatesCase, task
 
 START = "arn:aws:states:::states:startExecution"
+HOPS = "events.tutti.dev/hops"
 OBJECTS = "/apis/workflow.tutti.dev/v1/namespaces/default"
 
 
@@ -44,6 +45,17 @@ class Fidelity(StatesCase):
         ):
             failed = self.run_task(START, StateMachineArn=child, **arguments)
             self.assertEqual(failed["error"], f"StepFunctions.{error}Exception")
+
+    def test_an_independent_child_keeps_the_hop_count(self):
+        hops = {HOPS: "3"}
+        given = {"StateMachineArn": self.machine("target"), "Name": "hopped"}
+        self.machine("hops", task(START, Parameters=given))
+        parent = {"metadata": {"name": "p", "annotations": hops}, "spec": {"stateMachine": "hops"}}
+        with self.cluster.servers["s1"].client() as admin:
+            self.assertEqual(admin.call("POST", f"{OBJECTS}/executions", parent).code, 201)
+            path = f"{OBJECTS}/executions/hopped"
+            wait_for("the child starts", lambda: admin.call("GET", path).code == 200, HANG_S)
+            self.assertEqual(admin.call("GET", path).json["metadata"]["annotations"], hops)
 
     def test_a_chain_of_successors_is_not_nested(self):
         successor = {"StateMachineArn": "chain", "Input": {"n.$": "States.MathAdd($.n, 1)"}}
@@ -96,7 +108,8 @@ class Fidelity(StatesCase):
         )
         output = json.loads(found["output"])
         sent = output["ResponseBody"]
-        self.assertEqual((output["StatusText"], output["Headers"]["link"]), ("Accepted", ["a", "b"]))
+        self.assertEqual(output["StatusText"], "Accepted")
+        self.assertEqual(output["Headers"]["link"], ["a", "b"])
         self.assertEqual(sent["path"], "/?q=a%20b&q=2")
         self.assertEqual(sent["headers"]["authorization"], ["Bearer t"])
         self.assertEqual(sent["headers"]["x-many"], ["1", "2"])
@@ -170,7 +183,8 @@ class Fidelity(StatesCase):
         self.assertEqual(ended["traceHeader"], "Root=1")
         stopped = self.states.good("StopExecution", executionArn=arn)
         self.assertEqual(stopped["stopDate"], ended["stopDate"])
-        found = self.states.good("DescribeExecution", executionArn=arn, includedData="METADATA_ONLY")
+        request = {"executionArn": arn, "includedData": "METADATA_ONLY"}
+        found = self.states.good("DescribeExecution", **request)
         self.assertEqual((found.get("input"), found["inputDetails"]), (None, {"included": False}))
         self.states.good("RedriveExecution", executionArn=arn, clientToken="t")
         wait_for("it is redriven", lambda: self.end(arn, HANG_S)["redriveCount"] == 1, HANG_S)
