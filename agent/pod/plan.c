@@ -162,8 +162,8 @@ bool plan_restarts(const struct pod *pod, const struct pod_container *container,
         return container->is_sidecar ||
                (ended->exit_code != 0 && pod->restart != POD_RESTART_NEVER);
     }
-    return pod->restart == POD_RESTART_ALWAYS ||
-           (pod->restart == POD_RESTART_ON_FAILURE && ended->exit_code != 0);
+    return pod->restart == POD_RESTART_ALWAYS || (pod->restart == POD_RESTART_ON_FAILURE &&
+                                                  (ended->exit_code != 0 || ended->is_restarting));
 }
 
 enum plan_outcome plan_outcome_of(const struct pod *pod, const struct rt_pod *observed)

@@ -363,6 +363,7 @@ static void listed(struct rt_call *call, const struct tt_err *err)
         sync->snapshot = call->snapshot;
         sync->snapshot_seq = sync->list_seq;
         if (!sync->closing) {
+            sync_mark_restarting(sync);
             adopt_unknown(sync);
             sync_link_logs(sync);
         }

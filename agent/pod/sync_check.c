@@ -60,6 +60,7 @@ static void mark_unhealthy(struct sync_pod *sp, const struct check_run *run, con
     slot->unhealthy_grace_s = number(spec_of(run->pod, run->index, run->kind),
                                      "terminationGracePeriodSeconds", (int64_t)run->pod->grace_s);
     (void)snprintf(slot->unhealthy_id, sizeof slot->unhealthy_id, "%s", slot->instance);
+    slot->unhealthy_ms = sync_wall_ms(sp->sync);
     TT_LOG(TT_LOG_WARN, "sync", "restarting an unhealthy container",
            TT_F_C("namespace", sp->pod->namespace), TT_F_C("name", sp->pod->name),
            TT_F_C("container", sp->pod->containers[run->index].name),
@@ -271,6 +272,20 @@ static void start(struct sync_pod *sp, size_t index, enum sync_check_kind kind)
     }
     if (r != TT_OK) {
         finish(run, false, tt_err_cause(&err));
+    }
+}
+
+void sync_mark_restarting(struct sync *sync)
+{
+    for (size_t i = 0; i < sync->snapshot->container_count; i++) {
+        struct rt_container *ended = &sync->snapshot->containers[i];
+        const struct sync_pod *sp =
+            ended->state == RT_EXITED ? tt_map_get(sync->pods, tt_str_c(ended->pod_uid)) : NULL;
+        for (size_t k = 0; sp != NULL && k < sp->container_count; k++) {
+            const struct sync_slot *slot = &sp->containers[k];
+            ended->is_restarting |= strcmp(slot->unhealthy_id, ended->id) == 0 &&
+                                    (uint64_t)ended->finished_ms > slot->unhealthy_ms;
+        }
     }
 }
 

@@ -48,6 +48,7 @@ struct sync_slot {
     bool ready;                            /* readiness probe is passing or absent */
     bool started;                          /* startup probe has passed or is absent */
     char unhealthy_id[RT_ID_SIZE];         /* instance that failed liveness or startup, or "" */
+    uint64_t unhealthy_ms;                 /* wall time at which unhealthy_id was set */
     uint64_t unhealthy_grace_s;            /* grace period for stopping that instance */
     char backoff_id[RT_ID_SIZE];           /* instance of the last BackOff Event, or "" */
     char sized_id[RT_ID_SIZE];             /* the instance that `actual` describes, or "" */
@@ -211,6 +212,9 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
  * a previous agent did not complete. Runs at most 8 probes of the pod at a time. Starts nothing for
  * a pod that is being deleted. sp->pod must not be NULL. */
 void sync_check_pod(struct sync_pod *sp);
+/* Marks the snapshot's instances that exited after the agent had decided to restart them. One that exited
+ * earlier has completed, although its exit may have failed a probe. */
+void sync_mark_restarting(struct sync *sync);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
 void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);

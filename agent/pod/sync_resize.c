@@ -158,6 +158,7 @@ static void actuate(struct sync_pod *sp, size_t index)
     if (tt_size_needs_restart(container->spec, &slot->actual, &container->allocated)) {
         memcpy(slot->unhealthy_id, slot->sized_id, sizeof slot->unhealthy_id);
         slot->unhealthy_grace_s = sp->pod->grace_s;
+        slot->unhealthy_ms = sync_wall_ms(sp->sync);
         slot->restarts_to_resize = true;
         return;
     }

@@ -24,6 +24,7 @@ struct rt_container {
     int64_t finished_ms;    /* Unix time; 0 = not exited or unknown */
     uint64_t backoff_ms;    /* delay before its restart */
     int32_t exit_code;      /* RT_EXITED only; 128 + signal if killed */
+    bool is_restarting;     /* RT_EXITED only; the agent stopped it in order to restart it */
     const char *reason;     /* e.g. "Completed" or "OOMKilled"; may be "" */
     const char *message;    /* may be "" */
     const char *image_ref;  /* image ID or digest */

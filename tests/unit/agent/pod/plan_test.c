@@ -93,20 +93,21 @@ static struct rt_snapshot *make_snapshot(yyjson_val *item)
     }
     yyjson_arr_foreach(yyjson_obj_get(item, "containers"), i, n, one)
     {
-        snapshot->containers[snapshot->container_count++] =
-            (struct rt_container){.id = text_of(arena, one, "id", ""),
-                                  .sandbox_id = text_of(arena, one, "sandbox", "s0"),
-                                  .pod_uid = "u",
-                                  .name = text_of(arena, one, "name", ""),
-                                  .attempt = (uint32_t)tt_json_get_i64(one, "attempt", 0),
-                                  .state = state_of(tt_json_get_str(one, "state")),
-                                  .started_ms = tt_json_get_i64(one, "started", 900000),
-                                  .finished_ms = tt_json_get_i64(one, "finished", 950000),
-                                  .backoff_ms = (uint64_t)tt_json_get_i64(one, "backoff", 0),
-                                  .exit_code = (int32_t)tt_json_get_i64(one, "exit", 0),
-                                  .reason = "",
-                                  .message = "",
-                                  .image_ref = ""};
+        snapshot->containers[snapshot->container_count++] = (struct rt_container){
+            .id = text_of(arena, one, "id", ""),
+            .sandbox_id = text_of(arena, one, "sandbox", "s0"),
+            .pod_uid = "u",
+            .name = text_of(arena, one, "name", ""),
+            .attempt = (uint32_t)tt_json_get_i64(one, "attempt", 0),
+            .state = state_of(tt_json_get_str(one, "state")),
+            .started_ms = tt_json_get_i64(one, "started", 900000),
+            .finished_ms = tt_json_get_i64(one, "finished", 950000),
+            .backoff_ms = (uint64_t)tt_json_get_i64(one, "backoff", 0),
+            .exit_code = (int32_t)tt_json_get_i64(one, "exit", 0),
+            .is_restarting = yyjson_get_bool(yyjson_obj_get(one, "restarting")),
+            .reason = "",
+            .message = "",
+            .image_ref = ""};
     }
     rt_snapshot_sort(snapshot);
     return snapshot;
