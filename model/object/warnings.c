@@ -163,7 +163,7 @@ static void warn_security(struct matcher *ctx, yyjson_mut_val *spec)
 {
     TT_AUTO_BUF struct tt_buf found;
     tt_buf_init(&found, VIOLATIONS_SIZE_MAX);
-    tt_pod_security_check(ctx->warn_level, NULL, spec, &found);
+    tt_pod_security_check(ctx->warn_level, NULL, spec, TT_STR(""), &found);
     if (found.len > 0) {
         tt_issues_add(ctx->issues, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "would violate PodSecurity \"%s:latest\": %.*s",

@@ -63,6 +63,51 @@ static enum tt_pod_security enforced_level(const struct tt_admission *admission,
                                      : default_level(admission, ns);
 }
 
+/* Returns TT_EEXISTS if `item` is a running pod whose own address is *ctx, a struct tt_str. */
+static int find_address(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct tt_str *address = ctx;
+    struct tt_str text = item->value.bytes;
+    (void)err;
+    if (tt_str_find_str(text, *address) < 0) {
+        return TT_OK;
+    }
+    struct tt_str spec = tt_json_find_value(text, TT_STR("spec"));
+    bool is_found =
+        tt_str_eq(tt_json_find_str(text, TT_STR("status"), TT_STR("podIP")), *address) &&
+        tt_str_eq_c(tt_json_find_str(text, TT_STR("status"), TT_STR("phase")), "Running") &&
+        !tt_str_eq_c(tt_json_find_value(spec, TT_STR("hostNetwork")), "true");
+    return is_found ? TT_EEXISTS : TT_OK;
+}
+
+/* Returns the first host in the pod's lifecycle hooks if it is the address of a running pod in the
+ * same namespace, otherwise "". Kubernetes 1.32 allows any host, and its conformance tests use such
+ * a pod. */
+static struct tt_str own_hook_host(const struct tt_admission *admission,
+                                   const struct tt_object *pod)
+{
+    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), tt_object_namespace(pod),
+                                       TT_STR("")};
+    static const char *const lists[] = {"spec.initContainers", "spec.containers"};
+    struct tt_str host = TT_STR("");
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        yyjson_mut_val *container;
+        size_t j, count;
+        yyjson_mut_arr_foreach(tt_json_mut_get(pod->root, lists[i]), j, count, container)
+        {
+            if (host.len == 0) {
+                host = tt_json_mut_get_str(container, "lifecycle.postStart.httpGet.host");
+            }
+            if (host.len == 0) {
+                host = tt_json_mut_get_str(container, "lifecycle.preStop.httpGet.host");
+            }
+        }
+    }
+    return host.len > 0 && admission_each(admission, &pods, find_address, &host, NULL) == TT_EEXISTS
+               ? host
+               : TT_STR("");
+}
+
 static int pod_security_create(struct tt_admission *admission, struct tt_object *pod,
                                struct tt_err *err)
 {
@@ -71,8 +116,10 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
     tt_buf_init(&found, FINDINGS_SIZE_MAX);
     int r = read_labels(admission, tt_object_namespace(pod), &labels, err);
     enum tt_pod_security level = enforced_level(admission, tt_object_namespace(pod), labels);
-    tt_pod_security_check(level, yyjson_mut_obj_get(pod->root, "metadata"),
-                          yyjson_mut_obj_get(pod->root, "spec"), &found);
+    bool is_labelled_baseline = level == TT_POD_BASELINE && has_enforce_label(labels);
+    tt_pod_security_check(
+        level, yyjson_mut_obj_get(pod->root, "metadata"), yyjson_mut_obj_get(pod->root, "spec"),
+        is_labelled_baseline ? own_hook_host(admission, pod) : TT_STR(""), &found);
     if (r != TT_OK || (found.len == 0 && tt_buf_ok(&found))) {
         return r;
     }

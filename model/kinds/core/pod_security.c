@@ -11,6 +11,7 @@ struct checker {
     bool is_restricted;      /* false: baseline */
     yyjson_mut_val *context; /* the pod's securityContext; may be NULL */
     char where[WHERE_SIZE];  /* "pod", or the current container */
+    struct tt_str hook_host; /* allowed in lifecycle hooks; may be "" */
     struct tt_buf *out;      /* borrowed; receives the violations */
 };
 
@@ -171,7 +172,10 @@ static void check_handlers(const struct checker *checker, yyjson_mut_val *contai
                                         "lifecycle.postStart", "lifecycle.preStop"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         yyjson_mut_val *handler = tt_json_mut_get(container, paths[i]);
-        if (tt_json_mut_get_str(handler, "httpGet.host").len > 0 ||
+        struct tt_str host = tt_json_mut_get_str(handler, "httpGet.host");
+        bool is_allowed = tt_str_starts(tt_str_c(paths[i]), TT_STR("lifecycle.")) &&
+                          !checker->is_restricted && tt_str_eq(host, checker->hook_host);
+        if ((host.len > 0 && !is_allowed) ||
             tt_json_mut_get_str(handler, "tcpSocket.host").len > 0) {
             add_violation(checker, "probe or lifecycle host", "must not set a host in ",
                           tt_str_c(paths[i]));
@@ -259,12 +263,13 @@ static void check_pod(const struct checker *checker, yyjson_mut_val *metadata, y
 }
 
 void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
-                           yyjson_mut_val *spec, struct tt_buf *out)
+                           yyjson_mut_val *spec, struct tt_str hook_host, struct tt_buf *out)
 {
     static const char *const lists[] = {"initContainers", "containers", "ephemeralContainers"};
     struct checker checker = {.is_restricted = level == TT_POD_RESTRICTED,
                               .context = yyjson_mut_obj_get(spec, "securityContext"),
                               .where = "pod",
+                              .hook_host = hook_host,
                               .out = out};
     if (level == TT_POD_PRIVILEGED) {
         return;

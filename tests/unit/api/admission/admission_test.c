@@ -461,6 +461,39 @@ static void workflow_cannot_write_terraform_state(void **state)
     }
 }
 
+static void baseline_hooks_reach_only_pods_of_their_namespace(void **state)
+{
+    static const char *const pods[][3] = {
+        {"safe/own", "", "Running\",\"podIP\":\"10.0.0.11"},
+        {"live/other", "", "Running\",\"podIP\":\"10.0.0.2"},
+        {"safe/done", "", "Failed\",\"podIP\":\"10.0.0.3"},
+        {"safe/node", "\"hostNetwork\":true", "Running\",\"podIP\":\"10.0.0.4"}};
+    static const char *const hosts[][2] = {{"", "10.0.0.11"}, {"10.0.0.11", "10.0.0.2"},
+                                           {"10.0.0.1", ""},  {"10.0.0.2", ""},
+                                           {"10.0.0.3", ""},  {"10.0.0.4", ""}};
+    struct bench *b = *state;
+    for (size_t i = 0; i < sizeof pods / sizeof pods[0]; i++) {
+        (void)store_fixture_put(
+            &b->fixture, tt_arena_printf(b->arena, "o/core/pods/%s", pods[i][0]),
+            tt_arena_printf(b->arena,
+                            "{\"metadata\":{},\"spec\":{%s},\"status\":{\"phase\":\"%s\"}}",
+                            pods[i][1], pods[i][2]));
+    }
+    tt_version_unref(b->admission.version);
+    b->admission.version = tt_store_version(b->fixture.store);
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        struct tt_object pod = object(
+            b, "pods",
+            tt_arena_printf(b->arena,
+                            "{\"metadata\":{\"name\":\"x\",\"namespace\":\"safe\"},\"spec\":{"
+                            "\"containers\":[{\"lifecycle\":{\"postStart\":{\"httpGet\":{\"host\":"
+                            "\"%s\"}},\"preStop\":{\"httpGet\":{\"host\":\"%s\"}}}}]}}",
+                            hosts[i][0], hosts[i][1]));
+        assert_int_equal(admission_pod_security_plugin.on_create(&b->admission, &pod, NULL),
+                         i == 0 ? TT_OK : TT_EFORBIDDEN);
+    }
+}
+
 /* The policy applies to every creator, and to ephemeral containers added to a running pod. */
 static void namespace_labels_enforce_pod_security(void **state)
 {
@@ -590,6 +623,7 @@ int main(void)
         TEST(terraform_state_blocks_namespace_deletion),
         TEST(workflow_cannot_write_terraform_state),
         TEST(namespace_labels_enforce_pod_security),
+        TEST(baseline_hooks_reach_only_pods_of_their_namespace),
         TEST(grace_period_is_capped),
         TEST(secrets_are_never_stored_plain),
         TEST(delivery_encryption_follows_its_payload),

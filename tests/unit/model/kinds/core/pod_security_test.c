@@ -83,7 +83,7 @@ static void assert_findings(const char *pod, enum tt_pod_security level, const c
         tt_json_parse(arena, tt_str_c(pod), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), TT_OK);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     tt_pod_security_check(level, yyjson_mut_obj_get(root, "metadata"),
-                          yyjson_mut_obj_get(root, "spec"), &found);
+                          yyjson_mut_obj_get(root, "spec"), TT_STR(""), &found);
     tt_buf_char(&found, '\0');
     assert_string_equal(found.ptr, expected != NULL ? expected : "");
 }
