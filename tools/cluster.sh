@@ -23,6 +23,7 @@ cluster_usage() {
 usage: ./dev cluster start --dir DIR --servers N --agents M [--base-port P]
                    [--providers DIR] [--egress HOSTS] [--store-limit SIZE]
                    [--provider-allow SOURCES] [--provider-mirror DIR] [--clock FILE]
+                   [--advertise loopback|router]
        ./dev cluster stop --dir DIR
 TEXT
     exit 2
@@ -37,10 +38,11 @@ cluster_clock() {
         FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1)
 }
 
-# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT, PROVIDER_OPTIONS and CLOCK.
+# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT, PROVIDER_OPTIONS, CLOCK and
+# ADVERTISE.
 cluster_options() {
     DIR='' SERVERS=3 AGENTS=0 BASE_PORT=16440 PROVIDERS='' EGRESS='' STORE_LIMIT=''
-    PROVIDER_OPTIONS=() CLOCK=()
+    PROVIDER_OPTIONS=() CLOCK=() ADVERTISE=loopback
     while [ $# -gt 0 ]; do
         [ $# -ge 2 ] || cluster_usage
         case $1 in
@@ -51,6 +53,7 @@ cluster_options() {
         --providers) PROVIDERS=$(realpath "$2") ;;
         --provider-allow) PROVIDER_OPTIONS+=("$1" "$2") ;;
         --provider-mirror) PROVIDER_OPTIONS+=("$1" "$(realpath "$2")") ;;
+        --advertise) ADVERTISE=$2 ;;
         --egress) EGRESS=$2 ;;
         --clock) cluster_clock "$2" ;;
         --store-limit) STORE_LIMIT=$2 ;;
@@ -67,6 +70,8 @@ cluster_options() {
     done
     [ "$SERVERS" -ge 1 ] && [ "$SERVERS" -le 9 ] || usage_error "--servers: 1 to 9"
     [ "$AGENTS" -le 9 ] || usage_error "--agents: at most 9"
+    [[ $ADVERTISE == loopback || ($ADVERTISE == router && $AGENTS -gt 0) ]] ||
+        usage_error "--advertise: loopback, or router if the cluster has agents"
     [ "$BASE_PORT" -ge 1024 ] && [ "$BASE_PORT" -le 65000 ] ||
         usage_error "--base-port: 1024 to 65000"
 }
@@ -137,13 +142,15 @@ cluster_program() {
 }
 
 cluster_write_servers() {
-    local i list='' pki=$DIR/pki
+    local i list='' pki=$DIR/pki router=''
+    [ "$ADVERTISE" = loopback ] || router=$NETWORK.254
     for ((i = 1; i <= SERVERS; i++)); do
         list+="${list:+,}s$i=127.0.0.1:$((BASE_PORT + 100 + i))"
     done
     for ((i = 1; i <= SERVERS; i++)); do
         cluster_program "s$i" "${CLOCK[@]}" "$PROGRAMS/tuttid" server --name "s$i" \
             --data-dir "$DIR/s$i/data" --api-listen "127.0.0.1:$((BASE_PORT + i))" \
+            ${router:+--api-advertise "$router:$((BASE_PORT + i))"} \
             --workflow-listen "127.0.0.1:$((BASE_PORT + 50 + i))" \
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
             --key "$pki/s$i.key" --ca "$pki/ca.crt" --ca-key "$pki/ca.key" \

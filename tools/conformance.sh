@@ -106,8 +106,11 @@ conformance_build() {
 conformance_select() {
     local names
     names=$E2E_CACHE/names-$(cksum <<<"$E2E_RELEASE $SUITE_FILTER" | cut -d' ' -f1).json
-    [ -s "$names" ] || "$E2E_CACHE/e2e.test" --ginkgo.dry-run "$SUITE_FILTER" \
-        --ginkgo.json-report="$names" >/dev/null
+    if [ ! -s "$names" ]; then
+        "$E2E_CACHE/e2e.test" --ginkgo.dry-run "$SUITE_FILTER" --ginkgo.json-report="$names.$$" \
+            >/dev/null
+        mv "$names.$$" "$names"
+    fi
     python3 tools/conformance_results.py select "$RESULTS" "$names" "${SELECTION[@]}"
 }
 
@@ -128,7 +131,9 @@ conformance_start() {
     E2E_DIR=$(mktemp -d /tmp/tutti-e2e.XXXX) REGISTRY_PID='' # socket paths must be short
     chmod 755 "$E2E_DIR"
     trap conformance_stop EXIT
-    ./dev cluster start --dir "$E2E_DIR" --servers 1 --agents 2 --base-port "$E2E_PORT"
+    # The Endpoints of the Service "kubernetes" cannot list a loopback address.
+    ./dev cluster start --dir "$E2E_DIR" --servers 1 --agents 2 --base-port "$E2E_PORT" \
+        --advertise router
     source "$E2E_DIR/env"
     export KUBECACHEDIR=$E2E_DIR/kubectl
     # One test sends kubectl through a proxy, which Go never uses for a loopback address.
