@@ -212,8 +212,8 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
  * a previous agent did not complete. Runs at most 8 probes of the pod at a time. Starts nothing for
  * a pod that is being deleted. sp->pod must not be NULL. */
 void sync_check_pod(struct sync_pod *sp);
-/* Marks the snapshot's instances that exited after the agent had decided to restart them. One that exited
- * earlier has completed, although its exit may have failed a probe. */
+/* Marks the snapshot's instances that exited after the agent had decided to restart them. One that
+ * exited earlier has completed, although its exit may have failed a probe. */
 void sync_mark_restarting(struct sync *sync);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
