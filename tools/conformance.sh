@@ -165,7 +165,7 @@ conformance_run() {
     "$E2E_CACHE/ginkgo" --procs="$JOBS" --timeout="$TIMEOUT" --grace-period=5s --no-color -v \
         --silence-skips --output-dir="$RESULTS" --json-report=report.json --focus="$focus" \
         "$E2E_CACHE/e2e.test" -- --provider=skeleton --kubeconfig="$KUBECONFIG" \
-        --kubectl-path="$(command -v kubectl)" --disable-log-dump \
+        --kubectl-path="$(realpath "$(command -v kubectl)")" --disable-log-dump \
         >"$RESULTS/ginkgo.log" 2>&1 || true
     [ -s "$RESULTS/report.json" ] || die "the suite wrote no report: see $RESULTS/ginkgo.log"
     python3 tools/conformance_results.py record "$RESULTS"

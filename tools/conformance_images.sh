@@ -27,7 +27,8 @@ stand_in_compile() {
 
 stand_in_base() {
     image_busybox_tree base
-    stand_in_programs base bin bash curl dig nc ip ss getent conntrack printenv
+    # Debian's BusyBox lacks printenv, and its wget crashes on the option -T.
+    stand_in_programs base bin bash curl dig nc ip ss getent conntrack printenv wget
     mkdir -p base/{usr/bin,uploads,home,mnt,run,var/log}
     ln -s /run base/var/run
     ln -s /bin/env base/usr/bin/env

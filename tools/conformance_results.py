@@ -28,7 +28,7 @@ def name_of(spec):
 def read_tests(path):
     """Returns the tests of a Ginkgo report by name."""
     with open(path, encoding="utf-8") as handle:
-        specs = json.load(handle)[0]["SpecReports"] or []
+        specs = [spec for suite in json.load(handle) for spec in suite["SpecReports"] or []]
     return {name_of(spec): spec for spec in specs if spec["LeafNodeType"] == "It"
             and (spec["NumAttempts"] > 0 or spec["State"] == "passed")}
 
@@ -106,7 +106,7 @@ def record(arguments):
     selected, results = read_lines(f"{directory}/selected"), read_results(directory)
     tests = read_tests(f"{directory}/report.json")
     if not tests:
-        sys.exit(f"dev: the suite ran no test: see {directory}/ginkgo.log")
+        sys.exit(f"dev: the suite reported no test: see {directory}/ginkgo.log")
     if selected == read_lines(f"{directory}/suite"):
         results = {}
         shutil.rmtree(f"{directory}/failures", ignore_errors=True)

@@ -89,7 +89,7 @@ packages_of() {
         echo bind9 bind9-dnsutils
         ;;
     conformance)
-        echo python3 bind9-dnsutils netcat-openbsd conntrack
+        echo python3 bind9-dnsutils netcat-openbsd conntrack wget
         command -v kubectl >/dev/null || echo kubectl
         ;;
     bench)
