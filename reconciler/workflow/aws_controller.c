@@ -153,14 +153,9 @@ static bool has_function(const struct aws_pass *rec)
 
 static int claim(struct aws_pass *rec, struct tt_err *err)
 {
-    yyjson_arr_iter names = yyjson_arr_iter_with(tt_json_get(rec->view.root, "spec.awsAccounts"));
-    struct tt_view account = {0};
+    struct tt_view account;
     struct tt_err why;
-    int r = TT_OK;
-    for (yyjson_val *name;
-         r == TT_OK && account.item == NULL && (name = yyjson_arr_iter_next(&names)) != NULL;) {
-        r = aws_find_account(rec->pass, rec->view.ref.ns, tt_json_str_of(name), &account, err);
-    }
+    int r = aws_task_account(rec->pass, &rec->view, &account, err);
     if (r != TT_OK || account.item == NULL || has_function(rec) ||
         !tt_aws_task_is_known(&rec->task)) {
         return r;

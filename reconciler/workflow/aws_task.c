@@ -13,6 +13,19 @@ int aws_find_account(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
     return tt_pass_get(pass, &ref, ret_account, err);
 }
 
+int aws_task_account(struct tt_pass *pass, const struct tt_view *task, struct tt_view *ret_account,
+                     struct tt_err *err)
+{
+    yyjson_arr_iter names = yyjson_arr_iter_with(tt_json_get(task->root, "spec.awsAccounts"));
+    yyjson_val *name;
+    int r = TT_OK;
+    ret_account->item = NULL;
+    while (r == TT_OK && ret_account->item == NULL && (name = yyjson_arr_iter_next(&names))) {
+        r = aws_find_account(pass, task->ref.ns, tt_json_str_of(name), ret_account, err);
+    }
+    return r;
+}
+
 static bool parse(yyjson_mut_val *task, struct tt_aws_task *ret_aws)
 {
     return tt_aws_task_parse(tt_json_mut_get_str(task, "make.resource"), ret_aws) &&
@@ -60,4 +73,12 @@ int aws_grant_accounts(const struct execution_step *step, yyjson_mut_val *task,
     return yyjson_mut_arr_size(granted) == 0 || tt_json_set(doc, task, "make.awsAccounts", granted)
                ? TT_OK
                : TT_TOO_LARGE(err, "the task list");
+}
+
+bool aws_lacks_grant(struct tt_pass *pass, const struct tt_view *task)
+{
+    struct tt_view account;
+    struct tt_aws_task aws;
+    return tt_aws_task_parse(tt_view_str(task, "spec.resource"), &aws) && !aws.is_function &&
+           aws_task_account(pass, task, &account, NULL) == TT_OK && account.item == NULL;
 }

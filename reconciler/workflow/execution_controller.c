@@ -384,6 +384,13 @@ static int write_rows(struct execution_step *step, struct tt_err *err)
                : tt_pass_remove_row(step->pass, TT_STR(TT_EXECUTION_TABLE), id, err);
 }
 
+static bool set_conditions(struct execution_step *step)
+{
+    return workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
+                               &step->has_stepped) &&
+           unserved_report(step);
+}
+
 static int commit(struct execution_step *step, struct tt_err *err)
 {
     int r = TT_OK;
@@ -395,8 +402,7 @@ static int commit(struct execution_step *step, struct tt_err *err)
                            err);
     }
     r = r == TT_OK ? tasks_sync(step, err) : r;
-    if (r == TT_OK && !workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
-                                           &step->has_stepped)) {
+    if (r == TT_OK && !set_conditions(step)) {
         r = TT_TOO_LARGE(err, "the execution status");
     }
     if (r != TT_OK || !step->has_stepped) {

@@ -59,6 +59,20 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
     return r == TT_OK;
 }
 
+void workflow_remove_condition(struct tt_object *object, const char *type)
+{
+    yyjson_mut_val *list = tt_json_mut_get(object->root, "status.conditions");
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        if (tt_str_eq_c(tt_json_mut_get_str(item, "type"), type)) {
+            tt_json_remove_item(&items);
+        }
+    }
+    if (yyjson_mut_arr_size(list) == 0) {
+        (void)tt_json_remove_path(object->root, "status.conditions"); /* may be absent */
+    }
+}
+
 bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                          struct tt_str message, bool *ret_changed)
 {
@@ -68,8 +82,8 @@ bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struc
         return true;
     }
     *ret_changed = true;
-    if (message.len == 0) { /* a running execution has no other condition */
-        (void)tt_json_remove_path(object->root, "status.conditions"); /* may be absent */
+    if (message.len == 0) {
+        workflow_remove_condition(object, paused.type);
         return true;
     }
     tt_pass_event(pass, view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s", TT_STR_ARG(message));

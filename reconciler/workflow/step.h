@@ -22,6 +22,8 @@ struct execution_step {
     struct tt_rbac **rbac;          /* borrowed from the controller; for tt_pass_identity */
     yyjson_val *source;             /* the StateMachine, version or Execution that it runs */
     struct tt_str paused;           /* why a task cannot start; "": none is waiting */
+    struct tt_str unserved;         /* why a Task is not claimed; "": none is waiting */
+    const char *unserved_reason;    /* static; NULL if `unserved` is "" */
     struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
     struct tt_asl_limits limits;
@@ -83,6 +85,14 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
  * full. */
 bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                          struct tt_str message, bool *ret_changed) TT_MUST_USE;
+/* Removes a condition from the status, if it is present. */
+void workflow_remove_condition(struct tt_object *object, const char *type);
+/* Sets step->unserved if `task`, the object that represents an open task, is a Task that has been
+ * unclaimed for some seconds. Requeues the execution if it is too early to tell. */
+void unserved_examine(struct execution_step *step, const struct tt_view *task);
+/* Sets or removes the condition TaskUnserved according to step->unserved. Returns false if the
+ * arena is full. */
+bool unserved_report(struct execution_step *step) TT_MUST_USE;
 
 /* Appends the entries of a newly scheduled task to step->tasks. The field `make` of an entry holds
  * the spec of the API object to create. Returns false if the arena is full. */

@@ -118,6 +118,7 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
             if (r != TT_OK) {
                 return r;
             }
+            unserved_examine(step, &view);
             continue;
         }
         do { /* a fast worker may have started and finished */

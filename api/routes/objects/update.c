@@ -78,6 +78,7 @@ static void choose_action(struct api_request *rq, struct api_write *op,
         tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
         tt_renames_warn(rq->kind, op->body, &rq->warnings);
         api_write_warn_egress(rq, object);
+        api_write_warn_unserved(rq, op, object);
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_placed(rq, object);

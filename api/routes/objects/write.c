@@ -17,6 +17,7 @@
 #include "base/egress.h"
 #include "model/audit/changes.h"
 #include "model/kinds/site/placed.h"
+#include "model/integration/unserved.h"
 #include "model/object/pack.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -56,6 +57,18 @@ void api_write_warn_egress(struct api_request *rq, const struct tt_object *objec
                           "--egress option allows its host",
                           i);
         }
+    }
+}
+
+void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
+                             const struct tt_object *object)
+{
+    if (tt_str_eq(object->kind->plural, TT_STR("statemachines")) &&
+        tt_str_eq(object->kind->group, TT_STR("workflow.tutti.dev"))) {
+        const struct tt_task_scope scope = {op->admission.arena, op->admission.version,
+                                            tt_object_namespace(object)};
+        tt_definition_warn_unserved(&scope, tt_json_mut_get_str(object->root, "spec.definition"),
+                                    &rq->warnings);
     }
 }
 

@@ -133,6 +133,9 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
 void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
 /* Adds a warning to the response for each webhook URL whose host this server may not call. */
 void api_write_warn_egress(struct api_request *rq, const struct tt_object *object);
+/* Adds a warning to the response for each task of a state machine that nothing serves. */
+void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
+                             const struct tt_object *object);
 /* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
  * and returns its error code. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);

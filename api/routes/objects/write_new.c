@@ -97,6 +97,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
     tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
     tt_renames_warn(rq->kind, op->body, &rq->warnings);
     api_write_warn_egress(rq, object);
+    api_write_warn_unserved(rq, op, object);
     api_schedule_set_saving(rq, &op->admission, object);
     op->action = API_WRITE_PUT;
     op->name = rq->status_name;

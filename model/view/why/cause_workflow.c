@@ -3,6 +3,7 @@
 #include "model/view/why/finders.h"
 
 #include "model/kinds/workflow/lookup.h"
+#include "model/object/condition.h"
 
 #define API TT_WORKFLOW_GROUP "/v1"
 
@@ -55,6 +56,11 @@ static void find_in_execution(yyjson_val *execution, const struct cause_lookup *
                               struct tt_cause *cause)
 {
     struct tt_str phase = tt_json_get_str(execution, "status.phase");
+    yyjson_val *condition = tt_condition_find(execution, "TaskUnserved");
+    /* If only a worker is missing, the Task says more. */
+    struct tt_str unserved = tt_str_eq_c(tt_json_get_str(condition, "reason"), "NoWorker")
+                                 ? TT_STR("")
+                                 : tt_json_get_str(condition, "message");
     struct tt_buf *text = &cause->text;
     if (tt_str_eq_c(phase, "Succeeded")) {
         cause->state = "has succeeded";
@@ -67,6 +73,9 @@ static void find_in_execution(yyjson_val *execution, const struct cause_lookup *
         write_field(text, " in the state ", execution, "status.state");
         write_field(text, ": ", execution, "status.error");
         write_field(text, ": ", execution, "status.cause");
+    } else if (unserved.len > 0) {
+        tt_buf_c(text, "is blocked: ");
+        tt_buf_str(text, unserved);
     } else {
         tt_buf_c(text, "is waiting");
         write_field(text, " in the state ", execution, "status.state");
