@@ -22,6 +22,7 @@ dev_bench() {
     [[ $name =~ ^[a-z]+$ ]] && [ -f "tests/bench/bench_$name.py" ] || bench_usage
     need build run test bench
     [ "$name" != console ] || need browser
+    [ "$name" != samples ] || need ansible # for python3-yaml
     source tools/build.sh
     dev_build
     build_targets release bench_load bench_agents bench_audit_bench

@@ -141,6 +141,8 @@ release_tree() {
     release_files "$tree"
     install -m 0644 "$1/build/console/licences.txt" "$tree/usr/share/doc/tutti/libraries/console" ||
         return 1
+    install -m 0644 /usr/share/doc/python3-botocore/copyright \
+        "$tree/usr/share/doc/tutti/libraries/botocore" || return 1 # for the AWS service models
     python3 tools/reference.py "$1/build" "$tree/usr/share" "$(release_version)" \
         "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" || return 1
     gzip -9 -n -r "$tree/usr/share/man"

@@ -134,6 +134,7 @@ struct tt_asl_task {
     struct tt_str resource; /* as written in the definition */
     struct tt_str token;    /* $$.Task.Token */
     yyjson_mut_val *input;  /* the state's Parameters or input */
+    struct tt_str role;     /* Credentials.RoleArn; "": none */
     uint64_t deadline_ms;   /* Unix time; 0: none */
     uint64_t heartbeat_ms;  /* heartbeat timeout; 0: none */
 };

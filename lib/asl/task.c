@@ -119,7 +119,23 @@ static uint64_t earlier(uint64_t a, uint64_t b)
     return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *input)
+/* Evaluates Credentials.RoleArn. Returns "" if the state has no Credentials. */
+static struct tt_str role_of(struct asl_eval *e, const struct asl_thread *t)
+{
+    yyjson_mut_val *credentials = tt_json_member(t->state, TT_STR("Credentials"));
+    if (credentials == NULL || asl_has_failed(e)) {
+        return TT_STR("");
+    }
+    e->field = TT_STR("Credentials");
+    struct tt_str role = tt_json_mut_get_text(asl_interpolate(e, credentials), "RoleArn");
+    if (role.len == 0 && !asl_has_failed(e)) {
+        (void)asl_fail(e, ASL_RUNTIME, "The field 'Credentials.RoleArn' must be the ARN of a role");
+    }
+    return role;
+}
+
+static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *input,
+                     struct tt_str role)
 {
     struct tt_asl_task *task = asl_append(x, &x->tasks, sizeof *task);
     yyjson_mut_val *details = asl_details(x);
@@ -134,11 +150,17 @@ static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_v
                                  .resource = resource_of(t),
                                  .token = t->job.token,
                                  .input = input,
+                                 .role = role,
                                  .deadline_ms = t->job.deadline_ms,
                                  .heartbeat_ms = t->job.heartbeat_ms};
     asl_put(x, details, is_service ? "parameters" : "input", input);
     if (!is_service) {
         asl_put_str(x, details, "resource", resource_of(t));
+    }
+    if (role.len > 0) {
+        yyjson_mut_val *credentials = asl_details(x);
+        asl_put_str(x, credentials, "roleArn", role);
+        asl_put(x, details, "taskCredentials", credentials);
     }
     if (t->job.deadline_ms > 0) {
         asl_put_u64(x, details, "timeoutInSeconds", (t->job.deadline_ms - now_ms) / 1000);
@@ -159,6 +181,7 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
     t->job.token = create_token(x, t->job.number);
     asl_eval_init(x, t, &e);
     e.input = asl_effective_input(&e, t);
+    struct tt_str role = role_of(&e, t);
     if (e.input != NULL) {
         uint64_t timeout_ms = limit_of(&e, t, "TimeoutSeconds");
         t->job.heartbeat_ms = limit_of(&e, t, "HeartbeatSeconds");
@@ -176,7 +199,7 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
         asl_raise_eval(x, t, &e);
         return;
     }
-    schedule(x, t, e.input);
+    schedule(x, t, e.input, role);
 }
 
 void asl_request(struct asl_execution *x, struct asl_thread *t, struct tt_str resource,

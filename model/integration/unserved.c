@@ -66,10 +66,11 @@ static struct tt_unserved explain_function(const struct tt_task_scope *scope, st
         exists(scope, "functions", TT_STR("default"))) {
         return (struct tt_unserved){0};
     }
-    return because("NoFunction",
-                   tt_arena_printf(scope->arena,
-                                   "create a Function%s%s, or an AWSAccount named lambda or default",
-                                   is_known ? " named " : "", is_known ? object : ""));
+    return because(
+        "NoFunction",
+        tt_arena_printf(scope->arena,
+                        "create a Function%s%s, or an AWSAccount named lambda or default",
+                        is_known ? " named " : "", is_known ? object : ""));
 }
 
 static struct tt_unserved explain_aws(const struct tt_task_scope *scope,

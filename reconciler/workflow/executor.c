@@ -136,10 +136,12 @@ static yyjson_mut_val *task_spec(const struct execution_step *step, const struct
 {
     yyjson_mut_doc *doc = step->object.doc;
     return TT_JSON_BUILD(
-        doc, "{execution: %, state: %, resource: %, number: %, input: %, token: %, deadline: %?}",
+        doc,
+        "{execution: %, state: %, resource: %, number: %, input: %, token: %, roleArn: %?, "
+        "deadline: %?}",
         TT_IN(step->view.ref.name), TT_IN(task->state), TT_IN(task->resource),
         TT_IN((int64_t)task->number), TT_IN(task_input(doc, task)), TT_IN(task->token),
-        TT_IN(deadline));
+        TT_IN(task->role), TT_IN(deadline));
 }
 
 static struct tt_str serialize(const struct execution_step *step, yyjson_mut_val *val);

@@ -54,6 +54,7 @@ bool unserved_report(struct execution_step *step)
         workflow_remove_condition(&step->object, CONDITION);
         return true;
     }
-    tt_pass_event(step->pass, &step->view, TT_EVENT_WARNING, CONDITION, "%.*s", TT_STR_ARG(message));
+    tt_pass_event(step->pass, &step->view, TT_EVENT_WARNING, CONDITION, "%.*s",
+                  TT_STR_ARG(message));
     return tt_object_set_condition(&step->object, &condition, step->pass->now_ms, false);
 }

@@ -12,6 +12,7 @@ The proxy uses TLS, as AWS does; moto does not.
 import collections
 import hashlib
 import http.client
+import json
 import random
 import shutil
 import ssl
@@ -57,9 +58,11 @@ class Proxy(BaseHTTPRequestHandler):
         aws = self.server.aws
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         action = dict(urllib.parse.parse_qsl(body.decode("utf-8", "replace"))).get("Action")
+        action = action or self.headers.get("X-Amz-Target", "").rpartition(".")[2]
         action = action or f"{self.command} {self.path}"
         with aws.lock:
             aws.request_counts[action] += 1
+            aws.last_requests[action] = self.headers, body
             fault = aws.faults[action].popleft() if aws.faults[action] else None
         is_s3 = "/s3/aws4_request" in self.headers.get("Authorization", "")
         if is_s3 and self.headers.get("x-amz-content-sha256") != hashlib.sha256(body).hexdigest():
@@ -74,6 +77,9 @@ class Proxy(BaseHTTPRequestHandler):
         if isinstance(fault, bytes):  # a response that moto cannot produce
             self.reply(200, "text/xml", fault)
             return
+        if isinstance(fault, tuple):  # the status, the JSON body and further headers
+            self.reply(fault[0], "application/json", json.dumps(fault[1]).encode(), fault[2:])
+            return
         if fault == "blind":
             body = urllib.parse.urlencode(
                 {"Action": action, "Version": "2016-11-15", "Filter.1.Name": "tag:none",
@@ -83,14 +89,14 @@ class Proxy(BaseHTTPRequestHandler):
             self.close_connection = True
             return
         self.reply(response.status, response.headers.get("Content-Type", ""), response.body,
-                   response.headers.get("ETag"))
+                   [("ETag", tag) for tag in response.headers.get_all("ETag", ())])
 
     do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = handle_request
 
-    def reply(self, status, kind, body, etag=None):
+    def reply(self, status, kind, body, headers=()):
         self.send_response(status)
-        if etag:
-            self.send_header("ETag", etag)
+        for header in headers:
+            self.send_header(*header)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -108,6 +114,7 @@ class Aws:
         self.moto_lock = threading.Lock()  # moto is not thread-safe and ignores client tokens
         self.faults = collections.defaultdict(collections.deque)
         self.request_counts = collections.Counter()
+        self.last_requests = {}  # the headers and the body, by action
 
     def __enter__(self):
         found = subprocess.run(["bash", "-c", TOOL, "bash", ROOT], stdout=subprocess.PIPE,

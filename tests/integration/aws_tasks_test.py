@@ -163,6 +163,109 @@ class AwsTasks(Workflows):
         self.cluster.ctl("workflow", "complete-task", token.partition(".")[0], "--output", "7")
         self.assertEqual(self.output(name), 7)
 
+    def respond(self, action, *responses):
+        """Replaces moto's next responses. Each is a JSON body, or (status, body, header...)."""
+        for response in responses:
+            self.aws.inject(response if isinstance(response, tuple) else (200, response), action, 1)
+
+    def sent(self, action):
+        return json.loads(self.aws.last_requests[action][1])
+
+    def test_job_succeeds(self):
+        found = self.good("athena:startQueryExecution.sync", QueryString="SELECT 1",
+                          ResultConfiguration={"OutputLocation": "s3://results/"})  # fmt: skip
+        self.assertEqual(found["QueryExecution"]["Status"]["State"], "SUCCEEDED")
+        self.assertEqual(len(self.sent("StartQueryExecution")["ClientRequestToken"]), 36)
+
+    def test_job_fails_after_a_throttled_poll(self):
+        stopped = {"lastStatus": "STOPPED", "containers": [{"exitCode": 2}]}
+        self.respond("RunTask", *[{"tasks": [{"taskArn": "t-1"}]}] * 3)  # a leader may change
+        self.respond("DescribeTasks", {"tasks": []}, (400, {"__type": "ThrottlingException"}),
+                     *[{"tasks": [stopped]}] * 3)  # fmt: skip
+        error, cause = self.bad("ecs:runTask.sync", Cluster="c", TaskDefinition="d")
+        self.assertEqual((error, json.loads(cause)["Containers"]),
+                         ("States.TaskFailed", [{"ExitCode": 2}]))  # fmt: skip
+        self.assertEqual(self.sent("DescribeTasks"), {"cluster": "c", "tasks": ["t-1"]})
+
+    def test_job_outlives_the_leader_and_stops_with_its_execution(self):
+        self.respond("StartJobRun", *[{"JobRunId": "run-1"}] * 3)
+        self.respond("GetJobRun", *[{"JobRun": {"JobRunState": "RUNNING"}}] * 1000)
+        name = self.start(task("glue:startJobRun.sync", {"JobName": "etl"}))
+        counts = self.aws.request_counts
+        wait_for("the job is polled", lambda: counts["GetJobRun"], HANG_S)
+        starts, leader = counts["StartJobRun"], self.cluster.leader()
+        leader.kill()
+        polls = counts["GetJobRun"]
+        wait_for("a new leader polls it", lambda: counts["GetJobRun"] > polls + 1, HANG_S)
+        leader.start(wait=True)
+        self.change(f"{FLOW}/default/executions", name, stop=True)
+        wait_for("the job is stopped", lambda: counts["BatchStopJobRun"], HANG_S)
+        self.assertEqual(self.sent("BatchStopJobRun"), {"JobName": "etl", "JobRunIds": ["run-1"]})
+        self.assertEqual(counts["StartJobRun"], starts)
+        wait_for("the Task is gone", lambda: not self.call(
+            "GET", f"{FLOW}/default/tasks?fieldSelector=spec.execution%3D{name}")["items"], HANG_S)
+
+    def test_function_without_a_function_object(self):
+        arn = "arn:aws:lambda:eu-central-1:123456789012:function:charge"
+        by_arn = f"POST /2015-03-31/functions/{arn.replace(':', '%3A')}/invocations"
+        self.respond(by_arn, *[{"paid": 1}] * 3)
+        self.assertEqual(self.good(arn, total=1), {"paid": 1})
+        self.assertEqual(self.sent(by_arn), {"total": 1})
+        self.assertEqual(self.good("lambda:invoke", FunctionName=arn)["Payload"], {"paid": 1})
+        raised = (200, {"errorType": "Declined"}, ("X-Amz-Function-Error", "Unhandled"))
+        self.respond("POST /2015-03-31/functions/raises/invocations", *[raised] * 3)
+        self.assertEqual(self.bad("lambda:invoke", FunctionName="raises"),
+                         ("Declined", '{"errorType":"Declined"}'))  # fmt: skip
+
+    def test_api_gateway(self):
+        call = {"ApiEndpoint": f"127.0.0.1:{self.aws.port}", "Method": "POST", "Stage": "dev",
+                "Path": "pets", "AuthType": "IAM_ROLE", "RequestBody": {"a": 1}}  # fmt: skip
+        self.respond("POST /dev/pets?q=a%20b", *[(201, {"id": 7})] * 3)
+        self.respond("POST /dev/pets", *[(409, {})] * 3)
+        found = self.good("apigateway:invoke", **call, QueryParameters={"q": ["a b"]})
+        self.assertEqual((found["StatusCode"], found["ResponseBody"]), (201, {"id": 7}))
+        self.assertEqual(self.bad("apigateway:invoke", **call), ("ApiGateway.409", "{}"))
+        self.assertIn("/execute-api/", self.aws.last_requests["POST /dev/pets"][0]["Authorization"])
+
+    def test_credentials_assume_a_role(self):
+        definition = task("aws-sdk:sts:getCallerIdentity", Credentials={"RoleArn.$": "$.role"})
+        found = self.output(self.start(definition, {"role": "arn:aws:iam::222222222222:role/r"}))
+        self.assertEqual(found["Arn"], "arn:aws:sts::222222222222:assumed-role/r/tutti-default")
+        self.assertEqual(self.end(self.start(definition, {"role": 7}))["error"], "States.Runtime")
+
+    def test_warning_and_condition_until_an_account_exists(self):
+        ns = self.namespace("unserved")
+
+        def warning(resource, **parameters):
+            branch = {"Type": "Parallel", "Branches": [task(resource, parameters)], "End": True}
+            definition = json.dumps({"StartAt": "P", "States": {"P": branch}})
+            machine = {"metadata": {"name": "m"}, "spec": {"definition": definition}}
+
+            def respond():
+                with self.cluster.client() as client:
+                    response = client.call("POST", f"{FLOW}/{ns}/statemachines?dryRun=All", machine)
+                return response if response.code == 201 else None
+
+            return wait_for("a dry run", respond, HANG_S).headers.get("warning", "")
+
+        self.assertIn("create an AWSAccount named sts", warning("aws-sdk:sts:getCallerIdentity"))
+        self.assertIn("Function named a-b", warning("lambda:invoke", FunctionName="A_b"))
+        self.assertEqual(warning("payment") + warning("states:startExecution.sync:2"), "")
+        name = self.start(task("aws-sdk:sts:getCallerIdentity"), ns=ns)
+        other = self.start(task("payment"), ns=ns)
+        for execution, reason in ((name, "NoAWSAccount"), (other, "NoWorker")):
+            found = wait_for("it has the condition",
+                             lambda one=execution: self.condition(one, "TaskUnserved", ns), HANG_S)
+            self.assertEqual(found["reason"], reason)
+        self.account(ns, "default")
+        self.output(name, ns)
+        self.assertIsNone(self.condition(name, "TaskUnserved", ns))
+        self.assertEqual(warning("sqs:sendMessage") + warning("lambda:invoke"), "")
+        self.assertIn("no operation", warning("aws-sdk:s3:explode"))
+        self.assertIn("no AWS service", warning("aws-sdk:s4:getObject"))
+        self.assertIn("no integration", warning("sqs:sendMessage.sync"))
+        self.assertIn("placeholder", warning("${Function}"))
+
     def test_account_of_a_service_and_its_permission(self):
         ns = self.namespace("granted")
         self.create(f"/api/v1/namespaces/{ns}/serviceaccounts", {"metadata": {"name": "flow"}})

@@ -16,8 +16,8 @@
 #include "api/serve/convert.h"
 #include "base/egress.h"
 #include "model/audit/changes.h"
-#include "model/kinds/site/placed.h"
 #include "model/integration/unserved.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/pack.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);

@@ -137,7 +137,7 @@ static yyjson_val *role_parameters(const struct work *work, struct tt_arena *scr
     return yyjson_doc_get_root(yyjson_mut_val_imut_copy(
         TT_JSON_BUILD(doc, "{RoleArn: %, RoleSessionName: %, DurationSeconds: %}",
                       TT_IN(tt_json_get_str(work->call->request, "roleArn")),
-                      TT_IN(tt_str_head(name, SESSION_NAME_SIZE_MAX)), TT_IN(900)),
+                      TT_IN(tt_str_head(name, SESSION_NAME_SIZE_MAX)), TT_IN("900")),
         &alc));
 }
 
