@@ -17,6 +17,11 @@ LETTERS = {"string": "s", "character": "s", "integer": "i", "long": "i", "short"
 TRAITS = {"locationName": "n", "location": "l", "queryName": "q", "timestampFormat": "d",
           "flattened": "f", "xmlAttribute": "a", "idempotencyToken": "i", "jsonvalue": "j",
           "streaming": "z"}  # fmt: skip
+# The endpoints that endpoint_of cannot infer.
+HOSTS = {"bcm-data-exports": "bcm-data-exports.us-east-1.api.aws",
+         "freetier": "freetier.us-east-1.api.aws",
+         **{f"geo-{name}": name + ".geo.{Region}.amazonaws.com/v2"
+            for name in ("maps", "places", "routes")}}  # fmt: skip
 # The splitting rules of the AWS SDK for Java, whose class names Step Functions uses in errors.
 WORD_BREAKS = ((r"[^A-Za-z0-9]+", " "), (r"([^a-z]{2,})v([0-9]+)", r"\1 v\2 "),
                (r"([^A-Z]{2,})V([0-9]+)", r"\1 V\2 "), (r"(?<=[a-z])(?=[A-Z][a-zA-Z0-9])", " "),
@@ -140,9 +145,13 @@ def endpoint_of(folder, metadata, partition):
     shared = entry.get("endpoints", {}).get(entry.get("partitionEndpoint"), {})
     if "hostname" in shared and (entry.get("isRegionalized") is False or prefix == "support"):
         return {"host": shared["hostname"], "region": shared["credentialScope"]["region"]}
-    # The last rule of a rule set is the endpoint without FIPS and other options.
+    # The last rule of a rule set is the endpoint without FIPS and other options. A service that
+    # has no dual-stack option is dual-stack wherever that is possible.
     rules = read(f"{folder}/endpoint-rule-set-1.json")
-    host = "".join(re.findall(r'"url": ?"https://([^"/]*)', rules)[-1:])
+    hosts = re.findall(r'"url": ?"https://([^"/]*)', rules)
+    if "UseDualStack" not in rules:
+        hosts += [host for host in hosts if "dualStack" in host]
+    host = HOSTS.get(prefix, "".join(hosts[-1:]))
     region = "us-east-1" if "implicitGlobalRegion" in host or "{Region}" not in host else None
     for name, value in (("Region", "%"), ("PartitionResult#dnsSuffix", "amazonaws.com"),
                         ("PartitionResult#dualStackDnsSuffix", "api.aws"),

@@ -22,7 +22,7 @@ static const char *const built_in[] = {
     STATES "states:startExecution.sync:2",
 };
 
-/* Reports whether the workflow object exists or, if `name` is empty, whether any of its kind does. */
+/* Reports whether the object exists or, if `name` is empty, whether any of its kind does. */
 static bool exists(const struct tt_task_scope *scope, const char *plural, struct tt_str name)
 {
     const struct tt_object_ref ref = {TT_STR("workflow.tutti.dev"), tt_str_c(plural), scope->ns,

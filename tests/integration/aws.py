@@ -229,12 +229,13 @@ class AwsTest(unittest.TestCase):
     """Base class with a cluster that has the emulator's credentials in the Secret `aws`."""
 
     options = ()  # extra options for every server
+    server_count = 3
 
     @classmethod
     def setUpClass(cls):
         cls.aws = cls.enterClassContext(Aws())
         options = ["--egress", f"127.0.0.1:{cls.aws.port}", *cls.options]
-        cls.cluster = cls.enterClassContext(Cluster(options=options))
+        cls.cluster = cls.enterClassContext(Cluster(cls.server_count, options=options))
         cls.call("POST", "/api/v1/namespaces/default/secrets", cls.aws.secret(), (201,))
 
     @classmethod

@@ -53,10 +53,13 @@ def example(shape, above=()):
     if kind == "structure" and shape.is_document_type:
         return {"any": [1, None, "x"]}
     if kind == "structure":
-        if shape.name in above or len(above) > 3:
+        members = list(shape.members.items())
+        if shape.is_tagged_union:  # has exactly one member
+            members = sorted(members, key=lambda one: one[1].type_name not in (*SCALARS, "string"))
+            members = members[:1] if shape.name not in above[:-2] else []
+        elif shape.name in above or len(above) > 3:
             return {}
-        return {name: example(member, (*above, shape.name))
-                for name, member in shape.members.items()}  # fmt: skip
+        return {name: example(member, (*above, shape.name)) for name, member in members}
     if kind == "list":
         if traits.get("location") == "header":
             return ["a", "b"] if shape.member.type_name == "string" else []

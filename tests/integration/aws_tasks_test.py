@@ -19,6 +19,7 @@ def task(resource, parameters=None, **more):
 class Workflows(AwsTest):
     """Runs definitions in the namespace `default`, which has an AWSAccount."""
 
+    server_count = 1  # a change of leader would repeat calls
     count = 0
 
     @classmethod
@@ -179,16 +180,16 @@ class AwsTasks(Workflows):
 
     def test_job_fails_after_a_throttled_poll(self):
         stopped = {"lastStatus": "STOPPED", "containers": [{"exitCode": 2}]}
-        self.respond("RunTask", *[{"tasks": [{"taskArn": "t-1"}]}] * 3)  # a leader may change
+        self.respond("RunTask", {"tasks": [{"taskArn": "t-1"}]})
         self.respond("DescribeTasks", {"tasks": []}, (400, {"__type": "ThrottlingException"}),
-                     *[{"tasks": [stopped]}] * 3)  # fmt: skip
+                     {"tasks": [stopped]})  # fmt: skip
         error, cause = self.bad("ecs:runTask.sync", Cluster="c", TaskDefinition="d")
         self.assertEqual((error, json.loads(cause)["Containers"]),
                          ("States.TaskFailed", [{"ExitCode": 2}]))  # fmt: skip
         self.assertEqual(self.sent("DescribeTasks"), {"cluster": "c", "tasks": ["t-1"]})
 
-    def test_job_outlives_the_leader_and_stops_with_its_execution(self):
-        self.respond("StartJobRun", *[{"JobRunId": "run-1"}] * 3)
+    def test_job_outlives_a_crash_and_stops_with_its_execution(self):
+        self.respond("StartJobRun", {"JobRunId": "run-1"})
         self.respond("GetJobRun", *[{"JobRun": {"JobRunState": "RUNNING"}}] * 1000)
         name = self.start(task("glue:startJobRun.sync", {"JobName": "etl"}))
         counts = self.aws.request_counts
@@ -196,8 +197,8 @@ class AwsTasks(Workflows):
         starts, leader = counts["StartJobRun"], self.cluster.leader()
         leader.kill()
         polls = counts["GetJobRun"]
-        wait_for("a new leader polls it", lambda: counts["GetJobRun"] > polls + 1, HANG_S)
         leader.start(wait=True)
+        wait_for("polling resumes", lambda: counts["GetJobRun"] > polls + 1, HANG_S)
         self.change(f"{FLOW}/default/executions", name, stop=True)
         wait_for("the job is stopped", lambda: counts["BatchStopJobRun"], HANG_S)
         self.assertEqual(self.sent("BatchStopJobRun"), {"JobName": "etl", "JobRunIds": ["run-1"]})
@@ -208,20 +209,20 @@ class AwsTasks(Workflows):
     def test_function_without_a_function_object(self):
         arn = "arn:aws:lambda:eu-central-1:123456789012:function:charge"
         by_arn = f"POST /2015-03-31/functions/{arn.replace(':', '%3A')}/invocations"
-        self.respond(by_arn, *[{"paid": 1}] * 3)
+        self.respond(by_arn, {"paid": 1})
         self.assertEqual(self.good(arn, total=1), {"paid": 1})
         self.assertEqual(self.sent(by_arn), {"total": 1})
         self.assertEqual(self.good("lambda:invoke", FunctionName=arn)["Payload"], {"paid": 1})
         raised = (200, {"errorType": "Declined"}, ("X-Amz-Function-Error", "Unhandled"))
-        self.respond("POST /2015-03-31/functions/raises/invocations", *[raised] * 3)
+        self.respond("POST /2015-03-31/functions/raises/invocations", raised)
         self.assertEqual(self.bad("lambda:invoke", FunctionName="raises"),
                          ("Declined", '{"errorType":"Declined"}'))  # fmt: skip
 
     def test_api_gateway(self):
         call = {"ApiEndpoint": f"127.0.0.1:{self.aws.port}", "Method": "POST", "Stage": "dev",
                 "Path": "pets", "AuthType": "IAM_ROLE", "RequestBody": {"a": 1}}  # fmt: skip
-        self.respond("POST /dev/pets?q=a%20b", *[(201, {"id": 7})] * 3)
-        self.respond("POST /dev/pets", *[(409, {})] * 3)
+        self.respond("POST /dev/pets?q=a%20b", (201, {"id": 7}))
+        self.respond("POST /dev/pets", (409, {}))
         found = self.good("apigateway:invoke", **call, QueryParameters={"q": ["a b"]})
         self.assertEqual((found["StatusCode"], found["ResponseBody"]), (201, {"id": 7}))
         self.assertEqual(self.bad("apigateway:invoke", **call), ("ApiGateway.409", "{}"))
