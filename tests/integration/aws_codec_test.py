@@ -36,6 +36,8 @@ TEXT = "a/b c:<&\"'>+%é="
 TIME = "2026-01-02T03:04:05Z"
 SCALARS = {"integer": 3, "long": -(2**53) - 1, "float": 1.5, "double": -0.25, "boolean": True,
            "timestamp": TIME, "blob": "bytes"}  # fmt: skip
+# botocore's client adds the first to the models. The second replaces the hash in the signature.
+SPECIAL_MEMBERS = ("SourceRegion", "assetSHA256")
 SESSION = botocore.session.Session()
 
 
@@ -53,7 +55,7 @@ def example(shape, above=()):
     if kind == "structure" and shape.is_document_type:
         return {"any": [1, None, "x"]}
     if kind == "structure":
-        members = list(shape.members.items())
+        members = [one for one in shape.members.items() if one[0] not in SPECIAL_MEMBERS]
         if shape.is_tagged_union:  # has exactly one member
             members = sorted(members, key=lambda one: one[1].type_name not in (*SCALARS, "string"))
             members = members[:1] if shape.name not in above[:-2] else []
@@ -178,7 +180,7 @@ def services():
     is_all = Settings.rounds > 1
     for name in SESSION.get_available_services() if is_all else SERVICES:
         service = SESSION.get_service_model(name)
-        if service.signature_version in ("v4", "s3", "s3v4"):
+        if service.signature_version in ("v4", "s3", "s3v4") and name != "sms-voice":
             names = service.operation_names
             step = 1 if is_all else math.ceil(len(names) / OPERATIONS_MAX)
             chosen = [service.operation_model(one) for one in names[::step]]

@@ -209,7 +209,7 @@ class AwsTasks(Workflows):
     def test_function_without_a_function_object(self):
         arn = "arn:aws:lambda:eu-central-1:123456789012:function:charge"
         by_arn = f"POST /2015-03-31/functions/{arn.replace(':', '%3A')}/invocations"
-        self.respond(by_arn, {"paid": 1})
+        self.respond(by_arn, {"paid": 1}, {"paid": 1})
         self.assertEqual(self.good(arn, total=1), {"paid": 1})
         self.assertEqual(self.sent(by_arn), {"total": 1})
         self.assertEqual(self.good("lambda:invoke", FunctionName=arn)["Payload"], {"paid": 1})
