@@ -16,6 +16,8 @@ enum {
 
 /* The resources with an ARN that the servers run without any further object. */
 static const char *const built_in[] = {
+    STATES "events:putEvents",
+    STATES "events:putEvents.waitForTaskToken",
     STATES "http:invoke",
     STATES "states:startExecution",
     STATES "states:startExecution.sync",

@@ -219,9 +219,9 @@ class Botocore(unittest.TestCase):
 
     def test_responses(self):
         for name, service, operations in services():
-            # botocore's client, not its parser, handles the response of GetBucketLocation.
-            operations = [one for one in operations
-                          if one.output_shape and one.name != "GetBucketLocation"]  # fmt: skip
+            # botocore's parser cannot read these two responses on its own.
+            operations = [one for one in operations if one.output_shape
+                          and one.name not in ("GetBucketLocation", "GetBucketNotification")]
             responses = [response_to(one) for one in operations]
             results = run({"service": name, "operation": one.name, "style": OPTIMIZED,
                            "response": response}
