@@ -22,6 +22,7 @@ static const char *const built_in[] = {
     STATES "states:startExecution",
     STATES "states:startExecution.sync",
     STATES "states:startExecution.sync:2",
+    STATES "states:startExecution.waitForTaskToken",
 };
 
 /* Reports whether the object exists or, if `name` is empty, whether any of its kind does. */

@@ -20,12 +20,15 @@ void unserved_examine(struct execution_step *step, const struct tt_view *task)
         !tt_time_parse(tt_view_str(task, "metadata.creationTimestamp"), &created_ms)) {
         return;
     }
+    struct tt_str resource = tt_view_str(task, "spec.resource");
+    if (tt_str_eq_c(resource, "arn:aws:states:::states:startExecution.waitForTaskToken")) {
+        return; /* the Task only holds the token of a child execution */
+    }
     if (pass->now_ms < created_ms + GRACE_MS) {
         tt_pass_requeue_after(pass, created_ms + GRACE_MS - pass->now_ms);
         return;
     }
     const struct tt_task_scope scope = {pass->arena, pass->version, task->ref.ns};
-    struct tt_str resource = tt_view_str(task, "spec.resource");
     struct tt_unserved found =
         tt_task_unserved(&scope, resource, tt_json_get(task->root, "spec.input"));
     if (found.reason == NULL && aws_lacks_grant(pass, task)) {
