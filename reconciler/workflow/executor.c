@@ -629,7 +629,10 @@ int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
 {
     struct tt_object object;
     struct tt_str uid, name, kind;
-    if (executor_is_builtin(task) || !has_recorded_uid(task, view)) {
+    if (executor_is_builtin(task)) {
+        return object_task_end(step, task, view, err);
+    }
+    if (!has_recorded_uid(task, view)) {
         return TT_OK; /* leave the object unchanged */
     }
     if (recorded_executor(task) != MACHINE) {

@@ -3,6 +3,7 @@
  *   object:create   creates the object in Parameters; it must not exist
  *   object:apply    creates the object or merges into the existing one
  *   object:delete   deletes the object
+ *   object:run      creates a Job or Software that the execution owns, and waits for its end
  *   with .sync      waits until the object is ready (model/object/ready.h) or deleted; a
  *                   failed Job fails the state
  *
@@ -12,10 +13,11 @@
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/workflow/step.h"
 
-enum { POLL_MS = 500 };
+enum { POLL_MS = 500, NAME_KEPT = 36 };
 
 static const struct tt_kind *kind_of(const struct execution_step *step, yyjson_mut_val *task)
 {
@@ -32,6 +34,38 @@ struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_m
                                   .name = tt_json_mut_get_str(task, "name")};
 }
 
+static bool is_run(yyjson_mut_val *task)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(task, "do"), "run");
+}
+
+static bool is_software(const struct tt_kind *kind)
+{
+    return kind != NULL && tt_str_eq_c(kind->group, "infra.tutti.dev") &&
+           tt_str_eq_c(kind->kind, "Software");
+}
+
+/* Returns the start of the execution's name, up to any dot, because a Job's name is a label. */
+static struct tt_str name_head(const struct execution_step *step)
+{
+    struct tt_str head = tt_str_head(step->view.ref.name, NAME_KEPT);
+    ptrdiff_t dot = tt_str_find(head, '.');
+    return dot < 0 ? head : tt_str_head(head, (size_t)dot);
+}
+
+/* Returns the object's name. That of object:run defaults to one that is unique to the attempt. */
+static struct tt_str name_of(const struct execution_step *step, const struct tt_asl_task *task)
+{
+    struct tt_str name = tt_json_mut_get_str(task->input, "metadata.name");
+    if (name.len > 0 || !tt_str_eq_c(tt_object_task_action(task->resource), "run")) {
+        return name;
+    }
+    const char *unique = tt_arena_printf(
+        step->pass->arena, "%.*s-%.*s-%llu", TT_STR_ARG(name_head(step)),
+        TT_STR_ARG(tt_str_head(tt_view_uid(&step->view), 8)), (unsigned long long)task->number);
+    return tt_str_c(unique != NULL ? unique : "");
+}
+
 yyjson_mut_val *object_task_record(const struct execution_step *step,
                                    const struct tt_asl_task *task)
 {
@@ -40,8 +74,7 @@ yyjson_mut_val *object_task_record(const struct execution_step *step,
     return TT_JSON_BUILD(doc,
                          "{number: %, kind: %, name: %, apiVersion: %, of: %, do: %, sync: %?, "
                          "make: %}",
-                         TT_IN((int64_t)task->number), TT_IN("Object"),
-                         TT_IN(tt_json_mut_get_str(task->input, "metadata.name")),
+                         TT_IN((int64_t)task->number), TT_IN("Object"), TT_IN(name_of(step, task)),
                          TT_IN(tt_json_mut_get_str(task->input, "apiVersion")),
                          TT_IN(tt_json_mut_get_str(task->input, "kind")),
                          TT_IN(tt_object_task_action(task->resource)),
@@ -86,6 +119,32 @@ static int delete_object(const struct execution_step *step, const struct tt_view
     return r == TT_OK ? tt_pass_delete(step->pass, view, -1, err) : r;
 }
 
+/* Creates the object of an object:run task, with the execution as its owner. */
+static int start_run(const struct execution_step *step, const struct tt_kind *kind,
+                     const struct tt_view *view, yyjson_mut_val *task, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = step->object.doc;
+    yyjson_mut_val *desired = tt_json_member(task, TT_STR("make"));
+    struct tt_str name = tt_json_mut_get_str(task, "name");
+    if (!is_software(kind) && !tt_kind_runs_to_completion(kind->group, kind->kind)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a %.*s does not run to completion: use a Job or Software with object:run",
+                       TT_STR_ARG(kind->kind));
+    }
+    if (view->item != NULL) {
+        return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(kind->plural),
+                       TT_STR_ARG(name));
+    }
+    yyjson_mut_val *owners = TT_JSON_BUILD(
+        doc, "[{apiVersion: %, kind: %, name: %, uid: %, controller: true}]", TT_IN(WORKFLOW_API),
+        TT_IN("Execution"), TT_IN(step->view.ref.name), TT_IN(tt_view_uid(&step->view)));
+    if (!tt_json_set_str(doc, desired, "metadata.name", name) ||
+        !tt_json_set(doc, desired, "metadata.ownerReferences", owners)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "metadata must be an object");
+    }
+    return create(step, kind, desired, err);
+}
+
 static int execute(const struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
     const struct tt_object_ref ref = object_task_ref(step, task);
@@ -110,6 +169,9 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
     int r = tt_pass_get(step->pass, &ref, &view, err);
     if (r != TT_OK) {
         return r;
+    }
+    if (is_run(task)) {
+        return start_run(step, kind, &view, task, err);
     }
     if (tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete")) {
         return view.item != NULL ? delete_object(step, &view, err) : TT_OK;
@@ -158,6 +220,13 @@ static bool is_settled(const struct execution_step *step, yyjson_mut_val *task,
     if (kind == NULL || tt_object_is_ready(kind->group, kind->kind, view->root, missing)) {
         return kind != NULL;
     }
+    yyjson_val *ready = tt_view_condition(view, "Ready");
+    if (is_run(task) && tt_str_eq_c(tt_json_get_str(ready, "reason"), "InstallFailed")) {
+        const char *text = tt_arena_printf(step->pass->arena, "%s\n%.*s", missing,
+                                           TT_STR_ARG(tt_view_str(view, "status.output")));
+        *ret_failure = tt_str_c(text != NULL ? text : "the playbook has failed");
+        return true;
+    }
     if (!tt_object_has_failed(kind->group, kind->kind, view->root)) {
         return false;
     }
@@ -197,7 +266,7 @@ bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
 {
     struct tt_str failed = tt_json_mut_get_str(task, "failed");
     bool is_delete = tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete");
-    bool is_sync = tt_json_mut_get_str(task, "sync").len > 0;
+    bool is_sync = tt_json_mut_get_str(task, "sync").len > 0 || is_run(task);
     if (failed.len == 0 && view->item == NULL && !is_delete) {
         failed = TT_STR("the object was deleted before the task finished");
     }
@@ -215,4 +284,19 @@ bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
     signal->output =
         is_delete || view->root == NULL ? TT_STR("{}") : result_of(step, kind_of(step, task), view);
     return true;
+}
+
+int object_task_end(const struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_view *view, struct tt_err *err)
+{
+    struct tt_str kind, name, uid, failure;
+    bool is_own = is_run(task) && tt_json_member(task, TT_STR("failed")) == NULL &&
+                  tt_view_controller(view, &kind, &name, &uid) &&
+                  tt_str_eq(uid, tt_view_uid(&step->view));
+    /* A finished Job keeps its logs. Software would run its playbook again. */
+    if (!is_own || (!is_software(kind_of(step, task)) && is_settled(step, task, view, &failure)) ||
+        tt_pass_check_protection(step->pass, view, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    return tt_pass_delete(step->pass, view, -1, err);
 }

@@ -123,6 +123,10 @@ int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
  * Otherwise returns true, for a failed task too. */
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal);
+/* Deletes the object of an object:run task that has ended or is cancelled, unless it is a finished
+ * Job. Does nothing for other object tasks. `view` must exist. */
+int object_task_end(const struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
 /* Returns false if `resource` is the ARN of an activity that does not exist, and true otherwise,
  * even if the lookup fails. Implements tt_asl_run.has_resource; `step` is a struct
  * execution_step. */

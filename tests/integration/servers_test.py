@@ -12,6 +12,7 @@ Usage: servers_test.py [--seed N] [--long N] [unittest arguments]
 import concurrent.futures
 import http.server
 import io
+import json
 import os
 import pathlib
 import random
@@ -364,6 +365,63 @@ class HealthChecks(ServerTest):
         self.assertIn("refused", self.fails(first))
         with socket.create_server(("127.0.0.1", port)):
             self.check_recovery_and_deletion()
+
+
+class Workflows(ServerTest):
+    def test_workflow_runs_a_playbook_or_a_job(self):
+        flows = "/apis/workflow.tutti.dev/v1/namespaces/default"
+        jobs = "/apis/batch/v1/namespaces/default/jobs"
+
+        def start(name, manifest):
+            state = {"Type": "Task", "Resource": "object:run", "Parameters": manifest, "End": True}
+            definition = json.dumps({"StartAt": "A", "States": {"A": state}})
+            for plural, spec in (("statemachines", {"definition": definition}),
+                                 ("executions", {"stateMachine": name})):  # fmt: skip
+                self.call("POST", f"{flows}/{plural}", {"metadata": {"name": name}, "spec": spec},
+                          (201, 409))  # fmt: skip
+
+        def end(name):
+            def status():
+                return self.call("GET", f"{flows}/executions/{name}").get("status", {})
+
+            wait_for(f"{name} ends", lambda: "completionTime" in status(), HANG_S)
+            return status()
+
+        def playbook(version):
+            return {"apiVersion": "infra.tutti.dev/v1", "kind": "Software",
+                    "spec": {"server": "target", "provider": "lines", "playbook": "p",
+                             "variables": {"version": version},
+                             "sshKeySecretRef": {"name": "flow"}}}  # fmt: skip
+
+        self.call("POST", "/api/v1/namespaces/default/secrets",
+                  {"metadata": {"name": "flow"}, "type": "kubernetes.io/ssh-auth",
+                   "stringData": {"ssh-privatekey": "k"}}, (201, 409))  # fmt: skip
+        target = server("target")
+        self.make(target)
+        start("good", playbook("1"))
+        start("bad", playbook("fails"))
+        self.assertEqual(end("good")["phase"], "Succeeded")
+        self.assertEqual(pathlib.Path(f"{self.dir}/installed-target").read_text("utf-8"), "p/1/k\n")
+        self.assertIn("fatal: no money", end("bad")["cause"])
+        wait_for("the Software is gone", lambda: not self.call("GET", SOFTWARE)["items"], HANG_S)
+        self.remove(target)
+        pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
+        job = {"apiVersion": "batch/v1", "kind": "Job", "spec": {"template": {"spec": pod}}}
+        start("stopped", job)
+        wait_for("the Job exists", lambda: self.call("GET", jobs)["items"], HANG_S)
+        self.change(f"{flows}/executions/stopped", stop=True)
+        wait_for("the Job is gone", lambda: not self.call("GET", jobs)["items"], HANG_S)
+        start("done", job)
+        pods = "/api/v1/namespaces/default/pods"
+        (created,) = wait_for("it has a pod", lambda: [
+            one["metadata"]["name"] for one in self.call("GET", pods)["items"]
+            if one["metadata"]["name"].startswith("done-")], HANG_S)  # fmt: skip
+        self.cluster.call("PATCH", f"{pods}/{created}/status", {"status": {"phase": "Succeeded"}},
+                          {"Content-Type": "application/merge-patch+json"})  # as its node would
+        self.assertEqual(end("done")["output"]["status"]["succeeded"], 1)
+        self.assertEqual(len(self.call("GET", jobs)["items"]), 1)
+        self.call("DELETE", f"{flows}/executions/done")
+        wait_for("the Job is collected", lambda: not self.call("GET", jobs)["items"], HANG_S)
 
 
 class Software(ServerTest):

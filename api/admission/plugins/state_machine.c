@@ -90,9 +90,10 @@ static int authorize_task(const struct machine_checker *checker, yyjson_val *tas
                   name = tt_json_get_str(params, "kind"), action = tt_object_task_action(resource);
     const struct tt_kind *kind = tt_kinds_kind(checker->admission->kinds, version, name);
     if (action.len == 0) {
-        return forbid(checker, name,
-                      "must have the Resource object:create, object:apply or object:delete, "
-                      "optionally with .sync");
+        return forbid(
+            checker, name,
+            "must have the Resource object:create, object:apply, object:delete or object:run, "
+            "optionally with .sync");
     }
     if (kind == NULL || !kind->namespaced || yyjson_obj_get(params, "kind.$") != NULL ||
         yyjson_obj_get(params, "apiVersion.$") != NULL) {

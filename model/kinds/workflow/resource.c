@@ -11,7 +11,7 @@ struct tt_str tt_object_task_action(struct tt_str resource)
         action.len -= sizeof ".sync" - 1;
     }
     bool is_known = tt_str_eq_c(action, "create") || tt_str_eq_c(action, "apply") ||
-                    tt_str_eq_c(action, "delete");
+                    tt_str_eq_c(action, "delete") || tt_str_eq_c(action, "run");
     return is_known ? action : TT_STR("");
 }
 

@@ -13,7 +13,7 @@
 /* The name of the AWSAccount for all services that have none of their own. */
 #define TT_DEFAULT_AWS_ACCOUNT "default"
 
-/* Returns "create", "apply" or "delete" if `resource` is that object task, with or without ".sync".
+/* Returns "create", "apply", "delete" or "run" for that object task, with or without ".sync".
  * Returns "" for any other Resource. */
 struct tt_str tt_object_task_action(struct tt_str resource);
 /* Returns the name of the Secret for a ConnectionArn, which is "arn:...:connection/NAME/..." or the
