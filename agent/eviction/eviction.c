@@ -16,6 +16,7 @@
 
 #include "agent/eviction/usage.h"
 #include "agent/metrics/meter.h"
+#include "agent/runtime/pod_cgroup.h"
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -125,34 +126,49 @@ static const char *format_amount(enum eviction_signal signal, int64_t amount, ch
     return out;
 }
 
+static bool is_running(const struct rt_pod *observed)
+{
+    return observed->sandbox_count > 0 && observed->sandboxes[0].ready;
+}
+
+/* Returns the working set of the pod's cgroup, which includes what terminated containers have left
+ * in shared memory. Containers of an earlier version of the agent are outside that cgroup. */
+static int64_t memory_of(const struct eviction *eviction, const struct pod *pod)
+{
+    const struct meter *meter = sampler_meter(eviction->config.sampler, pod->uid);
+    char cgroup[POD_CGROUP_SIZE];
+    struct counters counters;
+    uint64_t sum = 0;
+    for (size_t i = 0; meter != NULL && i < meter->part_count; i++) {
+        sum += meter->parts[i].counters[METER_CURRENT].memory_bytes;
+    }
+    pod_cgroup_path(pod, cgroup);
+    bool is_known = counters_read_cgroup(&eviction->host, cgroup, &counters);
+    return (int64_t)tt_u64_max(sum, is_known ? counters.memory_bytes : 0);
+}
+
 static void list_running(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
     struct usages *usages = ctx;
     const struct eviction *eviction = usages->eviction;
     const struct meter *meter = sampler_meter(eviction->config.sampler, pod->uid);
-    if (meter == NULL || observed->sandbox_count == 0 || !observed->sandboxes[0].ready) {
+    if (!is_running(observed)) {
         return;
     }
     struct pod_usage *usage = usages_add(usages, pod);
-    for (size_t i = 0; i < meter->part_count; i++) {
+    usage->memory = memory_of(eviction, pod);
+    for (size_t i = 0; meter != NULL && i < meter->part_count; i++) {
         const char *cgroup = meter->parts[i].cgroup;
-        struct counters counters;
-        if (cgroup != NULL && counters_read_cgroup(&eviction->host, cgroup, &counters)) {
-            usage->memory += (int64_t)counters.memory_bytes;
-            usage->pids += (int64_t)counters_read_pids(&eviction->host, cgroup);
-        }
+        usage->pids += cgroup != NULL ? (int64_t)counters_read_pids(&eviction->host, cgroup) : 0;
     }
 }
 
 static void subtract_memory(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
     struct eviction *eviction = ctx;
-    const struct meter *meter = sampler_meter(eviction->config.sampler, pod->uid);
     int64_t *available = &eviction->observed[EVICTION_MEMORY].available;
-    bool is_running = observed->sandbox_count > 0 && observed->sandboxes[0].ready;
-    for (size_t i = 0; is_running && meter != NULL && i < meter->part_count; i++) {
-        *available =
-            without(*available, (int64_t)meter->parts[i].counters[METER_CURRENT].memory_bytes);
+    if (is_running(observed)) {
+        *available = without(*available, memory_of(eviction, pod));
     }
 }
 

@@ -354,8 +354,8 @@ static void plan_sandbox(const struct plan_input *input, struct plan *plan)
 
 static void plan_finished(const struct plan_input *input, struct plan *plan)
 {
-    if (stop_all(input, plan)) {
-        return;
+    if (stop_all(input, plan) || (input->rejected && any_busy(input))) {
+        return; /* stopping the sandbox would kill a starting container without a grace period */
     }
     for (size_t i = 0; i < input->observed.sandbox_count; i++) {
         if (input->observed.sandboxes[i].ready) {

@@ -605,7 +605,8 @@ static void before_plan(struct sync_pod *sp, struct plan_record *records)
     sync_advance_eviction(sp);
     sync_apply_shutdown(sp);
     sync_release_resources(sp);
-    if (sp->pod == NULL || sp->pod->is_deleting || sp->eviction != PLAN_NOT_EVICTED) {
+    if (sp->pod == NULL || sp->pod->is_deleting || sp->eviction != PLAN_NOT_EVICTED ||
+        sp->rejected_reason[0] != '\0') {
         sync_detach_hooks(sp);
     }
     if (sp->pod != NULL && sp->eviction == PLAN_NOT_EVICTED) {

@@ -156,7 +156,6 @@ void sync_apply_shutdown(struct sync_pod *sp)
         sp->is_admitted = true;
         sp->is_disrupted = true;
         sync_reject(sp, is_new ? "NodeShutdown" : "Terminated");
-        sync_detach_hooks(sp);
     }
 }
 

@@ -206,14 +206,13 @@ static void record_image(const struct step *step, const struct rt_call *call,
 
 static void record_stop(const struct step *step)
 {
-    struct events *events = step->sp->sync->config.events;
     size_t index = step->action.index;
     if (step->pod == NULL || index >= step->pod->container_count) {
         return; /* orphaned container */
     }
     const struct sync_slot *slot = &step->sp->containers[index];
     bool is_unhealthy = !step->pod->is_deleting && strcmp(slot->unhealthy_id, step->id) == 0;
-    events_pod(events, subject_of(step), EVENTS_NORMAL, "Killing",
+    events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_NORMAL, "Killing",
                is_unhealthy && !slot->restarts_to_resize
                    ? "Container %s failed its probe, will be restarted"
                    : "Stopping container %s",
@@ -528,6 +527,10 @@ static void image_ready(struct rt_call *call, const struct tt_err *err)
         step->sp->sync->heavy_steps++;
     }
     record_image(step, call, err);
+    if (step->sp->rejected_reason[0] != '\0') { /* the pod has failed during the pull */
+        step_free(step);
+        return;
+    }
     if (err == NULL && !step->sp->sync->closing) {
         step->image = call->found;
         if (!sync_get_services(step->sp, step->pod, &step->services, services_ready)) {
@@ -639,11 +642,10 @@ static void begin_prepare(struct step *step)
  * starting. The retry delay is short and independent of the start backoff. */
 static void end_failed(struct step *step, const struct tt_err *err)
 {
-    struct sync *sync = step->sp->sync;
     if (err->code != TT_ECANCELED) {
         log_step(step, TT_LOG_WARN, "pod step failed", err);
     }
-    slot_of(step)->end_retry_ms = sync_mono_ms(sync) + END_RETRY_MS;
+    slot_of(step)->end_retry_ms = sync_mono_ms(step->sp->sync) + END_RETRY_MS;
     step_free(step);
 }
 

@@ -152,6 +152,18 @@ class PressureTest(unittest.TestCase):
         self.wait_evicted("fills-memory", "The node was low on resource: memory", True)
         self.restart_agent()
 
+    def test_memory_that_a_terminated_container_leaves_is_counted(self):
+        self.restart_agent(*RESERVED)
+        manifest = with_volume("hides-memory", SLEEP, {"medium": "Memory"})
+        script = f"{write('/v/f', 60)}; {write('/dev/shm/f', 60)}"
+        manifest["spec"]["initContainers"] = [{
+            **with_volume("", script)["spec"]["containers"][0], "name": "fill"}]  # fmt: skip
+        self.create(manifest)
+        self.wait_phase("hides-memory", "Failed")
+        self.assertIn("low on resource: memory", self.get("hides-memory")["status"]["message"])
+        self.wait_purged("hides-memory")
+        self.restart_agent()
+
     def test_finished_pods_are_purged_before_any_eviction(self):
         manifest = with_volume("done", write("/v/f", 20))
         manifest["spec"]["restartPolicy"] = "Never"

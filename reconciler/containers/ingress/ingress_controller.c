@@ -8,6 +8,7 @@
  *
  * The index maps these terms to claims, which have the form "NAMESPACE/NAME HOST":
  *   all                  every claim
+ *   in/NAMESPACE         the claims of a namespace, of which there are NAMESPACE_CLAIMS_MAX at most
  *   host/HOST            the claims to a host
  *   below/WILDCARD       the claims to the hosts that a wildcard covers
  *   uses/NAMESPACE/NAME  the claims that depend on a Service or Secret of this name
@@ -26,6 +27,7 @@ enum {
     INDEX_MAX = 1 << 22,
     TEXT_SIZE = 640, /* a namespace and two names */
     NAMESPACE_HOSTS_MAX = 1000,
+    NAMESPACE_CLAIMS_MAX = 10000, /* so that one namespace cannot fill the index */
     LIMIT_RETRY_MS = 60000
 };
 
@@ -207,13 +209,34 @@ static int resolve_host(struct host_pass *rec, struct tt_err *err)
     return write_virtual_host(rec, owner, &routes, err);
 }
 
+static bool is_full(const struct tt_index *claims, struct tt_str ns)
+{
+    char term[TEXT_SIZE];
+    return tt_index_count(claims, term_of(term, "in", ns)) >= NAMESPACE_CLAIMS_MAX;
+}
+
+static int reconcile_ingress(const struct ingress_controller *self, struct tt_pass *pass,
+                             struct tt_str key, struct tt_err *err)
+{
+    struct tt_object_ref ref = {.group = TT_STR(INGRESS_GROUP), .resource = TT_STR("ingresses")};
+    struct tt_view view;
+    if (tt_object_key_split(key, &ref.ns, &ref.name) && is_full(self->claims, ref.ns) &&
+        tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL) {
+        tt_pass_event(pass, &view, TT_EVENT_WARNING, "TooManyHosts",
+                      "The Ingresses of this namespace name hosts %d times, and further ones are "
+                      "ignored; delete Ingresses, then create the ignored ones again",
+                      NAMESPACE_CLAIMS_MAX);
+    }
+    return ingress_reconcile_status(pass, key, err);
+}
+
 static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                      struct tt_err *err)
 {
     struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
     char text[TEXT_SIZE];
     if (tt_str_find(key, '/') >= 0) {
-        return ingress_reconcile_status(pass, key, err);
+        return reconcile_ingress(self, pass, key, err);
     }
     if (!tt_index_is_complete(self->claims)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the cluster has too many Ingress rules");
@@ -248,6 +271,7 @@ static void index_claim(const struct indexer *indexer, yyjson_val *ingress, stru
 {
     char term[TEXT_SIZE], wildcard[TT_VIRTUAL_HOST_NAME_SIZE];
     indexer->apply(indexer->index, TT_STR("all"), indexer->claim);
+    indexer->apply(indexer->index, term_of(term, "in", indexer->ns), indexer->claim);
     indexer->apply(indexer->index, term_of(term, "host", host), indexer->claim);
     indexer->apply(indexer->index, term_of(term, "below", ingress_wildcard_of(host, wildcard)),
                    indexer->claim);
@@ -272,6 +296,9 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
     struct tt_view view;
     size_t count = tt_observe_view(observer, item, &view) ? ingress_hosts(view.root, hosts) : 0;
     for (size_t i = 0; i < count; i++) {
+        if (indexer->apply == tt_index_add && is_full(indexer->index, indexer->ns)) {
+            return;
+        }
         if (tt_virtual_host_name(hosts[i], name)) {
             (void)snprintf(claim, sizeof claim, "%.*s/%.*s %.*s", TT_STR_ARG(view.ref.ns),
                            TT_STR_ARG(view.ref.name), TT_STR_ARG(hosts[i])); /* valid names fit */

@@ -2,9 +2,10 @@
  * AddressPool if its namespace has a pool, or else its ports on the addresses of the nodes.
  *
  * The statuses of the Services are the only record of what is assigned. A pass reads all of them,
- * then writes those that change, together with a row that serializes the passes. A Service keeps
- * what it has for as long as that is valid. Failure: the condition TT_BALANCER_CONDITION is false.
- * See ADR 0442. */
+ * then writes those that change in one namespace, together with a row that serializes the passes.
+ * Namespaces take turns, so that one whose writes keep conflicting cannot block the others. A
+ * Service keeps what it has for as long as that is valid. Failure: the condition
+ * TT_BALANCER_CONDITION is false. See ADR 0442. */
 #include <stdio.h>
 
 #include "base/map.h"
@@ -19,6 +20,7 @@ enum {
     NODES_SHOWN_MAX = 32,
     HELD_MAX = 1 << 20,
     CLAIM_SIZE = 32,
+    TURN_SIZE = 128,
     MESSAGE_SIZE = 256,
     BATCH_MS = 100,
     SCRATCH_MAX = 16 << 20
@@ -28,6 +30,7 @@ struct balancer_controller {
     struct tt_controller base; /* first member */
     bool needs_nodes;          /* the last pass saw a load balancer */
     bool needs_endpoints;      /* it saw one on the nodes with externalTrafficPolicy: Local */
+    char turn[TURN_SIZE];      /* key prefix of the namespace that had the last turn */
 };
 struct pool {
     yyjson_val *spec;
@@ -43,6 +46,7 @@ struct balancer_pass {
     struct tt_map *names;  /* the name of a node that can receive traffic -> its address */
     yyjson_mut_val *nodes; /* their addresses, ordered by name */
     yyjson_mut_doc *doc;   /* holds `nodes` */
+    bool has_wrapped;      /* the pass is at the namespaces up to that of the last turn */
 };
 /* The desired status of one Service. */
 struct assignment {
@@ -300,15 +304,22 @@ static int add_endpoint_nodes(struct balancer_pass *rec, const struct tt_view *s
 {
     const struct tt_object_ref ref = {
         .resource = TT_STR("endpoints"), .ns = service->ref.ns, .name = service->ref.name};
-    struct tt_view endpoints;
+    TT_AUTO_BUF struct tt_buf key;
+    yyjson_doc *endpoints;
     size_t i, j, subset_count, count;
     yyjson_val *subset, *address;
     rec->self->needs_endpoints = true;
-    int r = tt_pass_get(rec->pass, &ref, &endpoints, err);
-    if (r != TT_OK || endpoints.item == NULL) {
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &ref, err);
+    const struct tt_item *item =
+        r == TT_OK ? tt_version_get(rec->pass->version, tt_buf_view(&key)) : NULL;
+    /* In the pass's arena, the large Endpoints of one namespace would make every pass fail. */
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, TT_PASS_ARENA_MAX);
+    if (item == NULL || tt_json_read(arena, item->value.bytes, &endpoints, NULL) != TT_OK) {
         return r;
     }
-    yyjson_arr_foreach(yyjson_obj_get(endpoints.root, "subsets"), i, subset_count, subset)
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(endpoints), "subsets"), i, subset_count,
+                       subset)
     {
         yyjson_arr_foreach(yyjson_obj_get(subset, "addresses"), j, count, address)
         {
@@ -444,6 +455,14 @@ static bool uses_pool(const struct balancer_pass *rec, const struct tt_view *ser
            (has_pool && granted_ports(service) == NULL);
 }
 
+/* Reports whether the pass must end before a Service. `is_same_turn` is true in the namespace that
+ * has the turn. */
+static bool is_turn_over(const struct tt_pass *pass, bool is_same_turn)
+{
+    return tt_pass_is_full(pass) || pass->write_count == TT_PASS_WRITES_MAX / 2 ||
+           (pass->write_count > 0 && !is_same_turn);
+}
+
 static int reconcile_service(void *ctx, const struct tt_view *service, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
@@ -453,7 +472,13 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
         (!is_balancer || yyjson_arr_size(ingress_of(service)) > 0)) {
         return TT_OK; /* another controller may have assigned it */
     }
-    if (tt_pass_is_full(rec->pass) || rec->pass->write_count == TT_PASS_WRITES_MAX / 2) {
+    struct tt_str key = service->item->key;
+    struct tt_str prefix = tt_str_head(key, key.len - service->ref.name.len);
+    int order = tt_str_cmp(prefix, tt_str_c(rec->self->turn));
+    if (rec->pass->write_count == 0 && (order <= 0) != rec->has_wrapped) {
+        return TT_OK;
+    }
+    if (is_turn_over(rec->pass, order == 0)) {
         return TT_FAIL(err, TT_EBUSY, "more load balancers will be assigned in the next pass");
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, SCRATCH_MAX);
@@ -470,6 +495,7 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
     }
     if (rec->pass->write_count == 0) {
         TT_AUTO_BUF struct tt_buf row;
+        (void)snprintf(rec->self->turn, TURN_SIZE, "%.*s", TT_STR_ARG(prefix)); /* it fits */
         tt_buf_init(&row, CLAIM_SIZE);
         tt_buf_printf(&row, "{\"time\":%llu}", (unsigned long long)rec->pass->now_ms);
         r = tt_pass_put_row(rec->pass, TT_STR("network"), TT_STR("load-balancers"), &row, err);
@@ -495,6 +521,13 @@ static int assign_all(struct balancer_pass *rec, struct tt_err *err)
         r = tt_pass_each(rec->pass, &pools, read_pool, rec, err);
     }
     search.each = reconcile_service;
+    if (r == TT_OK) {
+        r = tt_pass_search(rec->pass, &search, err);
+    }
+    if (r == TT_OK && rec->pass->write_count > 0) {
+        return TT_FAIL(err, TT_EBUSY, "the next pass continues with the first namespace");
+    }
+    rec->has_wrapped = true;
     return r != TT_OK ? r : tt_pass_search(rec->pass, &search, err);
 }
 

@@ -133,6 +133,39 @@ static void address_of_another_controller_is_kept(void **state)
     expect(world, "a", "own", "AddressPool 192.0.2.3");
 }
 
+static void large_endpoints_do_not_block_other_namespaces(void **state)
+{
+    struct world *world = *state;
+    for (int i = 0; i < 100; i++) {
+        TT_AUTO_FREE char *endpoints = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"s%d\",\"annotations\":{\"a\":\"%250000d\"}}}", i, 0);
+        TT_AUTO_FREE char *service =
+            tt_xasprintf("{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"type\":\"LoadBalancer\","
+                         "\"externalTrafficPolicy\":\"Local\",\"ports\":[{\"port\":%d}]}}",
+                         i, 2000 + i);
+        world_create(world, "v1", "Endpoints", "a", endpoints);
+        world_create(world, "v1", "Service", "a", service);
+    }
+    add_service(world, "b", "web", "");
+    expect(world, "b", "web", "NodeAddresses 192.0.2.1");
+}
+
+static void namespace_whose_writes_conflict_loses_its_turn(void **state)
+{
+    struct world *world = *state;
+    struct tt_controller *controller = tt_service_balancer_controller_new();
+    add_service(world, "a", "web", ",\"loadBalancerIP\":\"192.0.2.2\"");
+    add_service(world, "b", "web", "");
+    for (int i = 0; i < 3; i++) { /* no pass is committed */
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        int r = controller->reconcile(controller, pass, TT_STR("all"), NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        assert_int_equal(pass->write_count, 2);
+        assert_true(tt_str_ends(pass->writes[1].key, i == 1 ? TT_STR("/b/web") : TT_STR("/a/web")));
+    }
+    tt_controller_free(controller);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -142,6 +175,8 @@ int main(void)
         TEST(pool_serves_only_its_namespaces),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
+        TEST(large_endpoints_do_not_block_other_namespaces),
+        TEST(namespace_whose_writes_conflict_loses_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
