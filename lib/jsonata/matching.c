@@ -209,6 +209,13 @@ static void write_replacement(struct search *s, struct tt_buf *buf, struct jn_va
     (void)jn_write(s->run, buf, jn_text(replacement));
 }
 
+/* Counts `buf` as the run's memory, because a callback can start another $replace meanwhile. */
+static void hold(struct jn_run *run, const struct tt_buf *buf, size_t *held_size)
+{
+    run->memory_size += buf->len - *held_size;
+    *held_size = buf->len;
+}
+
 static struct jn_value fn_replace(const struct jn_call *call)
 {
     JN_BUF(call->run, buf);
@@ -216,9 +223,13 @@ static struct jn_value fn_replace(const struct jn_call *call)
         return jn_fail(call->run, "D3010: The pattern of $replace must not be empty");
     }
     struct search s = search_of(call, 3, "D3011");
+    size_t held_size = 0;
     while (search_next(&s) && jn_write(s.run, &buf, s.before)) {
+        hold(s.run, &buf, &held_size);
         write_replacement(&s, &buf, call->args[2]);
+        hold(s.run, &buf, &held_size);
     }
+    s.run->memory_size -= held_size;
     (void)jn_write(s.run, &buf, s.rest);
     return jn_string_of(s.run, &buf);
 }

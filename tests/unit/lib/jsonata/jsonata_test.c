@@ -107,6 +107,9 @@ static void limits_stop_every_kind_of_growth(void **state)
         {"($f := function(){$f()}; $f())", STEPS}, {"($f := function(){1 + $f()}; $f())", DEPTH},
         {"[1..10000000]", MEMORY}, {"$range(0, 1e18, 1)", MEMORY},
         {"($f := function($s){$f($s & $s)}; $f('x'))", MEMORY}, {"$pad('', 1e12)", STEPS},
+        {"($s := $pad('', 4e6, $pad('', 4000)); $f := function(){$replace('aaaaa', /a/, "
+         "function($m){$m.start < 4 ? $s : $f()})}; $f())",
+         MEMORY},
         {"$formatInteger(1e300, 'I')", STEPS}, {SHARED, STEPS}, {"$string(" SHARED ")", STEPS},
         {SHARED " = " SHARED, STEPS}, {"{} ~> |$|{'self': $}|", NESTING},
         {"($f := function($g, $n){$n = 0 ? $g : $f($g ~> $abs, $n - 1)}; $f($abs, 999)(1))",
