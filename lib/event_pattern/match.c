@@ -7,7 +7,11 @@
 
 #include "lib/event_pattern/address.h"
 
-enum { BUDGET = 1 << 20 /* comparisons */, BYTES_PER_UNIT = 8 };
+enum {
+    BUDGET = 1 << 20 /* comparisons */,
+    BYTES_PER_UNIT = 8,
+    CONVERSION_SIZE = 24 /* as bytes */
+};
 
 struct match {
     size_t spent;
@@ -40,7 +44,8 @@ static struct tt_str operator_of(yyjson_mut_val *object, yyjson_mut_val **ret_op
 }
 
 /* Stores the sign of a - b in *ret_order. Returns false unless both are numbers. */
-static bool compare_numbers(yyjson_mut_val *a, yyjson_mut_val *b, int *ret_order)
+static bool compare_numbers(struct match *match, yyjson_mut_val *a, yyjson_mut_val *b,
+                            int *ret_order)
 {
     int64_t i, j;
     double x, y;
@@ -48,25 +53,28 @@ static bool compare_numbers(yyjson_mut_val *a, yyjson_mut_val *b, int *ret_order
         *ret_order = (i > j) - (i < j);
         return true;
     }
-    if (!tt_json_to_double(a, &x) || !tt_json_to_double(b, &y)) {
+    if (!tt_json_is_number(a) || !tt_json_is_number(b) ||
+        !spend(match, CONVERSION_SIZE + 2 * (yyjson_mut_get_len(a) + yyjson_mut_get_len(b))) ||
+        !tt_json_to_double(a, &x) || !tt_json_to_double(b, &y)) {
         return false;
     }
     *ret_order = (x > y) - (x < y);
     return true;
 }
 
-static bool is_equal(yyjson_mut_val *literal, yyjson_mut_val *value)
+static bool is_equal(struct match *match, yyjson_mut_val *literal, yyjson_mut_val *value)
 {
     int order = 0;
-    return compare_numbers(literal, value, &order) ? order == 0 : tt_json_equal(literal, value);
+    return compare_numbers(match, literal, value, &order) ? order == 0
+                                                          : tt_json_equal(literal, value);
 }
 
-static bool is_in_range(yyjson_mut_val *terms, yyjson_mut_val *value)
+static bool is_in_range(struct match *match, yyjson_mut_val *terms, yyjson_mut_val *value)
 {
     for (size_t i = 0; i < yyjson_mut_arr_size(terms); i += 2) {
         struct tt_str name = tt_json_mut_str_of(yyjson_mut_arr_get(terms, i));
         int order = 0;
-        if (!compare_numbers(value, yyjson_mut_arr_get(terms, i + 1), &order) ||
+        if (!compare_numbers(match, value, yyjson_mut_arr_get(terms, i + 1), &order) ||
             tt_str_find(name, "<=>"[order + 1]) < 0) {
             return false;
         }
@@ -149,7 +157,7 @@ static bool is_excluded(struct match *match, yyjson_mut_val *operand, yyjson_mut
     yyjson_mut_arr_iter list = yyjson_mut_arr_iter_with(operand);
     yyjson_mut_val *item = yyjson_mut_is_arr(operand) ? yyjson_mut_arr_iter_next(&list) : operand;
     for (; item != NULL && spend(match, 0); item = yyjson_mut_arr_iter_next(&list)) {
-        if (name.len > 0 ? fits_text(match, name, item, value) : is_equal(item, value)) {
+        if (name.len > 0 ? fits_text(match, name, item, value) : is_equal(match, item, value)) {
             return true;
         }
     }
@@ -161,7 +169,7 @@ static bool fits_test(struct match *match, yyjson_mut_val *test, yyjson_mut_val 
 {
     yyjson_mut_val *operand;
     if (!yyjson_mut_is_obj(test)) {
-        return value != NULL && is_equal(test, value);
+        return value != NULL && is_equal(match, test, value);
     }
     struct tt_str name = operator_of(test, &operand);
     if (tt_str_eq_c(name, "exists")) {
@@ -173,7 +181,7 @@ static bool fits_test(struct match *match, yyjson_mut_val *test, yyjson_mut_val 
     if (tt_str_eq_c(name, "anything-but")) {
         return !is_excluded(match, operand, value);
     }
-    return tt_str_eq_c(name, "numeric") ? is_in_range(operand, value)
+    return tt_str_eq_c(name, "numeric") ? is_in_range(match, operand, value)
                                         : fits_text(match, name, operand, value);
 }
 

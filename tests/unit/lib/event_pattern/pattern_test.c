@@ -88,6 +88,14 @@ static void the_work_is_bounded(void **state)
     const char *pattern = tt_arena_printf(arena, "{'a':[{'wildcard':'*%03000d1'}]}", 0);
     const char *event = tt_arena_printf(arena, "{'a':'%0200000d'}", 0);
     assert_string_equal(verdict(parse(arena, pattern), parse(arena, event), &result), "costly");
+    const char *literals = "1", *numbers = "0";
+    for (size_t i = 0; i < 200; i++) {
+        literals = tt_arena_printf(arena, "%s,1", literals);
+        numbers = tt_arena_printf(arena, "%s,2.%0200d", numbers, 1);
+    }
+    pattern = tt_arena_printf(arena, "{'a':[%s]}", literals);
+    event = tt_arena_printf(arena, "{'a':[%s]}", numbers);
+    assert_string_equal(verdict(parse(arena, pattern), parse(arena, event), &result), "costly");
 }
 
 static void further_cases_pass(void **state)
