@@ -58,6 +58,12 @@ void store_dedup_free(struct store_dedup *dedup)
     tt_free(dedup);
 }
 
+size_t store_dedup_slot_count(const struct store_dedup *dedup, struct tt_str name)
+{
+    const struct table *table = tt_map_get(dedup->tables, name);
+    return table != NULL ? table->slot_count : 0;
+}
+
 void store_dedup_forget(struct store_dedup *dedup, struct tt_str name)
 {
     (void)tt_map_remove(dedup->tables, name); /* it may have no table */

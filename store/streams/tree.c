@@ -6,6 +6,8 @@
 #include "base/intmath.h"
 #include "store/apply.h"
 
+enum { SLOTS_PER_RECORD_MAX = 8 }; /* a rebuilt table of IDs has at most 6 */
+
 static bool records_are_valid(struct tt_str records)
 {
     struct tt_stream_record record;
@@ -125,6 +127,10 @@ static void apply_trim(struct tt_store *store, const struct tt_txn_op *op)
     }
     if (offset == UINT64_MAX && head.first == head.next) {
         drop(store, key);
+    }
+    /* Only retained records count toward a namespace's share, so the cache must shrink too. */
+    if (store_dedup_slot_count(store->dedup, op->key) >
+        SLOTS_PER_RECORD_MAX * (head.next - head.first)) {
         store_dedup_forget(store->dedup, op->key);
     }
 }

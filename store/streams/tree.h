@@ -55,7 +55,9 @@ void store_dedup_free(struct store_dedup *dedup);
  * number. The caller must then store them. `time_ms` is the store's clock. */
 uint64_t store_dedup_filter(struct store_dedup *dedup, const struct store_tree *tree,
                             const struct tt_txn_op *op, uint64_t time_ms, struct tt_buf *kept);
-/* Discards the IDs of a stream that is removed. */
+/* Returns the number of slots that the cache has allocated for a stream. */
+size_t store_dedup_slot_count(const struct store_dedup *dedup, struct tt_str name);
+/* Discards the IDs of a stream. The next append loads those that are retained. */
 void store_dedup_forget(struct store_dedup *dedup, struct tt_str name);
 
 #endif

@@ -1,6 +1,8 @@
 /* Tests streams: offsets, trimming, duplicates, and their place in snapshots and the hash. */
 #include "store/stream.h"
 
+#include "store/apply.h"
+#include "store/streams/tree.h"
 #include "tests/unit/store/store_support.h"
 
 #define NAME TT_STR("shop:orders")
@@ -133,6 +135,19 @@ static void duplicates_are_dropped_within_the_window(void **state)
     tt_store_free(f.store);
 }
 
+static void a_trim_releases_the_cached_ids(void **state)
+{
+    (void)state;
+    struct fixture f = fixture_new();
+    append(&f, NAME, 1, 1000, 0);
+    append(&f, NAME, 1001, 1, 0);
+    trim(&f, NAME, 1000);
+    append(&f, NAME, 1001, 2, 0);
+    assert_int_equal(info(&f).next, 1002);
+    assert_in_range(store_dedup_slot_count(f.store->dedup, NAME), 1, 16);
+    tt_store_free(f.store);
+}
+
 static void a_member_that_restarts_keeps_the_same_hash(void **state)
 {
     (void)state;
@@ -190,6 +205,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_are_read_by_offset_and_trimmed_by_batch),
         cmocka_unit_test(duplicates_are_dropped_within_the_window),
+        cmocka_unit_test(a_trim_releases_the_cached_ids),
         cmocka_unit_test(a_member_that_restarts_keeps_the_same_hash),
         cmocka_unit_test(an_append_needs_its_compares_and_the_feature_level),
     };
