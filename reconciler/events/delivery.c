@@ -13,6 +13,7 @@
 #include "base/elide.h"
 #include "base/hash.h"
 #include "base/intmath.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/streams/publish.h"
 
 enum {
@@ -28,7 +29,9 @@ enum {
     PROBE_MS_MAX = 5000,
     NO_ROOM_RETRY_MS = 250,
     NO_REQUEST_RETRY_MS = 20,
-    KEY_SLOTS = 2048, /* more than twice TT_PENDING_MAX */
+    PENDING_SHORT_MAX = 16, /* while the namespace is short of space in the store */
+    STORE_PARTS = 16,       /* for tt_pass_is_store_filling */
+    KEY_SLOTS = 2048,       /* more than twice TT_PENDING_MAX */
 };
 
 static void save_within(const struct delivery *delivery, uint64_t delay_ms)
@@ -409,7 +412,7 @@ static void read_lane(struct delivery *delivery, enum tt_lane lane)
     struct tt_progress *progress = &delivery->subscriber->progress;
     struct tt_version *version = delivery->pass->version;
     uint64_t end = tt_subscription_end(version, &delivery->subscription, progress, lane);
-    size_t count_max = tt_size_min(progress->pending_count + READ_STEP, TT_PENDING_MAX);
+    size_t count_max = tt_size_min(progress->pending_count + READ_STEP, delivery->pending_max);
     struct tt_stream_reader reader = {.version = version,
                                       .name = tt_str_c(delivery->subscription.lanes[lane].stream),
                                       .offset = progress->cursors[lane]};
@@ -418,7 +421,7 @@ static void read_lane(struct delivery *delivery, enum tt_lane lane)
            tt_stream_next(&reader, &candidate.record) && admit(delivery, &candidate)) {
         progress->cursors[lane] = reader.offset;
     }
-    if (progress->pending_count == count_max && count_max < TT_PENDING_MAX) {
+    if (progress->pending_count == count_max && count_max < delivery->pending_max) {
         tt_pass_requeue_after(delivery->pass, 1);
     }
 }
@@ -479,12 +482,17 @@ int delivery_run(struct delivery *delivery, struct tt_err *err)
     }
     visit_pending(delivery, true);
     if (!delivery->is_saturated) {
+        /* The row lists the pending events, and the store's limits never reject it. */
+        delivery->pending_max =
+            tt_pass_is_store_filling(delivery->pass, delivery->view->ref.ns, STORE_PARTS)
+                ? PENDING_SHORT_MAX
+                : TT_PENDING_MAX;
         read_lane(delivery, TT_LANE_REDRIVE);
         read_lane(delivery, TT_LANE_TOPIC);
         delivery->is_saturated = false;
         delivery->until_ns = tt_clock_ns(tt_clock_real()) + SLICE_NS;
         visit_pending(delivery, true);
-        if (progress->pending_count < TT_PENDING_MAX && delivery->kind != TARGET_PULL &&
+        if (progress->pending_count < delivery->pending_max && delivery->kind != TARGET_PULL &&
             !delivery->is_saturated &&
             progress->cursors[TT_LANE_TOPIC] < delivery->subscriber->next) {
             tt_pass_requeue_after(delivery->pass, 1);

@@ -43,6 +43,7 @@ struct delivery {
     struct tt_buf forwarded, dead_letters; /* the records to append */
     uint64_t until_ns;                     /* the pass ends its work then */
     size_t running_count;                  /* requests in flight */
+    size_t pending_max;                    /* no more events are read once this many are pending */
     bool is_saturated;                     /* this pass can start no more attempts */
 };
 

@@ -282,6 +282,21 @@ class TopicsTest(Base):
         self.wait_accepted("fine", 1)
         self.assertEqual(len(arrived), 384)
 
+    def test_progress_stays_small_in_a_full_namespace(self):
+        limit = {"metadata": {"annotations": {"tutti.dev/store-limit": "1Mi"}}}
+        self.cluster.call("PATCH", f"/api/v1/namespaces/{self.ns}", limit,
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        filler = {"metadata": {"name": "filler"}, "data": {"a": "x" * 850_000}}
+        self.cluster.call("POST", f"/api/v1/namespaces/{self.ns}/configmaps", filler, codes=(201,))
+        is_down = [True]
+        self.respond("held", lambda name: 503 if is_down and name == "0" else 204)
+        self.subscribe("held", delivery={"backoff": "10ms"})
+        self.publish(*(event(n, subject="a") for n in range(20)), event("unread"))
+        wait_for("three attempts", lambda: len(self.requests("held")) >= 3, HANG_S)
+        self.assertEqual(self.accepted("held"), [])
+        is_down.clear()
+        self.wait_accepted("held", 21)
+
     def test_retention_keeps_undelivered_events(self):
         self.create("topics", "brief", retention="1ms")
         self.subscribe("slow", {"pull": True}, topic="brief")
