@@ -124,13 +124,13 @@ def measure(server, arguments, run_round):
 def main():
     parser = options(__doc__)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--workflows", type=int, default=1000, help="per round")
+    parser.add_argument("--workflows", type=int, default=300, help="per round")
     parser.add_argument("--outstanding", type=int, default=32, help="workflows at a time")
     parser.add_argument("--temporal", default="temporal", help="the Temporal CLI")
     parser.add_argument("--python", default=sys.executable, help="a Python that has temporalio")
     arguments = parser.parse_args()
     if arguments.quick:
-        arguments.rounds, arguments.workflows = 1, 96
+        arguments.rounds, arguments.workflows, arguments.outstanding = 1, 24, 8
     if not shutil.which(arguments.temporal):
         raise BenchError("install the Temporal CLI (temporalio-cli), or use --temporal")
     results = Results("temporal")
