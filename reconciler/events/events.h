@@ -10,6 +10,7 @@
 
 extern const struct tt_domain tt_events_domain;
 
+struct tt_controller *tt_object_source_controller_new(void);
 struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env *env);
 struct tt_controller *tt_workflow_schedule_controller_new(void);
 struct tt_controller *tt_topic_controller_new(void);

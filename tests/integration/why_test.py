@@ -288,6 +288,8 @@ CASES = [
          spec(url="https://id.example.com", clientID="tutti")),
     Case("WorkflowSchedule", "orphan", 'StateMachine "absent" does not exist',
          spec(cron="@daily", target={"workflow": {"stateMachine": "absent"}})),
+    Case("ObjectSource", "orphan", '"absent"',
+         spec(apiVersion="v1", kind="ConfigMap", topic="absent")),
     Case("Subscription", "orphan", 'Topic "absent" does not exist',
          spec(topic="absent", target={"pull": True})),
     Case("Budget", "unpriced", "no PriceBook", spec(amount=100)),

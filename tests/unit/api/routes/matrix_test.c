@@ -266,6 +266,8 @@ static const struct resource_row resource_rows[] = {
     {"secrets.tutti.dev/credentialleases/status", "", "glw", "glw", "", ""},
     {"secrets.tutti.dev/credentialsources", "", "glw", "glw", "", ""},
     {"secrets.tutti.dev/credentialsources/status", "", "glw", "glw", "", ""},
+    {"events.tutti.dev/objectsources", "", "glw", "glw", "", ""},
+    {"events.tutti.dev/objectsources/status", "", "glw", "glw", "", ""},
     {"events.tutti.dev/subscriptions", "", "glw", "glw", "", ""},
     {"events.tutti.dev/subscriptions/ack", "", "", "", "", ""},
     {"events.tutti.dev/subscriptions/deadletters", "", "", "", "", ""},
