@@ -22,6 +22,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_publish_feature,
     &api_consume_feature,
     &api_approvals_feature,
+    &api_event_views_feature,
     &api_workflow_definition_feature,
     &api_session_feature,
     &api_proxy_feature,

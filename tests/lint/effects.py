@@ -91,7 +91,6 @@ FOR_CLIENTS = {
     "SelfSubjectAccessReview": "a review request, not stored",
     "Approval": "read by the approver",
     "Task": "read by workers",
-    "Subscription.spec.emits": "a declaration for the event graph",
     "SubjectAccessReview": "a review request, not stored",
     "LocalSubjectAccessReview": "a review request, not stored",
     "Node.spec.externalID": "unused since 2018",

@@ -14,6 +14,7 @@ extern const struct api_feature api_graph_feature;
 extern const struct api_feature api_why_feature, api_summary_feature, api_doctor_feature;
 extern const struct api_feature api_search_feature;
 extern const struct api_feature api_approvals_feature;
+extern const struct api_feature api_event_views_feature;
 extern const struct api_feature api_workflow_definition_feature;
 
 #endif

@@ -76,6 +76,8 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/drift", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/doctor", TT_HTTP_GET, "nrAsa"}, /* the handler checks the permissions */
     {"/tutti/v1/approvals", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/events/graph", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/events/trace", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/workflows/validate", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/workflows/test", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
