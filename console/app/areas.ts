@@ -13,6 +13,7 @@ import compliance from '../pages/compliance';
 import audit from '../pages/audit';
 import sites from '../pages/sites';
 import workflow from '../pages/workflow';
+import events from '../pages/events';
 
 export const areas: Area[] = [
   graph,
@@ -28,4 +29,5 @@ export const areas: Area[] = [
   audit,
   sites,
   workflow,
+  events,
 ];
