@@ -93,7 +93,7 @@ packages_of() {
         command -v kubectl >/dev/null || echo kubectl
         ;;
     bench)
-        echo etcd-server etcd-client time
+        echo etcd-server etcd-client nats-server time
         ;;
     *)
         die "no such package group: $1"

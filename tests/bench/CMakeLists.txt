@@ -15,6 +15,6 @@ tt_bench(json_bench DEPS model lib/json base)
 tt_bench(rbac_bench DEPS api/auth model store base)
 tt_bench(stack_bench DEPS reconciler/infrastructure LINK PkgConfig::cmocka)
 tt_bench(store_bench DEPS store base proto)
-tt_bench(load SOURCES load_conn.c load_engine.c load_etcd.c load_hist.c load_k8s.c DEPS base
-  ALLOCATOR ${TT_MIMALLOC_LIBRARY} LINK PkgConfig::nghttp2 OpenSSL::SSL OpenSSL::Crypto)
+tt_bench(load SOURCES load_conn.c load_engine.c load_etcd.c load_events.c load_hist.c load_k8s.c
+  DEPS base ALLOCATOR ${TT_MIMALLOC_LIBRARY} LINK PkgConfig::nghttp2 OpenSSL::SSL OpenSSL::Crypto)
 tt_bench(agents SOURCES load_hist.c DEPS agent ALLOCATOR ${TT_MIMALLOC_LIBRARY} LINK PkgConfig::nghttp2)

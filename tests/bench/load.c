@@ -7,8 +7,8 @@
  *        [--namespace NAME] [--prefix TEXT] [--windows]
  *
  * Modes: k8s-create, k8s-pod, k8s-update, k8s-get, k8s-list, k8s-watch, states, vault-get,
- * etcd-put, etcd-update, etcd-range, etcd-watch. Connections are assigned to the endpoints
- * round-robin.
+ * publish, publish-batch, etcd-put, etcd-update, etcd-range, etcd-watch. Connections are assigned
+ * to the endpoints round-robin.
  *
  * With --windows, a line on standard input ends the measurement window at the end of the current
  * second. The window's report is printed and the next window starts immediately. EOF on standard
@@ -36,6 +36,16 @@ const struct load_mode load_modes[] = {
      .method = "GET",
      .has_token = true,
      .build = load_vault_get,
+     .is_ok = load_k8s_is_ok},
+    {.name = "publish",
+     .method = "POST",
+     .content_type = "application/cloudevents+json",
+     .build = load_events_publish,
+     .is_ok = load_k8s_is_ok},
+    {.name = "publish-batch",
+     .method = "POST",
+     .content_type = "application/cloudevents-batch+json",
+     .build = load_events_batch,
      .is_ok = load_k8s_is_ok},
     {.name = "k8s-pod", .method = "POST", .build = load_k8s_pod, .is_ok = load_k8s_is_ok},
     {.name = "k8s-update",

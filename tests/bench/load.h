@@ -82,6 +82,7 @@ struct load_op {
 struct load_mode {
     const char *name;
     const char *method;
+    const char *content_type; /* NULL: application/json */
     bool is_grpc;
     bool is_signed;     /* sends the signature headers from the options */
     bool has_token;     /* sends the authorization option, and no client certificate */
@@ -106,6 +107,8 @@ void load_k8s_watch(struct load *load, struct load_op *op);
 bool load_k8s_is_ok(const struct load_op *op);
 void load_states_call(struct load *load, struct load_op *op);
 void load_vault_get(struct load *load, struct load_op *op);
+void load_events_publish(struct load *load, struct load_op *op);
+void load_events_batch(struct load *load, struct load_op *op); /* of 100 events */
 void load_etcd_put(struct load *load, struct load_op *op);
 void load_etcd_prepare(struct load *load, struct load_op *op);
 void load_etcd_update(struct load *load, struct load_op *op);

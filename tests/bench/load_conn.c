@@ -205,7 +205,9 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
         count += put_header(&nv[count], TT_STR("user-agent"), TT_STR("tutti-load/1"));
     }
     if (!mode->is_grpc && has_body) {
-        count += put_header(&nv[count], TT_STR("content-type"), TT_STR("application/json"));
+        count += put_header(
+            &nv[count], TT_STR("content-type"),
+            tt_str_c(mode->content_type != NULL ? mode->content_type : "application/json"));
         count += put_number(&nv[count], TT_STR("content-length"), &conn->load->scratch,
                             load_body_size(op));
     }
