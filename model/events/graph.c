@@ -1,5 +1,5 @@
 /* Builds the event graph of a namespace (ADR 0467). Producers are found in specs, in the putEvents
- * tasks of state machines and in the newest stored events. Whatever is computed at run time, such as
+ * tasks of state machines and in the newest stored events. Whatever is computed, such as
  * a CEL condition or a type from a task's input, may match. */
 #include "model/events/graph.h"
 
@@ -218,7 +218,7 @@ static bool is_forwarder(const struct event_node *node)
     return node->target != NULL && tt_str_eq_c(node->target->id.kind, "Topic");
 }
 
-/* Adds what `node` forwards of `flow`. Its pattern narrows an unknown type to those that it names. */
+/* Adds what `node` forwards of `flow`. Its pattern may narrow an unknown type. */
 static void forward_flow(struct event_graph *graph, struct event_node *node, struct event_flow flow)
 {
     yyjson_mut_val *types = flow.type.len == 0 ? tt_json_mut_get(node->pattern, "type.type") : NULL;
@@ -301,7 +301,7 @@ static void sample(struct event_graph *graph, struct event_node *node, bool has_
     }
 }
 
-/* Samples original events before those that result from a delivery, which forwarding may explain. */
+/* Samples original events before those with hops, which forwarding may explain. */
 static void add_indirect_flows(struct event_graph *graph)
 {
     forward(graph, 0);

@@ -1,5 +1,5 @@
-/* Builds the events of ObjectSources. An object that is encrypted at rest, or that does not fit into
- * an event, is reduced to its identity, so no change can block a source or expose a secret. */
+/* Builds the events of ObjectSources. An object that is encrypted at rest, or too large for an
+ * event, is reduced to its identity, so no change can block a source or expose a secret. */
 #include "reconciler/events/object_event.h"
 
 #include <inttypes.h>

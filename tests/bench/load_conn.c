@@ -174,6 +174,11 @@ static size_t put_number(nghttp2_nv *nv, struct tt_str name, struct tt_buf *scra
     return 1;
 }
 
+static struct tt_str content_type(const struct load_mode *mode)
+{
+    return tt_str_c(mode->content_type != NULL ? mode->content_type : "application/json");
+}
+
 void load_conn_submit(struct load_conn *conn, struct load_op *op)
 {
     const struct load_mode *mode = conn->load->options.mode;
@@ -205,9 +210,7 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
         count += put_header(&nv[count], TT_STR("user-agent"), TT_STR("tutti-load/1"));
     }
     if (!mode->is_grpc && has_body) {
-        count += put_header(
-            &nv[count], TT_STR("content-type"),
-            tt_str_c(mode->content_type != NULL ? mode->content_type : "application/json"));
+        count += put_header(&nv[count], TT_STR("content-type"), content_type(mode));
         count += put_number(&nv[count], TT_STR("content-length"), &conn->load->scratch,
                             load_body_size(op));
     }

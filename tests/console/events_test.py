@@ -28,7 +28,8 @@ class Events(ConsoleTest):
                    manifest("StateMachine", "review", "workflow", definition=PASS),
                    subscription("billing", "order.placed", {"service": {"name": "billing"}}),
                    subscription("retry", "order.failed", {"pull": True}, "order.failed"),
-                   subscription("review", "order.placed", review, when="event.data.total > 9"))  # fmt: skip
+                   subscription("review", "order.placed", review,
+                                when="event.data.total > 9"))  # fmt: skip
         for name, data in ("order-1", {"total": 40}), ("order-2", {"note": MARKUP}):
             self.cluster.ctl("events", "publish", "orders", "--type", "order.placed", "--id", name,
                              "--subject", name, "-d", json.dumps(data))  # fmt: skip

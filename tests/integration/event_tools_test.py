@@ -64,7 +64,8 @@ class EventToolsTest(Base):
         found = self.outcomes('a"é')
         self.assertEqual({name: outcome for name, (outcome, _) in found.items()},
                          {"dead": "DeadLetter", "down": "Retrying", "flow": "Delivered",
-                          "large": "FilteredOut", "pull": "Pending", "late": "Skipped"})  # fmt: skip
+                          "large": "FilteredOut", "pull": "Pending",
+                          "late": "Skipped"})  # fmt: skip
         self.assertIn("400", found["dead"][1])
         self.assertIn("data.total", found["large"][1])
         self.assertIn(self.executions()[0]["metadata"]["name"], found["flow"][1])
@@ -81,12 +82,14 @@ class EventToolsTest(Base):
         self.subscribe("ship", PULL, filter=of_type({"prefix": "pai"}))
         self.publish(event(1, type="placed"))
         self.assertEqual(self.ctl("events", "graph", "--strict").splitlines(),
-                         ["Topic/orders", "  <- Subscription/pay: paid", "  <- Publisher/admin: placed",
-                          "  -> Subscription/pay", "  -> Subscription/ship"])  # fmt: skip
+                         ["Topic/orders", "  <- Subscription/pay: paid",
+                          "  <- Publisher/admin: placed", "  -> Subscription/pay",
+                          "  -> Subscription/ship"])  # fmt: skip
         entry = {"EventBusName": "orders", "Source": "s", "DetailType": "placed", "Detail": {}}
         task = {"Type": "Task", "Resource": "arn:aws:states:::events:putEvents", "End": True,
                 "Parameters": {"Entries": [entry]}}  # fmt: skip
-        fork = {"Type": "Parallel", "End": True, "Branches": [{"StartAt": "B", "States": {"B": task}}]}
+        branch = {"StartAt": "B", "States": {"B": task}}
+        fork = {"Type": "Parallel", "End": True, "Branches": [branch]}
         self.create("statemachines", "again", self.flows,
                     definition=json.dumps({"StartAt": "A", "States": {"A": fork}}))  # fmt: skip
         self.subscribe("again", {"workflow": {"stateMachine": "again"}}, format="EventBridge",
@@ -112,8 +115,8 @@ class EventToolsTest(Base):
     def test_graph_warns_of_loose_ends(self):
         self.subscribe("typo", {"service": {"name": "absent"}}, filter=of_type("palced"))
         self.publish(event(1, type="placed"))
-        self.assertEqual(self.warnings("Unconsumed"),
-                         ["no Subscription of Topic/orders receives placed from Publisher/admin"])  # fmt: skip
+        message = "no Subscription of Topic/orders receives placed from Publisher/admin"
+        self.assertEqual(self.warnings("Unconsumed"), [message])
         self.assertEqual(self.warnings("Missing"), ["Service/absent does not exist"])
         self.assertIn("Subscription/typo", self.warnings("Unmatched")[0])
 

@@ -43,11 +43,13 @@ class ObjectSourceTest(Sources):
         self.put("unlabelled")
         self.put("excluded", labels=shop)
         self.cluster.call("POST", "/api/v1/namespaces/default/configmaps",
-                          {"metadata": {"name": "foreign", "labels": shop}}, codes=(201, 409))  # fmt: skip
+                          {"metadata": {"name": "foreign", "labels": shop}},
+                          codes=(201, 409))  # fmt: skip
         self.put("large", labels=shop, data={"n": "x" * 400000})
         events = self.wait_for_subject("large")
-        self.assertEqual([(e["type"].removeprefix("dev.tutti.configmap."), e["subject"]) for e in events],
-                         [("created", "a"), ("updated", "a"), ("deleted", "a"), ("created", "large")])  # fmt: skip
+        changes = ("created", "updated", "deleted", "created")
+        self.assertEqual([e["type"] for e in events], [f"dev.tutti.configmap.{c}" for c in changes])
+        self.assertEqual([e["subject"] for e in events], ["a", "a", "a", "large"])
         update = events[1]["data"]
         self.assertEqual([update[k]["data"]["n"] for k in ("oldObject", "object")], ["1", "2"])
         self.assertEqual(update["object"]["kind"], "ConfigMap")
@@ -69,7 +71,7 @@ class ObjectSourceTest(Sources):
     def test_an_approval_notifies_approvers(self):
         self.source("Approval", "workflow.tutti.dev/v1")
         self.subscribe("chat", filter={"pattern": {"type": ["dev.tutti.approval.created"]}})
-        ask = {"Type": "Task", "Resource": "approval", "Parameters": {"title": "Ship?"}, "End": True}
+        ask = {"Type": "Task", "Resource": "approval", "Parameters": {"title": "OK?"}, "End": True}
         definition = json.dumps({"StartAt": "Ask", "States": {"Ask": ask}})
         self.create("statemachines", "ship", self.flows, definition=definition)
         self.create("executions", "one", self.flows, stateMachine="ship")
@@ -84,14 +86,15 @@ class ObjectSourceTest(Sources):
     def test_invalid_specs(self):
         for text, spec in {"no kind": {"kind": "Nothing"},
                            "each event": {"kind": "Topic", "version": "events.tutti.dev/v1"},
-                           "spec.fieldSelector": {"kind": "Secret", "fieldSelector": "data.a=b"}}.items():  # fmt: skip
+                           "data.a": {"fieldSelector": "data.a=b"}}.items():  # fmt: skip
             self.assertIn(text, self.source(codes=(400, 422), **spec)["message"])
 
     def test_a_source_acts_as_its_author_and_waits(self):
         rbac = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{self.ns}"
         rules = [{"apiGroups": ["events.tutti.dev"], "verbs": ["create"],
                   "resources": ["objectsources", "topics/publish"]},
-                 {"apiGroups": [""], "verbs": ["watch"], "resources": ["configmaps", "nodes"]}]  # fmt: skip
+                 {"apiGroups": [""], "verbs": ["watch"],
+                  "resources": ["configmaps", "nodes"]}]  # fmt: skip
         binding = {"metadata": {"name": "r"}, "subjects": [{"kind": "User", "name": "eve"}],
                    "roleRef": {"kind": "Role", "name": "r"}}  # fmt: skip
         self.cluster.call("POST", f"{rbac}/roles", {"metadata": {"name": "r"}, "rules": rules},

@@ -35,7 +35,8 @@ function draw({ nodes, edges, warnings }: Document) {
   for (const { from, to, relation, type, loop } of edges) {
     const old = arrows.get(`${from} ${to}`);
     const label = old?.label ? `${old.label.replace(/, …$/, '')}, …` : type;
-    arrows.set(`${from} ${to}`, { from, to, relation, label, state: loop ? 'warning' : old?.state });
+    const state = loop ? 'warning' : old?.state;
+    arrows.set(`${from} ${to}`, { from, to, relation, label, state });
   }
   const boxes = nodes.map(({ id, kind, name, state }): GraphNode => {
     const reason = warnings.find((warning) => warning.node === id)?.reason;

@@ -56,7 +56,7 @@ function Details(props: { item: Item; namespace: string; topic: string; onClose:
   const outcomes = ({ items }: { items: Traced[] }) => {
     const found = items.find((one) => one.offset === Number(event.tuttioffset ?? offset));
     if (!found) return <p className="muted">The event was not found in the Topic.</p>;
-    if (!found.subscriptions.length) return <p className="muted">The Topic has no subscriptions.</p>;
+    if (!found.subscriptions.length) return <p className="muted">No subscriptions</p>;
     return found.subscriptions.map(({ name, outcome, detail }) => (
       <div key={name}>
         <div className="row">
@@ -76,7 +76,8 @@ function Details(props: { item: Item; namespace: string; topic: string; onClose:
   );
 }
 
-export function EventList({ objectRef, subresource, topic, title, columns, empty, actions }: Props) {
+export function EventList(props: Props) {
+  const { objectRef, subresource, topic, title, columns, empty, actions } = props;
   const [chosen, choose] = useQuery('from');
   const [selected, select] = useQuery('offset');
   const path = objectPath(objectRef, subresource);

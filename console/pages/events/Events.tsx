@@ -63,7 +63,7 @@ const COLUMNS: Record<string, Column<Row>[]> = {
     { header: 'Target', cell: targetOf },
     { header: 'State', cell: SubscriptionState },
     countColumn('Lag', 'lag'),
-    { header: 'Oldest waiting', cell: ({ object }) => <Ago time={object.status?.oldestEventTime} /> },
+    { header: 'Oldest event', cell: (row) => <Ago time={row.object.status?.oldestEventTime} /> },
     countColumn('Delivered', 'delivered'),
     { header: 'Dead letters', end: true, cell: DeadLetterCount },
   ],
