@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "api/admission/events/object_source.h"
+#include "base/clock.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/find.h"
@@ -24,6 +25,7 @@ enum {
     BATCH_SIZE = 192 << 10, /* with one more event, it fits into the smallest Topic */
     WORK_MAX = 2 << 20,     /* bytes of objects that one pass reads */
     CHANGE_WORK = 32,       /* the equivalent of skipping a change */
+    SLICE_NS = 5000000,     /* the bytes do not reflect the cost of a selector */
     BATCH_DELAY_MS = 10,
     BLOCKED_RETRY_MS = 1000,
     CHECKPOINT_MS = 10000,
@@ -181,9 +183,11 @@ static int collect(struct run *run, uint64_t *ret_revision, struct tt_err *err)
         return r;
     }
     r = tt_history_seek(version, *ret_revision, &history, err);
+    uint64_t until_ns = tt_clock_ns(tt_clock_real()) + SLICE_NS;
     for (size_t work = 0; r == TT_OK && tt_history_next(version, &history, &change);) {
         const struct tt_item *item = change.item != NULL ? change.item : change.prev;
-        if (work >= WORK_MAX || run->batch.records.len >= BATCH_SIZE) {
+        if (work >= WORK_MAX || run->batch.records.len >= BATCH_SIZE ||
+            (work > 0 && tt_clock_ns(tt_clock_real()) > until_ns)) {
             tt_pass_requeue_after(run->batch.pass, 1);
             break;
         }
