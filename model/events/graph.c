@@ -240,7 +240,8 @@ static void forward(struct event_graph *graph, size_t first)
     for (size_t i = first; i < graph->flow_count && !is_exhausted(graph); i++) {
         for (size_t n = 0; n < graph->node_count; n++) {
             struct event_node *node = &graph->nodes[n];
-            if (is_forwarder(node) && event_flow_reaches(&graph->flows[i], node)) {
+            if (is_forwarder(node) && !is_exhausted(graph) &&
+                event_flow_reaches(&graph->flows[i], node)) {
                 forward_flow(graph, node, graph->flows[i]);
             }
         }

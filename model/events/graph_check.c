@@ -64,11 +64,13 @@ static void connect_flows(struct report *report)
     struct event_graph *graph = report->graph;
     const struct tt_view_reader *reader = graph->in->reader;
     for (size_t i = 0; i < graph->flow_count; i++) {
-        if (reader->is_exhausted(reader->ctx)) {
-            graph->is_truncated = report->is_consumed[i] = true;
-            continue;
-        }
         for (size_t n = 0; n < graph->node_count; n++) {
+            /* One pattern can take milliseconds to match. */
+            if (graph->nodes[n].topic == graph->flows[i].topic &&
+                reader->is_exhausted(reader->ctx)) {
+                graph->is_truncated = report->is_consumed[i] = true;
+                break;
+            }
             if (!event_flow_reaches(&graph->flows[i], &graph->nodes[n])) {
                 continue;
             }

@@ -120,6 +120,19 @@ class EventToolsTest(Base):
         self.assertEqual(self.warnings("Missing"), ["Service/absent does not exist"])
         self.assertIn("Subscription/typo", self.warnings("Unmatched")[0])
 
+    def test_graph_stops_amid_costly_patterns(self):
+        costly = of_type({"wildcard": "*" + "a" * 2000 + "b"})
+        self.create("topics", "copy")
+        for n in range(300):
+            self.subscribe(f"costly{n}", {"topic": {"name": "copy"}}, filter=costly)
+        self.subscribe("last", {"topic": {"name": "copy"}},
+                       emits=[{"topic": "orders", "type": "a" * 30_000}])  # fmt: skip
+        graph = self.graph()
+        self.assertTrue(graph["truncated"])
+        edges = [(edge["from"], edge["to"]) for edge in graph["edges"]]
+        self.assertIn(("Subscription/last", "Topic/orders"), edges)
+        self.assertNotIn(("Subscription/last", "Topic/copy"), edges)
+
     def test_views_need_the_permission_to_read_events(self):
         self.publish(event(1, type="confidential"))
         eve, views = {"Impersonate-User": "eve"}, "/tutti/v1/events"
