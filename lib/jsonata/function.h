@@ -116,4 +116,7 @@ struct jn_value jn_regex_apply(struct jn_run *run, const struct jn_function *reg
 /* Rounds half to even, to `digits` decimal places. */
 double jn_round(struct jn_run *run, double number, int digits);
 
+/* Returns fmod(a, b) and charges for its time, which grows with the ratio of the operands. */
+double jn_remainder(struct jn_run *run, double a, double b);
+
 #endif

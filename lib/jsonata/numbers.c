@@ -123,7 +123,7 @@ static struct jn_value fn_format_base(const struct jn_call *call)
         return jn_stringify(call->run, call->args[0], false);
     }
     do {
-        double digit = fmod(left, base);
+        double digit = jn_remainder(call->run, left, base);
         text[--at] = DIGITS[(int)digit];
         left = floor((left - digit) / base);
     } while (left > 0 && at > 1 && jn_spend(call->run, 4));

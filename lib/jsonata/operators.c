@@ -3,6 +3,12 @@
 
 #include "lib/jsonata/function.h"
 
+double jn_remainder(struct jn_run *run, double a, double b)
+{
+    double bits = logb(a) - logb(b); /* fmod takes one iteration for each */
+    return !isfinite(bits) || bits <= 0 || jn_scan(run, 4 * (size_t)bits) ? fmod(a, b) : 0;
+}
+
 static struct jn_value calculate(struct jn_run *run, int op, struct jn_value a, struct jn_value b)
 {
     if (jn_is_defined(a) && !jn_is_numeric(run, a)) {
@@ -18,7 +24,7 @@ static struct jn_value calculate(struct jn_run *run, int op, struct jn_value a, 
                      : op == '-' ? a.number - b.number
                      : op == '*' ? a.number * b.number
                      : op == '/' ? a.number / b.number
-                                 : fmod(a.number, b.number));
+                                 : jn_remainder(run, a.number, b.number));
 }
 
 static bool is_comparable(struct jn_value value)

@@ -201,12 +201,12 @@ static void write_words(struct jn_run *run, struct tt_buf *buf, double number, b
     jn_leave(run);
 }
 
-static void write_letters(struct tt_buf *buf, double number)
+static void write_letters(struct jn_run *run, struct tt_buf *buf, double number)
 {
     char letters[256]; /* 26 to the power of 256 exceeds every number */
     size_t at = sizeof letters;
     for (; number > 0 && at > 0; number = floor((number - 1) / 26)) {
-        letters[--at] = (char)('a' + (int)fmod(number - 1, 26));
+        letters[--at] = (char)('a' + (int)jn_remainder(run, number - 1, 26));
     }
     tt_buf_append(buf, letters + at, sizeof letters - at);
 }
@@ -228,7 +228,7 @@ void jn_integer_write(struct jn_run *run, struct tt_buf *buf,
     } else if (format->style == 'w') {
         write_words(run, buf, number, format->is_ordinal);
     } else if (format->style == 'a') {
-        write_letters(buf, number);
+        write_letters(run, buf, number);
     }
     for (size_t i = 0; format->style == 'i' && i < sizeof NUMERALS / sizeof NUMERALS[0]; i++) {
         for (; number >= NUMERALS[i].value && jn_spend(run, 1); number -= NUMERALS[i].value) {

@@ -110,6 +110,9 @@ static void limits_stop_every_kind_of_growth(void **state)
         {"($s := $pad('', 4e6, $pad('', 4000)); $f := function(){$replace('aaaaa', /a/, "
          "function($m){$m.start < 4 ? $s : $f()})}; $f())",
          MEMORY},
+        {"$count([1..10000].(7 % 3))", "10000"}, {"$count([1..10000].(1e308 % 3e-308))", STEPS},
+        {"$count([1..100].$formatBase(1e308, 3))", STEPS},
+        {"$count([1..500].$formatInteger(1e308, 'a'))", STEPS},
         {"$formatInteger(1e300, 'I')", STEPS}, {SHARED, STEPS}, {"$string(" SHARED ")", STEPS},
         {SHARED " = " SHARED, STEPS}, {"{} ~> |$|{'self': $}|", NESTING},
         {"($f := function($g, $n){$n = 0 ? $g : $f($g ~> $abs, $n - 1)}; $f($abs, 999)(1))",
