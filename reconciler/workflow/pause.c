@@ -17,9 +17,15 @@ static int authorize(const struct execution_step *step, yyjson_mut_val *task,
     struct tt_object_ref ref = executor_ref(step, task);
     if (executor_is_builtin(task)) {
         const struct tt_kind *kind = tt_pass_kind(step->pass, &ref);
-        bool is_delete = tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete");
-        return kind != NULL ? tt_authorize_object_task(admission, ref.ns, kind, is_delete, err)
-                            : TT_OK; /* the task fails */
+        struct tt_str action = tt_json_mut_get_str(task, "do");
+        if (kind == NULL) {
+            return TT_OK; /* the task fails */
+        }
+        int r =
+            tt_authorize_object_task(admission, ref.ns, kind, tt_str_eq_c(action, "delete"), err);
+        return r == TT_OK && tt_str_eq_c(action, "run") /* it also deletes its object */
+                   ? tt_authorize_object_task(admission, ref.ns, kind, true, err)
+                   : r;
     }
     if (tt_str_eq_c(ref.resource, "executions")) {
         return admission_allows_verb(admission, "create", &ref)

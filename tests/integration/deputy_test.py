@@ -245,6 +245,15 @@ class Deputies(unittest.TestCase):
         self.assertEqual(self.finish(execution)["phase"], "Succeeded")
         wait_for("resumed", lambda: "conditions" not in self.status(f"{self.machines}/flow"))
 
+    def test_run_requires_permission_to_delete(self):
+        self.grant("flows", rule(FLOW, "statemachines"), rule("batch", "jobs", "get create patch"))
+        flow = machine("flow", "object:run", {"apiVersion": "batch/v1", "kind": "Job"})
+        self.forbidden("delete jobs", "POST", self.machines, flow, user="ann")
+        binding = self.grant("delete", rule("batch", "jobs", "delete"))
+        self.call("POST", self.machines, flow, "ann")
+        self.call("DELETE", binding)
+        self.assertIn("delete jobs", self.wait_reason(self.start("run", "flow"), "Paused"))
+
     def test_tasks_use_authorized_values(self):
         self.grant("flows", rule(FLOW, "statemachines functions tasks"),
                    rule("", "configmaps", "get create patch"), rule("", "services", "delete"),

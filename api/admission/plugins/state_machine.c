@@ -101,8 +101,11 @@ static int authorize_task(const struct machine_checker *checker, yyjson_val *tas
             checker, name,
             "must specify a namespaced kind in its Parameters or Arguments, as a literal");
     }
-    return tt_authorize_object_task(checker->admission, checker->ns, kind,
-                                    tt_str_eq_c(action, "delete"), checker->err);
+    int r = tt_authorize_object_task(checker->admission, checker->ns, kind,
+                                     tt_str_eq_c(action, "delete"), checker->err);
+    return r == TT_OK && tt_str_eq_c(action, "run") /* it also deletes its object */
+               ? authorize_verb(checker, kind, "delete")
+               : r;
 }
 
 /* The document depth limit bounds the recursion. */
