@@ -63,24 +63,42 @@ int tt_topic_find(const struct tt_version *version, struct tt_str ns, struct tt_
                          TT_STR_ARG(name));
 }
 
+bool tt_topic_stream_parse(struct tt_str stream, struct tt_object_ref *ret_ref,
+                           struct tt_str *ret_uid)
+{
+    *ret_ref = (struct tt_object_ref){.group = TT_STR(TT_EVENTS_GROUP)};
+    *ret_uid = stream;
+    return tt_str_cut(ret_uid, ':', &ret_ref->ns) && tt_str_cut(ret_uid, ':', &ret_ref->resource) &&
+           tt_str_cut(ret_uid, ':', &ret_ref->name);
+}
+
 bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str stream)
 {
-    struct tt_object_ref ref = {.group = TT_STR(TT_EVENTS_GROUP)};
-    struct tt_str rest = stream;
-    if (!tt_str_cut(&rest, ':', &ref.ns) || !tt_str_cut(&rest, ':', &ref.resource) ||
-        !tt_str_cut(&rest, ':', &ref.name)) {
+    struct tt_object_ref ref;
+    struct tt_str uid;
+    if (!tt_topic_stream_parse(stream, &ref, &uid)) {
         return true; /* not a stream of this module */
     }
     const struct tt_item *item = find(version, &ref);
     return item != NULL &&
-           tt_str_eq(rest, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
+           tt_str_eq(uid, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
+}
+
+static uint64_t cluster_limit(const struct tt_version *version)
+{
+    uint64_t store = tt_usage_limits(version).total;
+    return store > 0 ? tt_u64_min(store / 2, CLUSTER_SIZE_MAX) : CLUSTER_SIZE_MAX;
+}
+
+bool tt_topic_space_is_scarce(const struct tt_version *version)
+{
+    return tt_stream_group_size(version, TT_STR("")) > cluster_limit(version) / 4;
 }
 
 /* A namespace may use the largest size for which tt_share_fits holds. */
 uint64_t tt_topic_capacity(const struct tt_version *version, const struct tt_topic *topic)
 {
-    uint64_t store = tt_usage_limits(version).total;
-    uint64_t limit = store > 0 ? tt_u64_min(store / 2, CLUSTER_SIZE_MAX) : CLUSTER_SIZE_MAX;
+    uint64_t limit = cluster_limit(version);
     uint64_t own = tt_stream_group_size(version, topic->ref.ns);
     uint64_t others = tt_u64_min(tt_stream_group_size(version, TT_STR("")) - own, limit);
     uint64_t share = (limit - others) / (TT_SHARE_FACTOR + 1) * TT_SHARE_FACTOR;

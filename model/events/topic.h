@@ -26,11 +26,17 @@ int tt_topic_find(const struct tt_version *version, struct tt_str ns, struct tt_
                   struct tt_topic *ret_topic, struct tt_err *err) TT_MUST_USE;
 /* Returns the stream of `item`, which is a stored Topic, or the dead letters of a Subscription. */
 struct tt_topic tt_topic_of(const struct tt_item *item);
+/* Splits a stream's name into its owner and the owner's UID. Returns false for another format. */
+bool tt_topic_stream_parse(struct tt_str stream, struct tt_object_ref *ret_ref,
+                           struct tt_str *ret_uid);
 /* Reports whether the object that a stream is named after exists. */
 bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str stream);
 /* Returns the size that a stream may have: its own limit, or less if its namespace is close to its
  * share of the cluster's space for events. */
 uint64_t tt_topic_capacity(const struct tt_version *version, const struct tt_topic *topic);
+/* Reports whether events use over a quarter of their space. Until then, no namespace has used half
+ * of its share. */
+bool tt_topic_space_is_scarce(const struct tt_version *version);
 
 /* The operations that publish events. The transaction must also compare the Topic. */
 struct tt_topic_write {

@@ -241,7 +241,7 @@ static bool attempt(struct delivery *delivery, struct tt_pending *pending,
         return is_forwarded;
     }
     pending->request = sender_start(delivery->sender, &delivery->endpoint, candidate,
-                                    &delivery->subscriber->has_ended);
+                                    &delivery->subscriber->requests);
     delivery->running_count += pending->request != NULL;
     if (pending->request == NULL) {
         saturate(delivery, NO_REQUEST_RETRY_MS);

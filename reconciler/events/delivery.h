@@ -11,11 +11,13 @@
 
 /* Times are monotonic. */
 struct subscriber {
-    struct tt_progress progress; /* ahead of the stored row by deliveries over HTTP */
+    struct tt_str key; /* borrowed from the controller's map */
+    struct sender_owner requests;
+    char indexed[TT_TOPIC_STREAM_SIZE]; /* its term in the controller's index */
+    struct tt_progress progress;        /* ahead of the stored row by deliveries over HTTP */
     char owner[TT_TOPIC_STREAM_SIZE];
     struct tt_buf row; /* the text that the row has if the last pass was committed */
     bool is_current;   /* the last pass ran to its end */
-    bool has_ended;    /* a request has ended since the last pass */
     uint64_t next;     /* of the Topic, in the last pass */
     uint64_t save_ms;  /* when the progress must be stored; 0: it is */
     uint64_t status_ms;

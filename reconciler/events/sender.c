@@ -28,6 +28,7 @@ struct sender {
     size_t call_count;            /* of the client */
     struct tt_share_pool *url_shares, *service_shares;
     struct tt_list requests;
+    struct tt_list ended; /* of struct sender_owner */
 };
 struct sender_request {
     struct tt_list link; /* in sender->requests */
@@ -35,7 +36,7 @@ struct sender_request {
     struct tt_share *share;   /* while it runs */
     struct tt_web_call *call; /* while it runs, for a URL */
     struct tt_buf body;
-    bool *has_ended; /* NULL once it is released */
+    struct sender_owner *owner; /* NULL once it is released */
     bool is_function, is_cancelled;
     struct sender_outcome outcome;
 };
@@ -54,7 +55,7 @@ static void end(struct sender_request *request, unsigned status, const char *mes
     struct sender_outcome *outcome = &request->outcome;
     bool is_transient = status == 0 || status == 404 || status == 408 || status == 409 ||
                         status == 429 || status >= 500;
-    if (request->has_ended == NULL) {
+    if (request->owner == NULL) {
         request_free(request);
         return;
     }
@@ -69,7 +70,9 @@ static void end(struct sender_request *request, unsigned status, const char *mes
     }
     tt_share_release(TT_TAKE(request->share));
     tt_buf_fini(&request->body);
-    *request->has_ended = true;
+    if (tt_list_empty(&request->owner->link)) {
+        tt_list_push_back(&request->sender->ended, &request->owner->link);
+    }
     if (request->sender->wake != NULL) {
         tt_poke_fire(request->sender->wake);
     }
@@ -176,7 +179,8 @@ static int send_to_service(struct sender_request *request, const struct sender_e
 }
 
 struct sender_request *sender_start(struct sender *sender, const struct sender_endpoint *endpoint,
-                                    const struct tt_candidate *candidate, bool *has_ended)
+                                    const struct tt_candidate *candidate,
+                                    struct sender_owner *owner)
 {
     bool is_service = endpoint->service.len > 0;
     struct tt_share_pool *pool = is_service ? sender->service_shares : sender->url_shares;
@@ -187,7 +191,7 @@ struct sender_request *sender_start(struct sender *sender, const struct sender_e
     struct sender_request *request = TT_NEW(struct sender_request);
     request->sender = sender;
     request->share = share;
-    request->has_ended = has_ended;
+    request->owner = owner;
     request->is_function = endpoint->is_function;
     tt_list_push_back(&sender->requests, &request->link);
     tt_buf_init(&request->body, 2 * TT_EVENT_SIZE_MAX);
@@ -216,6 +220,24 @@ const struct sender_outcome *sender_outcome(const struct sender_request *request
     return &request->outcome;
 }
 
+void sender_forget(struct sender_owner *owner)
+{
+    if (!tt_list_empty(&owner->link)) {
+        tt_list_remove(&owner->link);
+        tt_list_init(&owner->link);
+    }
+}
+
+struct sender_owner *sender_take_ended(struct sender *sender)
+{
+    if (tt_list_empty(&sender->ended)) {
+        return NULL;
+    }
+    struct sender_owner *owner = TT_CONTAINER_OF(sender->ended.next, struct sender_owner, link);
+    sender_forget(owner);
+    return owner;
+}
+
 static void cancel(struct sender_request *request)
 {
     if (request->call != NULL && !request->is_cancelled) {
@@ -229,7 +251,7 @@ void sender_release(struct sender_request *request)
     if (request != NULL && request->outcome.result != SENDER_RUNNING) {
         request_free(request);
     } else if (request != NULL) {
-        request->has_ended = NULL;
+        request->owner = NULL;
         cancel(request);
     }
 }
@@ -264,6 +286,7 @@ struct sender *sender_new(const struct tt_domain_env *env)
     sender->url_shares = tt_share_pool_new(URL_REQUESTS_MAX);
     sender->service_shares = tt_share_pool_new(SERVICE_REQUESTS_MAX);
     tt_list_init(&sender->requests);
+    tt_list_init(&sender->ended);
     return sender;
 }
 

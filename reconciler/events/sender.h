@@ -29,6 +29,11 @@ struct sender_outcome {
     char message[256];       /* unless delivered; never has text from the response */
 };
 
+/* Stands for the owner of requests in the sender's list of those with a request that has ended. */
+struct sender_owner {
+    struct tt_list link; /* self-linked while it is not in the list */
+};
+
 struct sender;
 struct sender_request;
 struct sender *sender_new(const struct tt_domain_env *env);
@@ -37,10 +42,15 @@ struct sender *sender_new(const struct tt_domain_env *env);
 void sender_attach(struct sender *sender, struct tt_loop *loop, struct tt_poke *wake);
 /* Frees the sender after its loop has ended. */
 void sender_free(struct sender *sender);
-/* Starts sending an open candidate, and sets *has_ended when the request ends. Returns NULL if the
+/* Starts sending an open candidate. `owner` is borrowed until sender_release. Returns NULL if the
  * namespace has no room for another request. */
 struct sender_request *sender_start(struct sender *sender, const struct sender_endpoint *endpoint,
-                                    const struct tt_candidate *candidate, bool *has_ended);
+                                    const struct tt_candidate *candidate,
+                                    struct sender_owner *owner);
+/* Removes and returns an owner with a request that has ended, or returns NULL. */
+struct sender_owner *sender_take_ended(struct sender *sender);
+/* Removes `owner` from the sender's list, if it is in it. */
+void sender_forget(struct sender_owner *owner);
 const struct sender_outcome *sender_outcome(const struct sender_request *request);
 /* Gives up a request, which is cancelled if it is running. Accepts NULL. */
 void sender_release(struct sender_request *request);

@@ -10,7 +10,9 @@
 #include "base/map.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/index.h"
 #include "reconciler/events/delivery.h"
+#include "store/streams/changes.h"
 
 enum { SUBSCRIPTIONS_MAX = 1 << 20, STATUS_MS = 1000, SCRATCH_SIZE_MAX = 32 << 20 };
 #define ROW_PREFIX "t/" TT_PROGRESS_TABLE "/"
@@ -18,11 +20,12 @@ enum { SUBSCRIPTIONS_MAX = 1 << 20, STATUS_MS = 1000, SCRATCH_SIZE_MAX = 32 << 2
 struct subscription_controller {
     struct tt_controller base;
     struct tt_map *subscribers; /* key → struct subscriber */
+    struct tt_index *by_stream; /* a Topic's stream → keys of `subscribers` */
     struct sender *sender;
     struct tt_rbac *rbac;
     struct tt_arena *scratch;
     const char *egress_hosts;
-    uint64_t appended_count, revision; /* as of the last poll */
+    uint64_t stream_mark, revision; /* as of the last poll */
 };
 
 static struct subscription_controller *self_of(struct tt_controller *base)
@@ -43,6 +46,7 @@ static void subscriber_free(void *value)
 {
     struct subscriber *subscriber = value;
     discard_progress(subscriber);
+    sender_forget(&subscriber->requests);
     tt_buf_fini(&subscriber->row);
     tt_free(subscriber);
 }
@@ -173,13 +177,24 @@ static int report(struct delivery *delivery, struct tt_err *err)
     return r;
 }
 
+static void index_stream(struct subscription_controller *self, struct subscriber *subscriber)
+{
+    if (strcmp(subscriber->indexed, subscriber->progress.stream) != 0) {
+        tt_index_remove(self->by_stream, tt_str_c(subscriber->indexed), subscriber->key);
+        memcpy(subscriber->indexed, subscriber->progress.stream, sizeof subscriber->indexed);
+        tt_index_add(self->by_stream, tt_str_c(subscriber->indexed), subscriber->key);
+    }
+}
+
 static int run(struct subscription_controller *self, struct delivery *delivery, struct tt_err *err)
 {
     struct subscriber *subscriber = delivery->subscriber;
     const struct tt_view *view = delivery->view;
     tt_subscription_open(delivery->pass->version, view->item, view->root, &delivery->subscription);
     int r = load_progress(delivery, err);
-    subscriber->is_current = subscriber->has_ended = false;
+    subscriber->is_current = false;
+    sender_forget(&subscriber->requests);
+    index_stream(self, subscriber);
     subscriber->next =
         tt_stream_info(delivery->pass->version, tt_str_c(subscriber->progress.stream)).next;
     if (r != TT_OK) {
@@ -201,19 +216,24 @@ static int reconcile_subscription(struct tt_controller *base, struct tt_pass *pa
                                   const struct tt_view *view, struct tt_err *err)
 {
     struct subscription_controller *self = self_of(base);
+    struct subscriber *subscriber = tt_map_get(self->subscribers, pass->key);
     if (view->item == NULL || tt_view_is_deleting(view)) {
-        (void)tt_map_remove(self->subscribers, pass->key); /* it may be unknown */
+        if (subscriber != NULL) {
+            tt_index_remove(self->by_stream, tt_str_c(subscriber->indexed), pass->key);
+            (void)tt_map_remove(self->subscribers, pass->key); /* it is known */
+        }
         return TT_OK;
     }
-    struct subscriber *subscriber = tt_map_get(self->subscribers, pass->key);
     if (subscriber == NULL) {
         subscriber = TT_NEW(struct subscriber);
+        tt_list_init(&subscriber->requests.link);
         tt_buf_init(&subscriber->row, TT_PROGRESS_SIZE_MAX);
         int r = tt_map_set(self->subscribers, pass->key, subscriber, err);
         if (r != TT_OK) {
             subscriber_free(subscriber);
             return r;
         }
+        subscriber->key = tt_map_key(self->subscribers, pass->key);
     }
     struct delivery delivery = {.pass = pass,
                                 .view = view,
@@ -254,26 +274,42 @@ static void poll_rows(const struct subscription_controller *self, struct tt_vers
     }
 }
 
+struct stream_poll {
+    const struct subscription_controller *self;
+    const struct tt_version *version;
+    struct tt_observer *observer;
+    uint64_t next; /* of the stream that is being visited */
+};
+
+static void enqueue_if_behind(void *ctx, struct tt_str key)
+{
+    const struct stream_poll *poll = ctx;
+    const struct subscriber *subscriber = tt_map_get(poll->self->subscribers, key);
+    if (subscriber->next != poll->next) {
+        tt_observe_add(poll->observer, key, 0);
+    }
+}
+
+static void poll_stream(void *ctx, struct tt_str stream)
+{
+    struct stream_poll *poll = ctx;
+    poll->next = tt_stream_info(poll->version, stream).next;
+    tt_index_each(poll->self->by_stream, stream, enqueue_if_behind, poll);
+}
+
+/* Enqueues the Subscriptions that have work, without visiting the others. */
 static void poll_subscriptions(struct tt_controller *base, struct tt_version *version,
                                struct tt_observer *observer)
 {
     struct subscription_controller *self = self_of(base);
-    uint64_t count = tt_stream_appended_count(version);
-    struct tt_str key;
-    void *value;
+    struct stream_poll poll = {.self = self, .version = version, .observer = observer};
     if (tt_map_count(self->subscribers) > 0) {
         poll_rows(self, version, observer);
     }
-    for (size_t cursor = 0; tt_map_next(self->subscribers, &cursor, &key, &value);) {
-        const struct subscriber *subscriber = value;
-        if (subscriber->has_ended ||
-            (count != self->appended_count &&
-             tt_stream_info(version, tt_str_c(subscriber->progress.stream)).next !=
-                 subscriber->next)) {
-            tt_observe_add(observer, key, 0);
-        }
+    for (struct sender_owner *owner; (owner = sender_take_ended(self->sender)) != NULL;) {
+        tt_observe_add(observer, TT_CONTAINER_OF(owner, struct subscriber, requests)->key, 0);
     }
-    self->appended_count = count;
+    self->stream_mark = tt_stream_each_changed(version, self->stream_mark, poll_stream, &poll);
     self->revision = tt_version_revision(version);
 }
 
@@ -291,14 +327,19 @@ static void attach(struct tt_controller *base, struct tt_loop *loop, struct tt_p
 
 static void reset(struct tt_controller *base)
 {
-    tt_map_free(self_of(base)->subscribers);
-    self_of(base)->subscribers = tt_map_new(SUBSCRIPTIONS_MAX, subscriber_free);
+    struct subscription_controller *self = self_of(base);
+    tt_map_free(self->subscribers);
+    tt_index_free(self->by_stream);
+    self->subscribers = tt_map_new(SUBSCRIPTIONS_MAX, subscriber_free);
+    self->by_stream = tt_index_new("subscriptions by topic", SUBSCRIPTIONS_MAX);
+    self->stream_mark = 0;
 }
 
 static void free_controller(struct tt_controller *base)
 {
     struct subscription_controller *self = self_of(base);
     tt_map_free(self->subscribers);
+    tt_index_free(self->by_stream);
     sender_free(self->sender);
     tt_rbac_unref(self->rbac);
     tt_arena_free(self->scratch);

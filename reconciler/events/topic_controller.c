@@ -3,6 +3,8 @@
  * is nearly full. Publishers discard undelivered events themselves if spec.whenFull allows it. */
 #include "reconciler/events/events.h"
 
+#include <stdio.h>
+
 #include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -10,6 +12,7 @@
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/streams/publish.h"
+#include "store/streams/changes.h"
 
 enum {
     TOPICS_MAX = 1 << 20,
@@ -27,9 +30,9 @@ struct known_topic {
 };
 struct topic_controller {
     struct tt_controller base;
-    struct tt_map *topics;   /* key → struct known_topic */
-    uint64_t appended_count; /* as of the last poll */
-    uint64_t shares_due_ms;  /* monotonic; until then, all Topics are enqueued already */
+    struct tt_map *topics;                /* key → struct known_topic */
+    uint64_t appended_count, stream_mark; /* as of the last poll */
+    uint64_t shares_due_ms; /* monotonic; until then, all Topics are enqueued already */
 };
 
 struct floor_search {
@@ -155,25 +158,52 @@ static int reconcile_topic(struct tt_controller *base, struct tt_pass *pass,
     return r == TT_OK ? report(pass, view, known, err) : r;
 }
 
+struct stream_poll {
+    const struct topic_controller *self;
+    const struct tt_version *version;
+    struct tt_observer *observer;
+};
+
+static void poll_stream(void *ctx, struct tt_str stream)
+{
+    const struct stream_poll *poll = ctx;
+    struct tt_object_ref ref;
+    struct tt_str uid;
+    char key[TT_TOPIC_STREAM_SIZE];
+    if (!tt_topic_stream_parse(stream, &ref, &uid) || !tt_str_eq_c(ref.resource, "topics")) {
+        return;
+    }
+    /* It is shorter than the stream's name. */
+    (void)snprintf(key, sizeof key, "%.*s/%.*s", TT_STR_ARG(ref.ns), TT_STR_ARG(ref.name));
+    const struct known_topic *known = tt_map_get(poll->self->topics, tt_str_c(key));
+    if (known != NULL && tt_stream_info(poll->version, stream).next != known->next) {
+        tt_observe_add(poll->observer, tt_str_c(key), APPEND_DELAY_MS);
+    }
+}
+
+/* Enqueues the Topics that have new events. While space is scarce, also enqueues all the others
+ * that have events, at most once in SHARE_DELAY_MS. */
 static void poll_topics(struct tt_controller *base, struct tt_version *version,
                         struct tt_observer *observer)
 {
     struct topic_controller *self = TT_CONTAINER_OF(base, struct topic_controller, base);
+    struct stream_poll poll = {self, version, observer};
     uint64_t count = tt_stream_appended_count(version);
     if (count == self->appended_count) {
         return;
     }
-    bool checks_shares = observer->now_ms >= self->shares_due_ms;
     self->appended_count = count;
-    self->shares_due_ms = checks_shares ? observer->now_ms + SHARE_DELAY_MS : self->shares_due_ms;
+    self->stream_mark = tt_stream_each_changed(version, self->stream_mark, poll_stream, &poll);
+    if (observer->now_ms < self->shares_due_ms || !tt_topic_space_is_scarce(version)) {
+        return;
+    }
+    self->shares_due_ms = observer->now_ms + SHARE_DELAY_MS;
     struct tt_str key;
     void *value;
     for (size_t cursor = 0; tt_map_next(self->topics, &cursor, &key, &value);) {
         const struct known_topic *known = value;
-        struct tt_stream_info info = tt_stream_info(version, tt_str_c(known->stream));
-        if (info.next != known->next || (checks_shares && info.size > 0)) {
-            tt_observe_add(observer, key,
-                           info.next != known->next ? APPEND_DELAY_MS : SHARE_DELAY_MS);
+        if (tt_stream_info(version, tt_str_c(known->stream)).size > 0) {
+            tt_observe_add(observer, key, SHARE_DELAY_MS);
         }
     }
 }
@@ -183,6 +213,7 @@ static void reset(struct tt_controller *base)
     struct topic_controller *self = TT_CONTAINER_OF(base, struct topic_controller, base);
     tt_map_free(self->topics);
     self->topics = tt_map_new(TOPICS_MAX, tt_free);
+    self->stream_mark = 0;
 }
 
 static void free_controller(struct tt_controller *base)

@@ -1,7 +1,10 @@
 /* Tests streams: offsets, trimming, duplicates, and their place in snapshots and the hash. */
 #include "store/stream.h"
 
+#include <stdio.h>
+
 #include "store/apply.h"
+#include "store/streams/changes.h"
 #include "store/streams/tree.h"
 #include "tests/unit/store/store_support.h"
 
@@ -200,11 +203,55 @@ static void an_append_needs_its_compares_and_the_feature_level(void **state)
     tt_store_free(f.store);
 }
 
+static void note_name(void *names, struct tt_str name)
+{
+    tt_buf_printf(names, "%.*s ", TT_STR_ARG(name));
+}
+
+/* Checks the names of the streams that have changed since *mark, and advances the mark. */
+static void expect_changed(const struct fixture *f, uint64_t *mark, struct tt_str expected)
+{
+    TT_AUTO(tt_version) version = tt_store_version(f->store);
+    TT_AUTO_BUF struct tt_buf names;
+    tt_buf_init(&names, 1 << 20);
+    *mark = tt_stream_each_changed(version, *mark, note_name, &names);
+    assert_true(tt_str_eq(tt_buf_view(&names), expected));
+}
+
+static void only_changed_streams_are_visited(void **state)
+{
+    (void)state;
+    struct fixture f = fixture_new();
+    TT_AUTO_BUF struct tt_buf all;
+    uint64_t mark = 0;
+    char name[32];
+    tt_buf_init(&all, 1 << 20);
+    expect_changed(&f, &mark, TT_STR(""));
+    for (unsigned i = 0; i < 5000; i++) { /* enough for three levels */
+        (void)snprintf(name, sizeof name, "idle:%04u", i);
+        append(&f, tt_str_c(name), 1, 1, 0);
+        note_name(&all, tt_str_c(name));
+    }
+    expect_changed(&f, &mark, tt_buf_view(&all));
+    expect_changed(&f, &mark, TT_STR(""));
+    append(&f, NAME, 1, 1, 0);
+    append(&f, TT_STR("idle:0000"), 2, 1, 0);
+    trim(&f, TT_STR("idle:2500"), 1);
+    expect_changed(&f, &mark, TT_STR("idle:0000 idle:2500 shop:orders "));
+    trim(&f, NAME, UINT64_MAX);
+    expect_changed(&f, &mark, TT_STR(""));
+    restart(&f);
+    mark = 0;
+    expect_changed(&f, &mark, tt_buf_view(&all));
+    tt_store_free(f.store);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_are_read_by_offset_and_trimmed_by_batch),
         cmocka_unit_test(duplicates_are_dropped_within_the_window),
+        cmocka_unit_test(only_changed_streams_are_visited),
         cmocka_unit_test(a_trim_releases_the_cached_ids),
         cmocka_unit_test(a_member_that_restarts_keeps_the_same_hash),
         cmocka_unit_test(an_append_needs_its_compares_and_the_feature_level),
