@@ -18,6 +18,7 @@
 #include "base/cpu_share.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/share.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
@@ -39,6 +40,10 @@ enum {
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
     WAITING_KEYS_MAX = 48,  /* per controller, waiting for webhooks; divided among namespaces */
     CPU_QUIET_FACTOR = 1,   /* covers the commit between two passes of another namespace */
+    /* A namespace waits while this many bytes of its appends to streams are in flight. An append
+     * takes little CPU time here, but every later write waits for it in the log. */
+    APPENDING_SIZE_MAX = 256 << 10,
+    APPENDING_WAIT_MS = 100, /* the end of a commit ends the wait earlier */
 };
 
 /* Notifies the loop of a leadership change. */
@@ -61,6 +66,7 @@ struct run {
     struct lane *lane;        /* borrowed */
     char *key;                /* owned */
     size_t key_size;          /* bytes */
+    size_t append_size;       /* its part of engine->appending */
     uint64_t requeue_after_ms;
     uint64_t stepped_ms;              /* the engine's, when the pass ran */
     bool requeue;                     /* the pass was full: requeue after the commit */
@@ -84,6 +90,38 @@ struct waiting {
 static void dispatch(struct tt_engine *engine);
 
 /* Running. */
+
+/* Counts the appends of a pass that has been proposed as in flight. */
+static void begin_appends(struct run *run, const struct tt_pass *pass)
+{
+    struct tt_str ns = tt_key_queue_namespace(tt_str(run->key, run->key_size));
+    for (size_t i = 0; i < pass->write_count && ns.len > 0; i++) {
+        run->append_size += pass->writes[i].kind == TT_OP_APPEND ? pass->writes[i].json.len : 0;
+    }
+    if (run->append_size == 0) {
+        return;
+    }
+    size_t *size = tt_map_get(run->engine->appending, ns);
+    if (size == NULL) {
+        size = TT_NEW(size_t);
+        int r = tt_map_set(run->engine->appending, ns, size, NULL);
+        TT_ASSERT(r == TT_OK); /* there are far fewer runs than KEYS_MAX */
+    }
+    *size += run->append_size;
+}
+
+static void end_appends(const struct run *run)
+{
+    if (run->append_size == 0) {
+        return;
+    }
+    struct tt_str ns = tt_key_queue_namespace(tt_str(run->key, run->key_size));
+    size_t *size = tt_map_get(run->engine->appending, ns);
+    *size -= run->append_size;
+    if (*size == 0) {
+        (void)tt_map_remove(run->engine->appending, ns); /* it exists */
+    }
+}
 
 static void run_free(struct run *run)
 {
@@ -134,6 +172,7 @@ static void committed(struct tt_propose_op *op)
     struct run *run = op->ctx;
     struct tt_engine *engine = run->engine;
     int code = op->code;
+    end_appends(run);
     if (code != TT_OK && code != TT_ECONFLICT && code != TT_ENOTLEADER) {
         struct tt_err err;
         tt_err_init(&err);
@@ -195,6 +234,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         run_free(run);
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
+    begin_appends(run, pass);
     if (pass->event_count > 0) {
         run->event_pass = TT_TAKE(*pass_ref); /* done runs later, on this loop */
         tt_pass_keep_events(run->event_pass);
@@ -392,7 +432,13 @@ static uint64_t account_of(struct tt_str key)
 
 static uint64_t namespace_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
 {
-    return tt_cpu_share_wait_ms(ctx, account_of(key), 0, at_ms);
+    const struct tt_engine *engine = ctx;
+    const size_t *size = tt_map_count(engine->appending) > 0
+                             ? tt_map_get(engine->appending, tt_key_queue_namespace(key))
+                             : NULL;
+    return size != NULL && *size >= APPENDING_SIZE_MAX
+               ? APPENDING_WAIT_MS
+               : tt_cpu_share_wait_ms(engine->cpu, account_of(key), 0, at_ms);
 }
 
 /* Calls run_pass and charges its CPU time to the key's namespace. */
@@ -678,6 +724,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     engine->scratch = tt_arena_new(16 << 10, SCRATCH_MAX);
     engine->contention = contention_table_new();
     engine->cpu = tt_cpu_share_new(config->clock, CPU_QUIET_FACTOR);
+    engine->appending = tt_map_new(KEYS_MAX, tt_free);
     tt_list_init(&engine->waiting);
     engine->change_cache = (struct tt_change_cache){.arena = engine->scratch, .seal = config->seal};
     tt_buf_init(&engine->listed, TT_KEY_SIZE_MAX + 1);
@@ -685,7 +732,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
                                                .backoff_ms_min = BACKOFF_MS_MIN,
                                                .backoff_ms_max = BACKOFF_MS_MAX,
                                                .wait_ms = namespace_wait_ms,
-                                               .ctx = engine->cpu};
+                                               .ctx = engine};
     engine->fanouts = tt_key_queue_new(&limits);
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
@@ -745,6 +792,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_arena_free(engine->scratch);
     tt_free(engine->contention);
     tt_cpu_share_free(engine->cpu);
+    tt_map_free(engine->appending);
     tt_free(engine->lanes);
     tt_free(engine);
 }

@@ -26,17 +26,18 @@ struct lane {
 };
 
 struct tt_engine {
-    struct tt_engine_config config;           /* immutable */
-    struct tt_loop *loop;                     /* owned */
-    struct lane *lanes;                       /* owned; one per controller, in the config's order */
-    struct tt_key_queue *fanouts;             /* owned; see fanout.h */
-    size_t next_lane;                         /* index of the lane that runs next */
-    struct tt_recorder *recorder;             /* owned */
-    struct tt_contention_table *contention;   /* owned */
-    struct tt_cpu_share *cpu;                 /* owned; the time of passes, by namespace */
-    struct tt_webhooks webhooks;              /* those registered in `seen` */
-    struct tt_list waiting;                   /* owned list of struct waiting */
-    struct tt_arena *scratch;                 /* owned, for observe */
+    struct tt_engine_config config;         /* immutable */
+    struct tt_loop *loop;                   /* owned */
+    struct lane *lanes;                     /* owned; one per controller, in the config's order */
+    struct tt_key_queue *fanouts;           /* owned; see fanout.h */
+    size_t next_lane;                       /* index of the lane that runs next */
+    struct tt_recorder *recorder;           /* owned */
+    struct tt_contention_table *contention; /* owned */
+    struct tt_cpu_share *cpu;               /* owned; the time of passes, by namespace */
+    struct tt_map *appending;    /* owned; namespace → size_t, bytes of its appends in flight */
+    struct tt_webhooks webhooks; /* those registered in `seen` */
+    struct tt_list waiting;      /* owned list of struct waiting */
+    struct tt_arena *scratch;    /* owned, for observe */
     struct tt_change_cache change_cache;      /* the current change, parsed in scratch */
     struct tt_timer timer;                    /* fires when the next delayed key is due */
     struct tt_store_listener store_listener;  /* called on the core thread */
