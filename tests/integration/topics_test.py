@@ -35,6 +35,8 @@ class Receiver(http.server.ThreadingHTTPServer):
             request = Request(self.headers["ce-id"], self.headers, body, status)
             self.server.requests[self.path].append(request)
             self.send_response(status)
+            if status == 429:
+                self.send_header("Retry-After", "3600")
             reply = b"x" * 300_000 if self.path.endswith("/verbose") else b""
             self.send_header("Content-Length", str(len(reply)))
             self.end_headers()
@@ -61,12 +63,13 @@ class Base(unittest.TestCase):
     """Gives each test a namespace with the Topic "orders"."""
 
     SERVERS = 1
+    OPTIONS = ()
 
     @classmethod
     def setUpClass(cls):
         cls.receiver = Receiver()
         cls.addClassCleanup(cls.receiver.shutdown)
-        options = ("--egress", cls.receiver.url)
+        options = ("--egress", cls.receiver.url, *cls.OPTIONS)
         cls.cluster = cls.enterClassContext(Cluster(cls.SERVERS, options=options))
 
     def setUp(self):
@@ -182,6 +185,21 @@ class TopicsTest(Base):
         self.respond("keys", lambda _: 200)
         self.assertEqual(self.wait_accepted("keys", 4), ["b1", "b2", "a1", "a2"])
 
+    def test_retry_after_delays_only_its_event(self):
+        self.respond("busy", {"later": 429, "soon": 503}.get)
+        self.subscribe("busy", delivery={"backoff": "1ms", "maxAttempts": 8})
+        self.publish(event("later"), event("soon"))
+        self.wait_status("busy", deadLetters=1, retrying=1)
+        attempts = collections.Counter(request.id for request in self.requests("busy"))
+        self.assertEqual(attempts, {"later": 1, "soon": 8})
+
+    def test_an_event_that_fails_past_max_age_expires(self):
+        self.respond("aged", {"old": 503, "next": 204}.get)
+        self.subscribe("aged", delivery={"backoff": "50ms", "maxAge": "1s"})
+        self.publish(event("old", subject="k"), event("next", subject="k"))
+        self.wait_status("aged", deadLetters=1, delivered=1, lag=0)
+        self.assertEqual([e["id"] for e in self.stored("subscriptions/aged/deadletters")], ["old"])
+
     def test_dead_letters_redrive_and_replay(self):
         self.respond("strict", {"refused": 400, "failing": 500, "fine": 200}.get)
         self.subscribe("strict", delivery={"backoff": "1ms", "maxAttempts": 3},
@@ -249,6 +267,23 @@ class TopicsTest(Base):
         self.publish(event(1))
         self.assertIn("loop", self.wait_status("there", deadLetters=1)["lastError"])
         self.assertEqual((len(self.stored()), len(self.stored("topics/echo/events"))), (9, 8))
+
+    def test_a_loop_with_fan_out_stops_at_the_size_limit(self):
+        for topic, other in ("ab", "ba"):
+            self.create("topics", topic, maxSize="1Mi")
+            for n in range(12):
+                self.subscribe(f"{topic}{n}", {"topic": {"name": other}}, topic=topic)
+        self.publish(event(1, data="x" * 100_000), topic="a")
+        wait_for("a full Topic", lambda: "TargetFull" in json.dumps(self.get("subscriptions")),
+                 HANG_S, 0.1)  # fmt: skip
+        for topic in "ab":  # maxSize, and 256 KiB that were in flight
+            page = self.get(f"topics/{topic}/events?limit=1")
+            self.assertLessEqual(page["nextOffset"] - page["firstOffset"], 13)
+        self._testMethodName = "test_beside_the_loop"
+        self.setUp()
+        self.subscribe("fine")
+        self.publish(event(1))
+        self.wait_accepted("fine", 1)
 
     def test_a_dead_subscriber_fills_only_its_topic(self):
         self.create("topics", "small", maxSize="1Mi")
@@ -329,10 +364,17 @@ class TopicsTest(Base):
             refusal = self.subscribe("eve", target, headers=eve, codes=(403,))
             self.assertIn("permission to", refusal["message"])
         self.subscribe("eve", headers=eve)
+        self.subscribe("pull", {"pull": True}, headers=eve)
         self.cluster.call("DELETE", f"{rbac}/rolebindings/r")
         self.publish(event(1))
         self.wait_status("eve", "Paused", lag=1)
         self.assertEqual(self.requests("eve"), [])
+        self.wait_status("pull", "Paused")
+        refusal = self.cluster.call("GET", f"{self.base}/subscriptions/pull/pull", codes=(403,))
+        self.assertIn('paused because it runs as "eve"', refusal["message"])
+        self.cluster.call("POST", f"{rbac}/rolebindings", binding, codes=(201, 409))
+        self.wait_status("pull", "Ready")
+        self.assertEqual(len(self.get("subscriptions/pull/pull")["events"]), 1)
 
     def test_a_large_response_counts_by_its_status(self):
         self.respond("verbose", {"1": 200, "2": 400}.get)
@@ -364,6 +406,32 @@ class TopicsTest(Base):
         self.publish(event(1))
         self.wait_accepted("s", 1)
         self.assertEqual(self.requests("s")[0].headers["Authorization"], "Bearer sesame")
+
+
+class ShareTest(Base):
+    OPTIONS = ("--store-limit", "16Mi")  # 8 MiB for events, and 6 MiB for one namespace
+
+    def fill(self, count):
+        """Publishes up to `count` events of 200 kB, and returns the first refusal or None."""
+        for n in range(count):
+            response = self.publish(event(n, data="x" * 200_000), codes=(202, 429))
+            if "accepted" not in response:
+                return response["message"]
+        return None
+
+    def test_a_namespace_gets_only_its_share(self):
+        self.assertIsNone(self.fill(20))
+        idle = f"{self.base}/topics/orders/events?limit=1"
+        self.assertEqual(self.cluster.call("GET", idle)["firstOffset"], 0)
+        self._testMethodName = "test_greedy"
+        self.setUp()
+        self.subscribe("dead", {"pull": True})
+        self.assertIn('"greedy" has used its share', self.fill(32))
+        wait_for("the idle Topic to shrink", lambda: self.cluster.call("GET", idle)["firstOffset"],
+                 HANG_S, 0.2)  # fmt: skip
+        self._testMethodName = "test_modest"
+        self.setUp()
+        self.assertIsNone(self.fill(1))
 
 
 class FailoverTest(Base):

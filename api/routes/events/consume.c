@@ -176,6 +176,21 @@ static void collect(struct api_request *rq, struct tt_version *version, struct p
     }
 }
 
+/* Returns TT_EFORBIDDEN if the controller reports that the Subscription's identity is denied. */
+static int check_not_paused(struct api_request *rq, yyjson_val *subscription, struct tt_err *err)
+{
+    yyjson_val *condition;
+    size_t i, count;
+    yyjson_arr_foreach(tt_json_get(subscription, "status.conditions"), i, count, condition)
+    {
+        if (tt_str_eq_c(tt_json_get_str(condition, "reason"), "Paused")) {
+            return TT_FAIL(err, TT_EFORBIDDEN, "%s is %.*s", api_object_title(rq, rq->path.name),
+                           TT_STR_ARG(tt_json_get_str(condition, "message")));
+        }
+    }
+    return TT_OK;
+}
+
 static int respond_pull(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct read *read = rq->op;
@@ -184,6 +199,10 @@ static int respond_pull(struct api_request *rq, struct tt_version *version, stru
     tt_arena_reset(rq->worker->scratch);
     int r = api_events_subscription(rq, version, true, &pull.subscription, &pull.progress, err);
     tt_progress_fini(&pull.progress); /* only the cursors are needed */
+    if (r != TT_OK) {
+        return r;
+    }
+    r = check_not_paused(rq, pull.subscription.root, err);
     if (r != TT_OK) {
         return r;
     }
