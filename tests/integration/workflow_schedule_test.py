@@ -20,7 +20,8 @@ class WorkflowScheduleTest(topics_test.Base):
 
     def patch(self, name, **spec):
         path = f"{self.base}/workflowschedules/{name}"
-        return self.cluster.call("PATCH", path, {"spec": spec}, topics_test.MERGE)["status"]
+        headers = {"Content-Type": "application/merge-patch+json"}
+        return self.cluster.call("PATCH", path, {"spec": spec}, headers)["status"]
 
     def status(self, name):
         return self.get(f"workflowschedules/{name}")["status"]
