@@ -20,13 +20,10 @@ find_program(TT_CCACHE ccache)
 if(TT_CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
   set(CMAKE_C_COMPILER_LAUNCHER ${TT_CCACHE})
 endif()
-find_program(TT_MOLD mold)
-set(TT_RELRO relro)
-if(TT_MOLD AND CMAKE_BUILD_TYPE STREQUAL "Debug")
-  add_link_options(-fuse-ld=mold)
-  # If the code ends just before a page boundary, mold 1.10 starts the RELRO segment in an unmapped
-  # page, and the program cannot be loaded.
-  set(TT_RELRO norelro)
+# Not mold: for some section sizes, version 1.10 never finishes or writes an unloadable program.
+find_program(TT_LLD ld.lld)
+if(TT_LLD AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_link_options(-fuse-ld=lld)
 endif()
 
 add_library(tt_flags INTERFACE)
@@ -75,7 +72,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebI
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
   target_compile_definitions(tt_flags INTERFACE _FORTIFY_SOURCE=3)
 endif()
-target_link_options(tt_flags INTERFACE -Wl,-z,${TT_RELRO},-z,now)
+target_link_options(tt_flags INTERFACE -Wl,-z,relro,-z,now)
 if(TT_SANITIZE)
   add_compile_options(-fsanitize=${TT_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${TT_SANITIZE})

@@ -35,7 +35,7 @@ packages_of() {
         echo redis-tools
         ;;
     test)
-        echo python3 mold procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv
+        echo python3 lld procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv
         command -v kubectl >/dev/null || echo kubectl
         ;;
     servers)
