@@ -165,7 +165,7 @@ static struct tt_str name_of(const struct part *part, int value)
     if (part->component == 'P') {
         return value > 0 ? TT_STR("pm") : TT_STR("am");
     }
-    struct tt_str name = tt_str_c((part->component == 'F' ? DAYS : MONTHS)[value - 1]);
+    struct tt_str name = tt_str_c(part->component == 'F' ? DAYS[value - 1] : MONTHS[value - 1]);
     return part->width_max > 0 ? tt_str_head(name, part->width_max) : name;
 }
 
