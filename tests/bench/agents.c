@@ -21,6 +21,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "agent/devices/devices.h"
 #include "agent/node.h"
 #include "agent/pod/status.h"
 #include "agent/request.h"
@@ -215,6 +216,7 @@ static int open_watches(struct sim_node *node, struct tt_err *err)
 {
     struct agents *agents = node->agents;
     char selector[64];
+    /* The devices have no plugins, and live until the process exits. */
     const struct node_config config = {.loop = agents->loop,
                                        .client = node->client,
                                        .clock = tt_clock_real(),
@@ -222,6 +224,8 @@ static int open_watches(struct sim_node *node, struct tt_err *err)
                                        .address = "127.0.0.1",
                                        .port = 1, /* unused: logs are never requested */
                                        .root = agents->dir,
+                                       .devices = devices_new(agents->loop, agents->dir, ""),
+                                       .capacity = agents->limits,
                                        .limits = agents->limits};
     node->node = node_new(&config);
     int size = snprintf(selector, sizeof selector, "spec.nodeName=%s", node->name);
