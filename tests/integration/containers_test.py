@@ -683,7 +683,8 @@ class ContainersTest(unittest.TestCase):
             pod("thief", out, [{"name": "h", "hostPath": {"path": "POLITE"}}]),
         )  # fmt: skip
         ended = self.ended("parts")
-        self.assertEqual((ended["exitCode"], ended["message"]), (3, "67108864 500 plain made\n"))
+        self.assertEqual((ended["exitCode"], ended.get("message")),
+                         (3, "67108864 500 plain made\n"), ended)  # fmt: skip
         self.assertIn("escapes its volume", self.waiting("thief"))
         parts = self.pod("parts")
         for name in ("parts", "thief"):
