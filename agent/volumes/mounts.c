@@ -465,7 +465,8 @@ int mounts_remove(const char *root, const char *uid, struct tt_err *err)
     for (struct dirent *entry = readdir(dir); r == TT_OK && entry != NULL; entry = readdir(dir)) {
         char target[VOLUMES_PATH_SIZE + 8 + 256 + 1];
         (void)snprintf(target, sizeof target, "%s/%s", path, entry->d_name);
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
+        /* A termination message is not a mount, and is read again after the pod has finished. */
+        if (entry->d_name[0] != '.' && strstr(entry->d_name, ".message.") == NULL) {
             r = remove_target(target, err);
         }
     }

@@ -35,7 +35,7 @@ int mounts_plan(const char *root, const struct env_context *context, struct tt_a
 /* Creates the files and subPath bind mounts that mounts_plan listed. Call volumes_apply first. */
 int mounts_apply(const struct mount_parts *parts, struct tt_err *err) TT_MUST_USE;
 /* Unmounts and removes what mounts_apply created in ROOT/pods/UID/parts: the subPath bind mounts
- * and the hosts and termination message files, if any. Never touches a volume's files. */
+ * and the hosts file, but not the termination messages. Never touches a volume's files. */
 int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
 /* Formats the host path of a container instance's termination message file,
  * ROOT/pods/UID/parts/CONTAINER.message.ATTEMPT. Returns TT_EBADREQUEST if `uid` is not a valid

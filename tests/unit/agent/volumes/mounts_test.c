@@ -103,7 +103,8 @@ static void subpath_is_created_bound_and_outlives_pod(void **state)
     assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
     assert_true(tt_path_exists(path));
     (void)snprintf(parts, sizeof parts, "%s/pods/u/parts", f->root);
-    assert_int_equal(rmdir(parts), 0); /* the directory is empty */
+    assert_int_equal(unlink(f->config.message_path), 0); /* only the message remains */
+    assert_int_equal(rmdir(parts), 0);
     assert_int_equal(mounts_remove(f->root, "u", &f->err), TT_OK);
 }
 
