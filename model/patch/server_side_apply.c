@@ -402,7 +402,7 @@ static yyjson_mut_val *last_applied_text(yyjson_mut_val *root)
 }
 
 /* Returns the fields of the stored object that the last client-side apply set, directly or through
- * defaults, and that nobody has changed since. Returns NULL if there are none. */
+ * defaults, and that are unchanged since then. Returns NULL if there are none. */
 static yyjson_mut_val *client_side_fields(struct owners *o, yyjson_mut_val *root)
 {
     yyjson_mut_doc *doc = o->ctx.doc;
