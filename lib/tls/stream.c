@@ -525,7 +525,10 @@ void tt_stream_on_event(uv_poll_t *poll, int status, int events)
     struct tt_tls_stream *stream = poll->data;
     tt_loop_mark(stream->loop, "tls stream");
     if (status < 0) {
-        events = UV_READABLE | UV_WRITABLE; /* the next socket call reports the error */
+        /* The socket reports the error only after the bytes that preceded it have been read. libuv
+         * has stopped polling, so poll_update must restart it. */
+        stream->poll_mask = 0;
+        events = UV_READABLE | UV_WRITABLE;
     }
     switch (state_of(stream)) {
     case STREAM_HANDSHAKING: /* level-triggered: a throttled handshake is retried */

@@ -120,6 +120,21 @@ static void abort_is_reported_as_an_error(void **state)
     pair_close(&pair);
 }
 
+static void a_reset_right_after_data_is_reported(void **state)
+{
+    struct world *world = *state;
+    struct pair pair;
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
+    assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
+    assert_int_equal(tt_tls_stream_write(pair.client.stream, TT_STR("last")), 0);
+    tt_tls_stream_flush(pair.client.stream);
+    tt_tls_stream_abort(pair.client.stream);
+    assert_true(fixture_turn_until(&world->fixture, server_has_closed, &pair));
+    assert_string_equal(pair.server.text, "last");
+    assert_true(pair.server.failed);
+    pair_close(&pair);
+}
+
 static bool queue_is_low(void *ctx)
 {
     return ((struct pair *)ctx)->client.writable_count > 0;
@@ -290,6 +305,7 @@ int main(void)
         cmocka_unit_test(close_delivers_what_was_queued),
         cmocka_unit_test(a_slow_reader_gets_everything_after_close),
         cmocka_unit_test(abort_is_reported_as_an_error),
+        cmocka_unit_test(a_reset_right_after_data_is_reported),
         cmocka_unit_test(full_queue_is_busy_and_then_signals_writable),
         cmocka_unit_test(client_rejects_server_name_mismatch),
         cmocka_unit_test(port_sharing_requires_opt_in),
