@@ -15,7 +15,11 @@
 
 #include "base/intmath.h"
 
-enum { PENDING_MAX = 64 * 1024, LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX, CHUNK_MAX = 16 * 1024 };
+enum {
+    PENDING_MAX = 64 * 1024,
+    LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX,
+    CHUNK_MAX = 16 * 1024 - 8, /* with its framing, a chunk fills one TLS record */
+};
 
 struct http1 {
     llhttp_t parser;             /* parser.data points to this struct */

@@ -8,6 +8,8 @@
 /* Uses recv, and send with MSG_NOSIGNAL. EAGAIN sets the BIO's retry flag; other errors stay in
  * errno for SSL_ERROR_SYSCALL. The descriptor is stored in the BIO's data pointer. */
 
+enum { FLAG_MORE = 1 << 20 }; /* above the flags that OpenSSL defines */
+
 static int fd_of(BIO *bio)
 {
     return (int)(intptr_t)BIO_get_data(bio);
@@ -48,7 +50,17 @@ static int bio_read(BIO *bio, char *data, size_t size, size_t *ret_size)
 
 static int bio_write(BIO *bio, const char *data, size_t size, size_t *ret_size)
 {
-    return result_of(bio, send(fd_of(bio), data, size, MSG_NOSIGNAL), ret_size, retry_write);
+    int flags = MSG_NOSIGNAL | (BIO_test_flags(bio, FLAG_MORE) != 0 ? MSG_MORE : 0);
+    return result_of(bio, send(fd_of(bio), data, size, flags), ret_size, retry_write);
+}
+
+void tt_socket_bio_set_more(BIO *bio, bool has_more)
+{
+    if (has_more) {
+        BIO_set_flags(bio, FLAG_MORE);
+    } else {
+        BIO_clear_flags(bio, FLAG_MORE);
+    }
 }
 
 static long bio_ctrl(BIO *bio, int command, long number, void *pointer)

@@ -8,8 +8,11 @@
 #define LIB_TLS_SOCKET_BIO_H
 
 #include <openssl/bio.h>
+#include <stdbool.h>
 
 BIO_METHOD *tt_socket_bio_method_new(void);
 BIO *tt_socket_bio_new(const BIO_METHOD *method, int fd);
+/* Sets whether the following writes may wait for another one to fill their packet (MSG_MORE). */
+void tt_socket_bio_set_more(BIO *bio, bool has_more);
 
 #endif

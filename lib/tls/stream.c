@@ -6,6 +6,7 @@
 
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/socket_bio.h"
 #include "lib/tls/stream_internal.h"
 
 /* Happy path: handshake, identity check, `opened`, then SSL_read on readable events and SSL_write
@@ -317,7 +318,11 @@ static void write_queue(struct tt_tls_stream *stream)
         struct tt_str front = tt_str_head(tt_ring_front(&stream->ring), RECORD_SIZE);
         size_t written = 0;
         ERR_clear_error();
+        /* The records of one flush share packets, which also wakes the peer less often. */
+        BIO *bio = SSL_get_wbio(stream->ssl);
+        tt_socket_bio_set_more(bio, front.len < stream->ring.size);
         int r = SSL_write_ex(stream->ssl, front.ptr, front.len, &written);
+        tt_socket_bio_set_more(bio, false);
         if (r == 1) {
             tt_ring_drop(&stream->ring, written);
         } else if (!handle_ssl_result(stream, r, "write to")) {

@@ -6,8 +6,9 @@ Simulated agents (tests/bench/agents.c) register the nodes and report their pods
 load client creates pods, and the time runs until the last one reaches its agent. CPU time is the
 sum of all control plane processes until every pod is running, and memory is the sum of their
 peaks. Lists are uncompressed JSON over one open connection, with resourceVersion=0 so that
-kube-apiserver responds from its cache. Each list by label selects another 50 pods. Kubernetes runs
-without client rate limits, priority and fairness, and authorization, which would slow it down.
+kube-apiserver responds from its cache. They are read into an existing buffer, so that the client's
+allocations are not timed. Each list by label selects another 50 pods. Kubernetes runs without
+client rate limits, priority and fairness, and authorization, which would slow it down.
 """
 import collections
 import contextlib
@@ -28,6 +29,7 @@ from kube_peer import find_programs
 
 PODS = "/api/v1/namespaces/default/pods?resourceVersion=0"
 SHARD_PODS = 50  # as in load_k8s.c
+POD_SIZE_MAX = 8192
 UNLIMITED = ["--kube-api-qps=5000", "--kube-api-burst=5000"]
 
 
@@ -120,14 +122,16 @@ def time_lists(cluster, queries, count):
     host, port = cluster.endpoints[cluster.names()[0]].rsplit(":", 1)
     connection = http.client.HTTPSConnection(host, int(port), context=cluster.tls, timeout=120)
     times = []
+    body = bytearray(b" " * count * POD_SIZE_MAX)
     with contextlib.closing(connection):
         connection.connect()
         for query in queries:
             begin = time.monotonic()
             connection.request("GET", PODS + query, headers={"Accept": "application/json"})
-            body = connection.getresponse().read()
+            response = connection.getresponse()
+            size = response.readinto(body)
             times.append((time.monotonic() - begin) * 1000)
-            if body.count(b'"phase":"Running"') != count:
+            if response.read() or body.count(b'"phase":"Running"', 0, size) != count:
                 raise BenchError(f"{cluster.kind}: {PODS}{query} lacks {count} running pods: "
                                  f"{body[:200]}")
     return times
