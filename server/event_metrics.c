@@ -27,6 +27,8 @@ struct server_event_counts server_event_metrics_count(struct tt_version *version
         counts.lag += (uint64_t)tt_json_get_i64(status, "lag", 0);
         counts.retrying += (uint64_t)tt_json_get_i64(status, "retrying", 0);
         counts.dead_letters += (uint64_t)tt_json_get_i64(status, "deadLetters", 0);
+        yyjson_val *ready = yyjson_arr_get_first(yyjson_obj_get(status, "conditions"));
+        counts.throttled += tt_str_eq_c(tt_json_get_str(ready, "reason"), "Throttled");
         if (tt_time_parse(tt_json_get_str(status, "oldestEventTime"), &time_ms) &&
             (counts.oldest_ms == 0 || time_ms < counts.oldest_ms)) {
             counts.oldest_ms = time_ms;
@@ -52,6 +54,9 @@ void server_event_metrics_write(const struct server_event_counts *counts, uint64
          counts->retrying},
         {{"tutti_subscription_dead_letters", "gauge", "Retained dead letters.", NULL},
          counts->dead_letters},
+        {{"tutti_subscriptions_throttled", "gauge",
+          "Subscriptions that wait for their namespace's rate limit.", NULL},
+         counts->throttled},
         {{"tutti_subscription_oldest_event_seconds", "gauge",
           "Age of the oldest event that awaits delivery.", NULL},
          tt_metric_age_ms(counts->oldest_ms, now_ms)},

@@ -10,7 +10,7 @@
 
 struct server_event_counts {
     uint64_t appended, size;
-    uint64_t lag, retrying, dead_letters;
+    uint64_t lag, retrying, dead_letters, throttled;
     uint64_t oldest_ms; /* Unix time of the oldest undelivered event; 0: none */
 };
 /* Sums the statuses of all Subscriptions. Resets `arena` for each. */

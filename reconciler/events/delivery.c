@@ -7,7 +7,8 @@
  * An Execution, an event for another Topic and a dead letter commit with the progress, and so are
  * created exactly once. An HTTP request is recorded after its response, so a new leader may repeat
  * it. A pending event holds back the later ones with its key. After several events in a row have
- * failed, the target counts as down, and one request at a time probes it. */
+ * failed, the target counts as down, and one request at a time probes it. An event that results
+ * from other deliveries becomes pending only when the namespace's throttle allows it. */
 #include "reconciler/events/delivery.h"
 
 #include "base/elide.h"
@@ -52,7 +53,7 @@ static void saturate(struct delivery *delivery, uint64_t retry_ms)
 static bool may_continue(struct delivery *delivery)
 {
     const struct tt_pass *pass = delivery->pass;
-    if (pass->write_count >= WRITES_MAX || tt_clock_ns(tt_clock_real()) > delivery->until_ns ||
+    if (pass->write_count >= WRITES_MAX || tt_clock_ns(delivery->clock) > delivery->until_ns ||
         pass->write_size + delivery->forwarded.len + delivery->dead_letters.len >
             WRITTEN_SIZE_MAX) {
         saturate(delivery, 1);
@@ -240,6 +241,11 @@ static bool attempt(struct delivery *delivery, struct tt_pending *pending,
         }
         return is_forwarded;
     }
+    if (pending->key != 0 && delivery->dead_letters.len > 0) {
+        /* One of them may precede this event, and is attempted again if the commit is lost. */
+        saturate(delivery, 1);
+        return false;
+    }
     pending->request = sender_start(delivery->sender, &delivery->endpoint, candidate,
                                     &delivery->subscriber->requests);
     delivery->running_count += pending->request != NULL;
@@ -386,6 +392,25 @@ static void add_pending(const struct delivery *delivery, const struct tt_candida
         .since_ms = is_repeated ? delivery->pass->now_ms : candidate->record.time_ms};
 }
 
+static bool awaits_turn(const struct delivery *delivery)
+{
+    return delivery->pass->monotonic_ms < delivery->subscriber->throttle.turn_ms;
+}
+
+/* Charges an examined event to the namespace. Returns false if it must wait for a turn. */
+static bool charge(const struct delivery *delivery, const struct tt_candidate *candidate)
+{
+    struct subscriber *subscriber = delivery->subscriber;
+    if (candidate->lane == TT_LANE_REDRIVE) {
+        return true; /* a redrive restarts the hop count */
+    }
+    int64_t hops = tt_event_hops(candidate->event) - 1; /* without this delivery */
+    uint64_t cost =
+        throttle_cost(hops, candidate->record.bytes.len, delivery->kind == TARGET_WORKFLOW);
+    return throttle_spend(&subscriber->throttle, cost, subscriber->next - candidate->record.offset,
+                          delivery->pass->monotonic_ms);
+}
+
 /* Filters one new event. Returns false if the cursor must stay before it. For a pull, the consumer
  * moves the cursor past a match. */
 static bool admit(struct delivery *delivery, struct tt_candidate *candidate)
@@ -395,6 +420,9 @@ static bool admit(struct delivery *delivery, struct tt_candidate *candidate)
     tt_err_init(&err);
     int r = examine(delivery, candidate, &is_match, &err);
     if (delivery->kind != TARGET_PULL && (r != TT_OK || is_match)) {
+        if (!charge(delivery, candidate)) {
+            return false;
+        }
         add_pending(delivery, candidate);
     } else if (r != TT_OK) {
         note_cause(delivery, &err);
@@ -470,7 +498,7 @@ static int write_streams(struct delivery *delivery, struct tt_err *err)
 int delivery_run(struct delivery *delivery, struct tt_err *err)
 {
     struct tt_progress *progress = &delivery->subscriber->progress;
-    delivery->until_ns = tt_clock_ns(tt_clock_real()) + SLICE_NS;
+    delivery->until_ns = tt_clock_ns(delivery->clock) + SLICE_NS;
     visit_pending(delivery, false);
     if (delivery->blocked != NULL) {
         return write_streams(delivery, err);
@@ -488,12 +516,14 @@ int delivery_run(struct delivery *delivery, struct tt_err *err)
                 ? PENDING_SHORT_MAX
                 : TT_PENDING_MAX;
         read_lane(delivery, TT_LANE_REDRIVE);
-        read_lane(delivery, TT_LANE_TOPIC);
+        if (!awaits_turn(delivery)) {
+            read_lane(delivery, TT_LANE_TOPIC);
+        }
         delivery->is_saturated = false;
-        delivery->until_ns = tt_clock_ns(tt_clock_real()) + SLICE_NS;
+        delivery->until_ns = tt_clock_ns(delivery->clock) + SLICE_NS;
         visit_pending(delivery, true);
         if (progress->pending_count < delivery->pending_max && delivery->kind != TARGET_PULL &&
-            !delivery->is_saturated &&
+            !delivery->is_saturated && !awaits_turn(delivery) &&
             progress->cursors[TT_LANE_TOPIC] < delivery->subscriber->next) {
             tt_pass_requeue_after(delivery->pass, 1);
         }

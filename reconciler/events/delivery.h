@@ -8,6 +8,7 @@
 
 #include "reconciler/engine/deputy.h"
 #include "reconciler/events/sender.h"
+#include "reconciler/events/throttle.h"
 
 /* Times are monotonic. */
 struct subscriber {
@@ -21,6 +22,8 @@ struct subscriber {
     uint64_t next;     /* of the Topic, in the last pass */
     uint64_t save_ms;  /* when the progress must be stored; 0: it is */
     uint64_t status_ms;
+    struct throttle throttle;
+    bool was_throttled;    /* in the last report */
     bool is_failing;       /* the most recent attempt failed */
     uint32_t failed_count; /* events whose first attempt failed since the last delivery */
     uint64_t probe_ms;     /* while the target is down: the time of the next attempt */
@@ -33,6 +36,7 @@ struct delivery {
     const struct tt_view *view;
     struct subscriber *subscriber;
     struct sender *sender;
+    const struct tt_clock *clock; /* for until_ns */
     struct tt_subscription subscription;
     struct tt_event_filter filter;
     struct tt_identity identity;

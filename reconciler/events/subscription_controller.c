@@ -11,16 +11,25 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/observer.h"
 #include "reconciler/events/delivery.h"
 #include "store/streams/changes.h"
 
-enum { SUBSCRIPTIONS_MAX = 1 << 20, STATUS_MS = 1000, SCRATCH_SIZE_MAX = 32 << 20 };
+enum {
+    SUBSCRIPTIONS_MAX = 1 << 20,
+    STATUS_MS = 1000,
+    THROTTLED_STATUS_MS = 10000, /* a loop would otherwise commit more statuses than events */
+    THROTTLED_MS = 1000,         /* after a turn, so that the condition does not flap */
+    SCRATCH_SIZE_MAX = 32 << 20,
+};
 #define ROW_PREFIX "t/" TT_PROGRESS_TABLE "/"
 
 struct subscription_controller {
     struct tt_controller base;
     struct tt_map *subscribers; /* key → struct subscriber */
     struct tt_index *by_stream; /* a Topic's stream → keys of `subscribers` */
+    struct tt_map *buckets;     /* namespace → the token bucket of its `subscribers` */
+    const struct tt_clock *clock;
     struct sender *sender;
     struct tt_rbac *rbac;
     struct tt_arena *scratch;
@@ -47,6 +56,7 @@ static void subscriber_free(void *value)
     struct subscriber *subscriber = value;
     discard_progress(subscriber);
     sender_forget(&subscriber->requests);
+    throttle_fini(&subscriber->throttle);
     tt_buf_fini(&subscriber->row);
     tt_free(subscriber);
 }
@@ -141,11 +151,28 @@ static bool set_progress(const struct delivery *delivery, uint64_t retrying,
            set_text(object, "status.lastError", progress->error);
 }
 
+/* Reports whether the Subscription counts as throttled, and schedules the pass for its next turn or
+ * for the end of that state. */
+static bool follow_throttle(const struct delivery *delivery)
+{
+    uint64_t turn_ms = delivery->subscriber->throttle.turn_ms;
+    uint64_t now_ms = delivery->pass->monotonic_ms;
+    uint64_t due_ms = now_ms < turn_ms ? turn_ms : turn_ms + THROTTLED_MS;
+    if (turn_ms == 0 || now_ms >= due_ms) {
+        return false;
+    }
+    tt_pass_requeue_after(delivery->pass, due_ms - now_ms);
+    return true;
+}
+
 static int report(struct delivery *delivery, struct tt_err *err)
 {
     struct subscriber *subscriber = delivery->subscriber;
     struct tt_pass *pass = delivery->pass;
-    uint64_t due_ms = subscriber->status_ms > 0 ? subscriber->status_ms + STATUS_MS : 0;
+    bool is_throttled = follow_throttle(delivery) && delivery->blocked == NULL;
+    uint64_t interval_ms =
+        is_throttled && subscriber->was_throttled ? THROTTLED_STATUS_MS : STATUS_MS;
+    uint64_t due_ms = subscriber->status_ms > 0 ? subscriber->status_ms + interval_ms : 0;
     uint64_t retrying = 0;
     if (pass->monotonic_ms < due_ms) {
         tt_pass_requeue_after(pass, due_ms - pass->monotonic_ms);
@@ -161,7 +188,13 @@ static int report(struct delivery *delivery, struct tt_err *err)
     } else if (retrying > 0 && subscriber->is_failing) {
         ready = (struct tt_condition){"Ready", "False", "DeliveryFailing",
                                       tt_str_c(subscriber->progress.error)};
+    } else if (is_throttled) {
+        ready = (struct tt_condition){
+            "Ready", "False", "Throttled",
+            TT_STR("the namespace exceeds its rate limit for events that result from other "
+                   "deliveries; run \"tuttictl events graph\" to check for a loop")};
     }
+    subscriber->was_throttled = is_throttled;
     struct tt_object object;
     size_t before = pass->write_count;
     int r = tt_pass_edit_status(pass, delivery->view, &object, err);
@@ -234,11 +267,13 @@ static int reconcile_subscription(struct tt_controller *base, struct tt_pass *pa
             return r;
         }
         subscriber->key = tt_map_key(self->subscribers, pass->key);
+        throttle_init(&subscriber->throttle, self->buckets, view->ref.ns);
     }
     struct delivery delivery = {.pass = pass,
                                 .view = view,
                                 .subscriber = subscriber,
                                 .sender = self->sender,
+                                .clock = self->clock,
                                 .scratch = self->scratch};
     tt_buf_init(&delivery.forwarded, TT_STREAM_APPEND_SIZE_MAX);
     tt_buf_init(&delivery.dead_letters, TT_STREAM_APPEND_SIZE_MAX);
@@ -285,7 +320,8 @@ static void enqueue_if_behind(void *ctx, struct tt_str key)
 {
     const struct stream_poll *poll = ctx;
     const struct subscriber *subscriber = tt_map_get(poll->self->subscribers, key);
-    if (subscriber->next != poll->next) {
+    /* One that awaits its turn is enqueued for that time. */
+    if (subscriber->next != poll->next && poll->observer->now_ms >= subscriber->throttle.turn_ms) {
         tt_observe_add(poll->observer, key, 0);
     }
 }
@@ -340,6 +376,7 @@ static void free_controller(struct tt_controller *base)
     struct subscription_controller *self = self_of(base);
     tt_map_free(self->subscribers);
     tt_index_free(self->by_stream);
+    tt_map_free(self->buckets);
     sender_free(self->sender);
     tt_rbac_unref(self->rbac);
     tt_arena_free(self->scratch);
@@ -365,8 +402,16 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env *env)
 {
+    return tt_subscription_controller_new_with_clock(env, tt_clock_real());
+}
+
+struct tt_controller *tt_subscription_controller_new_with_clock(const struct tt_domain_env *env,
+                                                                const struct tt_clock *clock)
+{
     struct subscription_controller *self = TT_NEW(struct subscription_controller);
     tt_controller_init(&self->base, &declaration);
+    self->buckets = tt_map_new(SUBSCRIPTIONS_MAX, tt_free);
+    self->clock = clock;
     self->sender = sender_new(env);
     self->scratch = tt_arena_new(32 << 10, SCRATCH_SIZE_MAX);
     self->egress_hosts = env->egress_hosts;
