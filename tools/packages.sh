@@ -35,7 +35,8 @@ packages_of() {
         echo redis-tools
         ;;
     test)
-        echo python3 lld procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv
+        echo python3 lld procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv \
+            curl jq python3-yaml
         command -v kubectl >/dev/null || echo kubectl
         ;;
     servers)

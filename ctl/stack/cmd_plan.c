@@ -22,15 +22,19 @@ struct planning {
     bool is_destroy;                 /* --destroy; plan only */
     bool wants_repair;               /* --repair; drift only */
     enum ctl_format format;          /* parsed from output_text */
+    bool is_markdown;                /* -o markdown; plan only */
 };
 
 static int show(const struct planning *planning, yyjson_val *plan)
 {
     TT_AUTO_BUF struct tt_buf text;
-    if (planning->format != CTL_FORMAT_TABLE) {
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    if (planning->is_markdown) {
+        ctl_plan_show_markdown(plan, &text);
+        ctl_print_buf(&text);
+    } else if (planning->format != CTL_FORMAT_TABLE) {
         ctl_print_value(planning->format, plan);
     } else {
-        tt_buf_init(&text, TEXT_SIZE_MAX);
         ctl_plan_show(plan, &text);
         ctl_print_buf(&text);
     }
@@ -101,7 +105,12 @@ static int prepare_plan(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST,
                        "no manifests given: use -f FILE, -f DIRECTORY or -f -");
     }
-    return ctl_format_parse_data(planning->output_text, &planning->format, err);
+    planning->is_markdown = tt_str_eq_c(tt_str_c(planning->output_text), "markdown");
+    if (!planning->is_markdown &&
+        ctl_format_parse_data(planning->output_text, &planning->format, NULL) != TT_OK) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-o must be json, yaml or markdown");
+    }
+    return TT_OK;
 }
 
 /* Prints the plan of the Stacks and the drift that objects report. `plan` is NULL if it could not
@@ -277,7 +286,7 @@ static const struct ctl_option plan_options[] = {
                "Process the directories given by -f recursively"),
     CTL_VALUES_OPTIONS(struct planning, sources.values),
     CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
-               "Output format: json or yaml"),
+               "Output format: json, yaml or markdown (for a pull request comment)"),
     CTL_OPTION(struct planning, is_destroy, "destroy", 0, NULL,
                "Show what deleting the manifests' objects, or STACK, would destroy"),
     CTL_OPTION(struct planning, out, "out", 0, "FILE",
@@ -310,6 +319,7 @@ const struct ctl_command ctl_plan_commands[] = {
                 "  tuttictl plan -f shop/ --out shop.plan && tuttictl apply shop.plan\n"
                 "  tuttictl plan -f shop.yaml --values production.yaml\n"
                 "  tuttictl plan --destroy shop\n"
+                "  tuttictl plan -f shop.yaml -o markdown > comment.md\n"
                 "  tuttictl plan -f shop.yaml -o json | jq .summary",
         .options = plan_options,
         .args_max = 1,

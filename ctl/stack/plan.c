@@ -130,8 +130,12 @@ static size_t action_of(yyjson_val *change)
     return i;
 }
 
-/* Writes an object's name, such as "Deployment shop/web". */
-static void show_object(yyjson_val *change, struct tt_buf *text)
+bool ctl_plan_is_destructive(yyjson_val *change)
+{
+    return actions[action_of(change)].is_destructive;
+}
+
+void ctl_plan_show_object(yyjson_val *change, struct tt_buf *text)
 {
     struct tt_str ns = tt_json_get_str(change, "namespace");
     (void)ctl_write_printable(text, tt_json_get_str(change, "kind"));
@@ -180,22 +184,20 @@ void ctl_plan_show_field(yyjson_val *field, struct tt_buf *text)
     tt_buf_char(text, '\n');
 }
 
-static void show_change(yyjson_val *change, struct tt_buf *text)
+void ctl_plan_show_action(yyjson_val *change, struct tt_buf *text)
 {
     struct tt_str reason = tt_json_get_str(change, "why");
     struct tt_str resource = tt_json_get_str(change, "resource");
     /* Created before the old object is destroyed. */
     struct tt_str successor = tt_json_get_str(change, "successor");
-    int64_t more = tt_json_get_i64(change, "moreFields", 0);
-    size_t action = action_of(change), i, n;
-    yyjson_val *field;
+    size_t action = action_of(change);
     tt_buf_printf(text, "%s%3s ", resource.len > 0 ? "  " : "",
                   successor.len > 0 ? "+/-" : actions[action].mark);
     if (resource.len > 0) {
         (void)ctl_write_printable(text, resource);
         tt_buf_c(text, ": ");
     }
-    show_object(change, text);
+    ctl_plan_show_object(change, text);
     if (successor.len > 0) {
         tt_buf_c(text, " → ");
         (void)ctl_write_printable(text, successor);
@@ -206,6 +208,14 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
         (void)ctl_write_printable(text, reason);
     }
     tt_buf_char(text, '\n');
+}
+
+static void show_change(yyjson_val *change, struct tt_buf *text)
+{
+    int64_t more = tt_json_get_i64(change, "moreFields", 0);
+    yyjson_val *field;
+    size_t i, n;
+    ctl_plan_show_action(change, text);
     yyjson_arr_foreach(yyjson_obj_get(change, "fields"), i, n, field)
     {
         ctl_plan_show_field(field, text);
@@ -222,10 +232,10 @@ static void show_destroyed(yyjson_val *plan, struct tt_buf *text)
     bool is_first = true;
     yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
     {
-        if (actions[action_of(change)].is_destructive) {
+        if (ctl_plan_is_destructive(change)) {
             tt_buf_c(text, is_first ? "\nThe following objects will be destroyed:\n" : "");
             tt_buf_c(text, "  ");
-            show_object(change, text);
+            ctl_plan_show_object(change, text);
             tt_buf_char(text, '\n');
             is_first = false;
         }
@@ -242,14 +252,13 @@ static void show_money(yyjson_val *amount, bool has_sign, struct tt_buf *text)
     }
 }
 
-static void show_cost(yyjson_val *cost, struct tt_buf *text)
+void ctl_plan_show_cost(yyjson_val *cost, struct tt_buf *text)
 {
     yyjson_val *change;
     size_t i, n, unpriced_count = 0;
     if (cost == NULL) {
         return;
     }
-    tt_buf_c(text, "\nMonthly cost\n");
     yyjson_arr_foreach(yyjson_obj_get(cost, "changes"), i, n, change)
     {
         yyjson_val *before = tt_json_get(change, "before"), *after = tt_json_get(change, "after");
@@ -268,15 +277,14 @@ static void show_cost(yyjson_val *cost, struct tt_buf *text)
     tt_buf_printf(text, unpriced_count > 0 ? ", without %zu unpriced\n" : "\n", unpriced_count);
 }
 
-/* Lists the violations of PlanPolicies. */
-static void show_violations(yyjson_val *violations, struct tt_buf *text)
+void ctl_plan_show_violations(yyjson_val *violations, struct tt_buf *text)
 {
     yyjson_val *violation;
     size_t i, n;
     yyjson_arr_foreach(violations, i, n, violation)
     {
         struct tt_str action = tt_json_get_str(violation, "action");
-        tt_buf_printf(text, "%s  %s: ", i == 0 ? "\nPlan policies\n" : "",
+        tt_buf_printf(text, "  %s: ",
                       tt_str_eq_c(action, "Deny")   ? "Denied"
                       : tt_str_eq_c(action, "Warn") ? "Warning"
                                                     : "Needs approval");
@@ -309,6 +317,9 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
         show_change(change, text);
     }
     show_destroyed(plan, text);
-    show_cost(tt_json_get(plan, "cost"), text);
-    show_violations(tt_json_get(plan, "violations"), text);
+    yyjson_val *cost = tt_json_get(plan, "cost"), *violations = tt_json_get(plan, "violations");
+    tt_buf_c(text, cost != NULL ? "\nMonthly cost\n" : "");
+    ctl_plan_show_cost(cost, text);
+    tt_buf_c(text, yyjson_arr_size(violations) > 0 ? "\nPlan policies\n" : "");
+    ctl_plan_show_violations(violations, text);
 }

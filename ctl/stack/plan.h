@@ -36,6 +36,22 @@ int ctl_plan_exit_code(yyjson_val *plan);
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
 /* Appends one entry of a change's `fields` as a line. */
 void ctl_plan_show_field(yyjson_val *field, struct tt_buf *text);
+/* Appends the line that introduces a change: its symbol, its object and the reason. */
+void ctl_plan_show_action(yyjson_val *change, struct tt_buf *text);
+/* Appends the name of a change's object, such as "Deployment shop/web". */
+void ctl_plan_show_object(yyjson_val *change, struct tt_buf *text);
+/* Appends a line for each entry of a plan's `cost`, which may be NULL, and one for the total. */
+void ctl_plan_show_cost(yyjson_val *cost, struct tt_buf *text);
+/* Appends a line for each of a plan's `violations` of PlanPolicies, which may be NULL. */
+void ctl_plan_show_violations(yyjson_val *violations, struct tt_buf *text);
+/* Reports whether a change deletes or replaces its object. */
+bool ctl_plan_is_destructive(yyjson_val *change);
+
+/* In bytes. GitHub accepts 65,536 characters per comment; the rest is left to the pipeline. */
+enum { CTL_PLAN_MARKDOWN_SIZE_MAX = 60000 };
+/* Appends the plan as a pull request comment of at most CTL_PLAN_MARKDOWN_SIZE_MAX bytes. Defined
+ * in plan_markdown.c. */
+void ctl_plan_show_markdown(yyjson_val *plan, struct tt_buf *text);
 
 struct ctl_plan_sources {
     struct tt_option_values files; /* paths */
