@@ -7,8 +7,8 @@
 #include "base/mem.h"
 
 enum {
-    CHARGED_HOPS_MAX = 8, /* the largest event then costs less than a full bucket */
-    WEIGHT_SIZE = 1024,   /* bytes for each unit of weight */
+    CHARGED_HOPS_MAX = 8, /* the largest event then waits about five seconds */
+    KIB_WEIGHT = 4,       /* other namespaces' writes wait for these bytes in the log */
     WORKFLOW_WEIGHT = 10,
 };
 
@@ -48,7 +48,7 @@ void throttle_fini(struct throttle *throttle)
 uint64_t throttle_cost(int64_t hops, size_t size, bool starts_workflow)
 {
     uint64_t depth = hops > 0 ? tt_u64_min((uint64_t)hops, CHARGED_HOPS_MAX) : 0;
-    uint64_t weight = 1 + size / WEIGHT_SIZE + (starts_workflow ? WORKFLOW_WEIGHT : 0);
+    uint64_t weight = 1 + size / 1024 * KIB_WEIGHT + (starts_workflow ? WORKFLOW_WEIGHT : 0);
     return depth * depth * depth * weight;
 }
 

@@ -115,7 +115,7 @@ static void the_burst_depends_on_hops_size_and_target(void **state)
     } cases[] = {
         {TO_OUT, {.count = 500, .hops = 0}, 500},
         {TO_OUT, {.count = 500, .hops = 15}, 390},
-        {TO_OUT, {.count = 50, .hops = 15, .data_size = 9 << 10}, 39},
+        {TO_OUT, {.count = 50, .hops = 15, .data_size = 9 << 10}, 10},
         {TO_FLOW, {.count = 50, .hops = 15}, 35},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
