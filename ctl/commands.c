@@ -25,6 +25,7 @@ struct table {
     X(NULL, ctl_output_commands)                                                                   \
     X(NULL, ctl_render_commands)                                                                   \
     X(NULL, ctl_rollback_commands)                                                                 \
+    X(NULL, ctl_import_containers_commands)                                                        \
     X("Terraform", ctl_terraform_commands)                                                         \
     X(NULL, ctl_import_commands)                                                                   \
     X("Managing resources", ctl_apply_commands)                                                    \

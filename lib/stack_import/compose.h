@@ -1,0 +1,47 @@
+/* The parts of the Compose converter. Source of the format: the Compose Specification.
+ *
+ * Ownership: everything is allocated in the arena.
+ * Thread: one.
+ * Errors: findings. */
+#ifndef LIB_STACK_IMPORT_COMPOSE_H
+#define LIB_STACK_IMPORT_COMPOSE_H
+
+#include "lib/stack_import/converter.h"
+
+struct compose_service {
+    struct conv_workload w;
+    yyjson_mut_val *project, *source; /* the merged files, and the service in them */
+    const char *key, *kind;           /* its name in the source; the kind of its workload */
+};
+
+/* ---- compose_text.c ---- */
+
+/* Returns a path of the project as one that the request can read. */
+const char *compose_path(struct conv *c, const char *path);
+/* Returns the contents of a file, or a NULL ptr. */
+struct tt_str compose_read(struct conv *c, const char *path);
+/* Returns the value for `name` in a list of NAME=VALUE, or NULL. */
+const char *compose_lookup(const char *const *list, const char *name);
+/* Returns the value of a variable, or NULL if it is not set. */
+const char *compose_variable(struct conv *c, const char *name);
+/* Replaces the variables in all strings below `val`. */
+void compose_interpolate(struct conv *c, yyjson_mut_val *val);
+/* Adds the variables of an env file to the mapping `into`. Returns false if it cannot be read. */
+bool compose_read_env_file(struct conv *c, const char *path, yyjson_mut_val *into);
+/* Returns the words of a command, which is a list or a string in the syntax of the shell. */
+yyjson_mut_val *compose_command(struct conv *c, yyjson_mut_val *val);
+/* Consumes a duration and returns it in seconds, rounded up, or else `fallback`. */
+int64_t compose_seconds(struct conv *c, yyjson_mut_val *object, const char *path, int64_t fallback);
+/* Consumes a size such as 1.5g, or a number of CPUs, and returns it as a quantity or "". */
+const char *compose_quantity(struct conv *c, yyjson_mut_val *val, bool is_cpu);
+
+/* ---- compose_mounts.c, compose_network.c, compose_service.c ---- */
+
+/* Converts volumes, tmpfs, secrets and configs. */
+void compose_mounts(struct compose_service *s);
+/* Converts ports and the settings of DNS and the network. */
+void compose_network(struct compose_service *s);
+/* Converts all settings of a service that do not refer to another one. */
+void compose_service(struct compose_service *s);
+
+#endif

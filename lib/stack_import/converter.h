@@ -1,0 +1,197 @@
+/* The parts that the Compose and ECS converters share: reading the source and building objects.
+ *
+ * Reading a source value marks it as consumed, and conv_finish reports every value that is not. A
+ * key that the converter does not know, or a value of the wrong type, is therefore never lost.
+ *
+ * Ownership: everything is allocated in the arena, except `origins`, which conv_fini frees.
+ * Thread: one.
+ * Errors: findings. If the arena is exhausted, is_full is set and further calls are harmless. */
+#ifndef LIB_STACK_IMPORT_CONVERTER_H
+#define LIB_STACK_IMPORT_CONVERTER_H
+
+#include "base/map.h"
+#include "lib/json/build.h"
+#include "lib/stack_import/import.h"
+
+enum { CONV_TEXT_SIZE_MAX = 1 << 20 };
+
+/* Where a source value came from, and what has happened to it. */
+struct conv_origin {
+    const char *path, *field;
+    unsigned line;
+    bool is_consumed;     /* with everything in it */
+    bool is_used;         /* something refers to it, so its members are reported one by one */
+    bool is_secret;       /* contains the value of a sensitive variable */
+    const char *reported; /* the last finding, which is not repeated */
+};
+
+struct conv {
+    struct tt_arena *arena;
+    const struct tt_stack_import_request *request;
+    yyjson_mut_doc *doc;
+    struct tt_map *origins;        /* address of a source value -> struct conv_origin */
+    const char *name;              /* of the Stack */
+    yyjson_mut_val *resources;     /* of the Stack, by "KIND/NAME" */
+    yyjson_mut_val *secrets;       /* Secrets outside the Stack, by name */
+    yyjson_mut_val *secret_values; /* an array of the sensitive strings seen so far */
+    yyjson_mut_val *variables;     /* for interpolation, by name */
+    struct tt_stack_import_finding *findings;
+    size_t finding_count;
+    bool is_full;
+};
+
+/* A workload under construction. */
+struct conv_workload {
+    struct conv *c;
+    const char *name;
+    yyjson_mut_val *resource, *spec, *pod; /* the Stack's entry, the object's spec, the pod spec */
+    yyjson_mut_val *container;             /* the current one */
+    unsigned serial;                       /* for the names of volumes and variables */
+};
+
+/* ---- source.c ---- */
+
+void conv_init(struct conv *c, struct tt_arena *arena,
+               const struct tt_stack_import_request *request);
+void conv_fini(struct conv *c);
+/* Parses a file that holds one mapping. */
+int conv_load(struct conv *c, const struct tt_stack_import_file *file, yyjson_mut_val **ret_root,
+              struct tt_err *err) TT_MUST_USE;
+/* Reports the values below `root` that were not consumed. */
+void conv_report_rest(struct conv *c, yyjson_mut_val *root);
+/* Returns the origin of a source value, or NULL. */
+struct conv_origin *conv_origin(struct conv *c, yyjson_mut_val *val);
+void conv_set_origin(struct conv *c, yyjson_mut_val *val, struct conv_origin *origin);
+
+/* Returns formatted text in the arena, or "" if it is full. */
+const char *conv_printf(struct conv *c, const char *format, ...) TT_PRINTF(2, 3);
+const char *conv_copy(struct conv *c, struct tt_str text);
+/* Copies the text of a buffer into the arena. */
+const char *conv_copy_buf(struct conv *c, const struct tt_buf *buf);
+void conv_report(struct conv *c, struct tt_stack_import_finding finding);
+/* Reports a difference in behavior. This and the next two do nothing if `at` is NULL. */
+void conv_warn(struct conv *c, yyjson_mut_val *at, const char *message);
+/* Reports that `at` is not converted, and consumes it. */
+void conv_reject(struct conv *c, yyjson_mut_val *at, const char *message);
+void conv_consume(struct conv *c, yyjson_mut_val *at);
+
+/* What to do with a key that has no equivalent. A table ends with a NULL path. */
+struct conv_rule {
+    const char *path;
+    bool is_error;
+    const char *message; /* NULL: the key does not affect the application */
+};
+void conv_apply_rules(struct conv *c, yyjson_mut_val *object, const struct conv_rule *rules);
+
+/* Returns the value at a dotted path, or NULL if it is absent or null. Consumes nothing. */
+yyjson_mut_val *conv_get(yyjson_mut_val *object, const char *path);
+/* Consumes a scalar and returns its text, which may be sensitive. Returns "" for other values. */
+const char *conv_sensitive_text(struct conv *c, yyjson_mut_val *val);
+/* Works like conv_sensitive_text, but rejects a value that contains a sensitive variable. */
+const char *conv_text(struct conv *c, yyjson_mut_val *val);
+const char *conv_text_at(struct conv *c, yyjson_mut_val *object, const char *path);
+/* Consumes the value at `path` only if its text is `expected`, and reports whether it is. */
+bool conv_is(struct conv *c, yyjson_mut_val *object, const char *path, const char *expected);
+/* Consumes a boolean and returns it. Returns false for other values. */
+bool conv_flag(struct conv *c, yyjson_mut_val *object, const char *path);
+/* Consumes a non-negative integer and returns it. Returns `fallback` for other values. */
+int64_t conv_number(struct conv *c, yyjson_mut_val *object, const char *path, int64_t fallback);
+
+/* Iterates over the members of a mapping, or over the items of a list. A scalar counts as a list
+ * of one item. A container of the other kind yields nothing. */
+struct conv_cursor {
+    const char *key;
+    yyjson_mut_val *val, *single;
+    yyjson_mut_obj_iter members;
+    yyjson_mut_arr_iter items;
+};
+struct conv_cursor conv_members(yyjson_mut_val *mapping);
+struct conv_cursor conv_items(yyjson_mut_val *list);
+bool conv_next(struct conv_cursor *cursor);
+
+/* ---- objects.c ---- */
+
+/* Sets a value at a dotted path. A NULL `val` means that the arena is full. */
+void conv_put(struct conv *c, yyjson_mut_val *object, const char *path, yyjson_mut_val *val);
+/* Sets a member whose name may contain dots. */
+void conv_put_member(struct conv *c, yyjson_mut_val *object, const char *name, yyjson_mut_val *val);
+/* Sets a string, unless it is empty. */
+void conv_put_text(struct conv *c, yyjson_mut_val *object, const char *path, const char *text);
+/* Sets a number, unless it is negative. */
+void conv_put_number(struct conv *c, yyjson_mut_val *object, const char *path, int64_t number);
+/* Sets a boolean, unless it is false. */
+void conv_put_flag(struct conv *c, yyjson_mut_val *object, const char *path, bool flag);
+/* Returns the mapping at `path`, which is created if necessary. */
+yyjson_mut_val *conv_mapping(struct conv *c, yyjson_mut_val *object, const char *path);
+/* Appends `val` to the list at `path`, unless the list has an equal item. Returns `val`. */
+yyjson_mut_val *conv_append(struct conv *c, yyjson_mut_val *object, const char *path,
+                            yyjson_mut_val *val);
+/* Appends the scalars of a source list to the list at `path`. */
+void conv_append_texts(struct conv *c, yyjson_mut_val *object, const char *path,
+                       yyjson_mut_val *list);
+yyjson_mut_val *conv_string(struct conv *c, const char *text);
+/* Returns `text` as a DNS label that leaves room for a suffix. */
+const char *conv_label(struct conv *c, const char *text);
+
+/* Sets the name of the Stack. `own_name` is the name in the source, or "". */
+void conv_name_stack(struct conv *c, const char *own_name);
+/* Returns the Stack's entry for an object, or NULL. */
+yyjson_mut_val *conv_find(struct conv *c, const char *kind, const char *name);
+/* Returns the Stack's entry for an object, which is added if necessary. */
+yyjson_mut_val *conv_resource(struct conv *c, const char *kind, const char *name);
+void conv_depend(struct conv *c, yyjson_mut_val *resource, yyjson_mut_val *on);
+/* Adds a Deployment, DaemonSet or Job. Rejects `at` and returns false if the name is in use. */
+bool conv_workload_init(struct conv_workload *w, yyjson_mut_val *at, const char *kind);
+/* Returns the spec of a Service that selects the workload, which is added if necessary. `type` is
+ * a Service type or "Headless". Rejects `at` and returns NULL if the name is in use. */
+yyjson_mut_val *conv_service(struct conv_workload *w, yyjson_mut_val *at, const char *name,
+                             const char *type);
+/* Makes the workload reachable under another host name, or reports why that is impossible. */
+void conv_alias(struct conv_workload *w, yyjson_mut_val *at, const char *name);
+
+struct conv_port {
+    int64_t published, target; /* published 0: any port */
+    const char *protocol;      /* TCP, UDP or SCTP */
+};
+/* Returns the Kubernetes name of a protocol, where "" is TCP, or NULL if there is none. */
+const char *conv_protocol(const char *name);
+void conv_container_port(struct conv_workload *w, struct conv_port port, bool is_on_host);
+void conv_service_port(struct conv *c, yyjson_mut_val *spec, struct conv_port port);
+/* Makes a port reachable from outside the cluster. */
+void conv_publish(struct conv_workload *w, yyjson_mut_val *at, struct conv_port port);
+/* Adds `volume`, which has no name yet, to the pod and mounts it. Returns the mount. */
+yyjson_mut_val *conv_mount(struct conv_workload *w, yyjson_mut_val *volume, const char *target,
+                           bool is_read_only);
+/* Adds a PersistentVolumeClaim, unless it is external, and returns a volume that uses it. */
+yyjson_mut_val *conv_claim(struct conv_workload *w, const char *name, bool is_external);
+/* Converts USER[:GROUP]. */
+void conv_user(struct conv_workload *w, yyjson_mut_val *val);
+/* Converts a mapping of Docker labels to annotations of the pod. */
+void conv_annotate(struct conv_workload *w, yyjson_mut_val *labels);
+/* Warns that the setting `at` violates the baseline Pod Security Standard. */
+void conv_warn_privileged(struct conv *c, yyjson_mut_val *at);
+void conv_capabilities(struct conv_workload *w, yyjson_mut_val *add, yyjson_mut_val *drop);
+int conv_finish(struct conv *c, struct tt_stack_import *ret, struct tt_err *err) TT_MUST_USE;
+
+/* ---- secrets.c ---- */
+
+/* Reports whether the name of a variable or an option suggests a secret. */
+bool conv_is_sensitive_name(const char *name);
+/* Reports whether `text` contains a known secret, a private key or a URL with a password. */
+bool conv_has_secret(struct conv *c, const char *text);
+void conv_remember_secret(struct conv *c, const char *value);
+/* Stores a key of a Secret or a ConfigMap that the workload uses. */
+void conv_store(struct conv_workload *w, bool is_secret, const char *name, const char *key,
+                struct tt_str value);
+/* Sets a variable of the container to the key of a Secret. */
+void conv_env_from_secret(struct conv_workload *w, const char *name, const char *secret);
+/* Sets a variable of the container, through a Secret if it is or looks sensitive. */
+void conv_env(struct conv_workload *w, const char *name, const char *value, bool is_secret);
+/* Sets the container's `field`, command or args, to an array of strings. */
+void conv_arguments(struct conv_workload *w, const char *field, yyjson_mut_val *words);
+/* Returns an array with the text of each item of a source list. */
+yyjson_mut_val *conv_words(struct conv *c, yyjson_mut_val *list);
+/* Converts the test of a Docker health check to a probe. Returns NULL if there is none. */
+yyjson_mut_val *conv_probe(struct conv_workload *w, yyjson_mut_val *test);
+
+#endif
