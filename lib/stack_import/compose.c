@@ -243,6 +243,7 @@ static void convert_dependencies(struct project *p, struct compose_service *s)
     struct conv *c = p->c;
     for (struct conv_cursor it = conv_members(conv_get(s->source, "depends_on")); conv_next(&it);) {
         struct compose_service *other = depend(p, s, it.val, tt_str_c(it.key));
+        conv_use(c, it.val);
         (void)conv_flag(c, it.val, "required");                   /* see depend */
         (void)conv_is(c, it.val, "restart", "false");             /* the default */
         (void)conv_is(c, it.val, "condition", "service_started"); /* readiness implies it */
@@ -287,6 +288,14 @@ static int convert_project(struct conv *c, struct tt_stack_import *ret, struct t
     if (count == 0 || count > SERVICE_COUNT_MAX) {
         return TT_FAIL(err, TT_EINVALID, "%s:1: the key \"services\" must define 1 to %d services",
                        c->request->files[0].path, SERVICE_COUNT_MAX);
+    }
+    for (const char *const *image = c->request->images; image != NULL && *image != NULL; image++) {
+        size_t size = strcspn(*image, "=");
+        if ((*image)[size] != '=' || tt_json_member(services, tt_str(*image, size)) == NULL) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "--image %s: expected SERVICE=IMAGE with a service of the files",
+                           *image);
+        }
     }
     p.services = tt_arena_alloc(c->arena, count * sizeof *p.services);
     conv_name_stack(c, conv_text_at(c, p.root, "name"));

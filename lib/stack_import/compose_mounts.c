@@ -39,10 +39,7 @@ static yyjson_mut_val *find_definition(struct compose_service *s, yyjson_mut_val
         conv_reject(s->w.c, at,
                     conv_printf(s->w.c, "the top-level key %s does not define %s", section, name));
     }
-    struct conv_origin *origin = conv_origin(s->w.c, definition);
-    if (origin != NULL) {
-        origin->is_used = true;
-    }
+    conv_use(s->w.c, definition);
     return definition;
 }
 

@@ -146,6 +146,7 @@ void compose_network(struct compose_service *s)
              conv_next(&alias);) {
             conv_alias(&s->w, alias.val, conv_text(c, alias.val));
         }
+        conv_use(c, it.val); /* the top-level key has the warning about networks */
         conv_reject(c, conv_get(it.val, "ipv4_address"),
                     "a pod has no fixed address: clients must connect by name");
     }

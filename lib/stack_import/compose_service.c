@@ -76,6 +76,11 @@ static void convert_environment(struct compose_service *s)
     }
     for (struct conv_cursor it = conv_members(environment); conv_next(&it);) {
         const struct conv_origin *origin = conv_origin(c, it.val);
+        conv_use(c, it.val);
+        if (yyjson_mut_is_ctn(it.val)) {
+            conv_reject(c, it.val, "expected a string");
+            continue;
+        }
         const char *value = yyjson_mut_is_null(it.val) ? compose_variable(c, it.key)
                                                        : conv_sensitive_text(c, it.val);
         if (value != NULL && *it.key != '\0') {
@@ -248,6 +253,8 @@ void compose_service(struct compose_service *s)
     yyjson_mut_val *source = s->source, *entrypoint = conv_get(source, "entrypoint");
     s->w.container = conv_append(c, s->w.pod, "containers",
                                  TT_JSON_BUILD(c->doc, "{name: %}", TT_IN(s->w.name)));
+    conv_use(c, source);
+    conv_use(c, conv_get(source, "deploy"));
     conv_apply_rules(c, source, service_rules);
     convert_image(s);
     convert_environment(s);

@@ -20,7 +20,7 @@ struct conv_origin {
     const char *path, *field;
     unsigned line;
     bool is_consumed;     /* with everything in it */
-    bool is_used;         /* something refers to it, so its members are reported one by one */
+    bool is_used;         /* see conv_use */
     bool is_secret;       /* contains the value of a sensitive variable */
     const char *reported; /* the last finding, which is not repeated */
 };
@@ -74,6 +74,8 @@ void conv_warn(struct conv *c, yyjson_mut_val *at, const char *message);
 /* Reports that `at` is not converted, and consumes it. */
 void conv_reject(struct conv *c, yyjson_mut_val *at, const char *message);
 void conv_consume(struct conv *c, yyjson_mut_val *at);
+/* Consumes the key of `at`, but none of its members. */
+void conv_use(struct conv *c, yyjson_mut_val *at);
 
 /* What to do with a key that has no equivalent. A table ends with a NULL path. */
 struct conv_rule {

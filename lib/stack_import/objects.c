@@ -321,6 +321,7 @@ void conv_annotate(struct conv_workload *w, yyjson_mut_val *labels)
 {
     struct conv *c = w->c;
     for (struct conv_cursor it = conv_members(labels); conv_next(&it);) {
+        conv_use(c, it.val);
         if (tt_str_starts(tt_str_c(it.key), TT_STR("traefik."))) {
             conv_reject(c, it.val, "Traefik cannot read the labels of pods: write an Ingress");
         } else if (!is_annotation_key(it.key)) {

@@ -173,6 +173,14 @@ void conv_consume(struct conv *c, yyjson_mut_val *at)
     }
 }
 
+void conv_use(struct conv *c, yyjson_mut_val *at)
+{
+    struct conv_origin *origin = conv_origin(c, at);
+    if (origin != NULL && (yyjson_mut_is_obj(at) || yyjson_mut_is_null(at))) {
+        origin->is_used = true;
+    }
+}
+
 static bool is_empty(yyjson_mut_val *val)
 {
     return yyjson_mut_is_null(val) || (yyjson_mut_is_ctn(val) && yyjson_mut_get_len(val) == 0);

@@ -18,6 +18,8 @@ services:
     image: example.com/agent
     ports: [{target: 9100, published: 9100, mode: host}]
     volumes: ["/proc:/host/proc:ro"]
+    depends_on: [api]
+    networks: [back]
     deploy: {mode: global, restart_policy: {condition: on-failure}}
 networks:
   back: {driver: overlay}
