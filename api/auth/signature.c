@@ -145,19 +145,25 @@ static void sign(const uint8_t *key, size_t key_size, struct tt_str text, uint8_
     TT_ASSERT(done != NULL && size == DIGEST_SIZE);
 }
 
-/* Derives the signing key by chaining an HMAC over each part of the scope. */
-static void sign_scope(struct tt_str secret, struct tt_str scope, uint8_t out[DIGEST_SIZE])
+/* Chains an HMAC over each part of the scope. */
+int tt_signature_derive_key(const struct tt_signature *signature, struct tt_str secret,
+                            struct tt_signing_key *ret_key, struct tt_err *err)
 {
+    if (secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "a secret access key must have 1 to %d bytes",
+                       SECRET_SIZE_MAX);
+    }
     uint8_t key[SECRET_SIZE_MAX + 4] = "AWS4";
-    struct tt_str rest = scope, part;
+    struct tt_str rest = signature->scope, part;
     size_t size = secret.len + 4;
     memcpy(key + 4, secret.ptr, secret.len);
     while (rest.len > 0 && tt_str_cut(&rest, '/', &part)) {
-        sign(key, size, part, out);
-        memcpy(key, out, DIGEST_SIZE);
+        sign(key, size, part, ret_key->bytes);
+        memcpy(key, ret_key->bytes, DIGEST_SIZE);
         size = DIGEST_SIZE;
     }
     OPENSSL_cleanse(key, sizeof key);
+    return TT_OK;
 }
 
 /* Parses a time such as "20260102T030405Z". */
@@ -193,14 +199,14 @@ static int check_time(const struct tt_signature *signature, struct tt_str time, 
 }
 
 int tt_signature_check(const struct tt_signature *signature, const struct tt_http_request *request,
-                       struct tt_str secret, uint64_t wall_ms, struct tt_err *err)
+                       const struct tt_signing_key *key, uint64_t wall_ms, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     char digest[DIGEST_SIZE * 2 + 1];
     uint8_t mac[DIGEST_SIZE];
     struct tt_str time = tt_signature_header(request, TT_STR("x-amz-date"));
     if (request->method != TT_HTTP_POST || !tt_str_eq_c(request->path, "/") ||
-        request->query.len > 0 || secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
+        request->query.len > 0) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "only POST / is supported");
     }
     tt_buf_init(&text, CANONICAL_SIZE_MAX);
@@ -213,8 +219,7 @@ int tt_signature_check(const struct tt_signature *signature, const struct tt_htt
     tt_buf_reset(&text);
     tt_buf_printf(&text, ALGORITHM "\n%.*s\n%.*s\n%s", TT_STR_ARG(time),
                   TT_STR_ARG(signature->scope), digest);
-    sign_scope(secret, signature->scope, mac);
-    sign(mac, sizeof mac, tt_buf_view(&text), mac);
+    sign(key->bytes, sizeof key->bytes, tt_buf_view(&text), mac);
     (void)tt_hex_encode(mac, sizeof mac, digest);
     return CRYPTO_memcmp(digest, signature->digest.ptr, signature->digest.len) == 0
                ? TT_OK

@@ -316,6 +316,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     api_features_free(worker);
     api_kinds_put(worker->kinds);
     api_bearers_fini(&worker->bearers);
+    api_signing_keys_free(worker->signing_keys);
     api_reviews_fini(worker);
     tt_rbac_unref(worker->rbac);
     api_pools_free(worker);

@@ -52,5 +52,8 @@ int api_signature_identify(struct api_request *rq, struct tt_version *version,
  * after the request has waited. */
 int api_signature_confirm(struct api_request *rq, struct tt_version *version,
                           struct tt_err *err) TT_MUST_USE;
+struct api_signing_keys;
+/* Wipes and frees a worker's cache of signing keys. Accepts NULL. */
+void api_signing_keys_free(struct api_signing_keys *keys);
 
 #endif

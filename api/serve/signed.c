@@ -1,34 +1,167 @@
 /* Happy path: parse the header, look up the access key's Secret and ServiceAccount, verify the
- * signature and build the subject. Nothing is cached, so a deleted key stops working immediately.
+ * signature and build the subject. The worker caches the signing key of a verified request for a
+ * second. Every request compares the revisions of both objects with the cached ones, so a deleted
+ * or changed key stops working immediately.
  * Failure: the local version may be stale, so an unknown key is rejected only on an up-to-date
  * version. */
+#include <openssl/crypto.h>
+
 #include "api/admission/plugins/access_key.h"
 #include "api/auth/signature.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
+#include "base/hash.h"
 
-static int read_key(struct api_request *rq, struct tt_version *version,
-                    struct tt_signature *ret_signature, struct tt_access_key *ret_key,
-                    struct tt_err *err)
+enum { SLOT_COUNT = 64, TEXT_SIZE_MAX = 512 };
+
+/* An access key with which a request was verified. The strings point into `text`. */
+struct cached_key {
+    struct tt_str id, scope;
+    struct tt_token_object account;
+    uint64_t stamp;  /* see stamp_of; 0: the slot is empty */
+    uint64_t wall_s; /* the only second in which it is valid; a deletion grace period may end */
+    struct tt_signing_key key;
+    char text[TEXT_SIZE_MAX];
+};
+
+/* A direct-mapped cache. A collision costs only the work that the cache saves. */
+struct api_signing_keys {
+    struct cached_key slots[SLOT_COUNT];
+};
+
+/* The inputs of one check. */
+struct lookup {
+    struct tt_api_worker *worker;
+    struct tt_token_source source;
+    struct tt_signature signature;
+};
+
+void api_signing_keys_free(struct api_signing_keys *keys)
+{
+    if (keys != NULL) {
+        OPENSSL_cleanse(keys, sizeof *keys);
+        tt_free(keys);
+    }
+}
+
+static int lookup_init(struct lookup *lookup, struct api_request *rq, struct tt_version *version,
+                       struct tt_err *err)
 {
     const struct tt_api_config *config = &rq->worker->api->config;
-    const struct tt_token_source source = {version, config->sealer, rq->arena,
-                                           tt_clock_wall_ms(config->clock)};
-    int r = tt_signature_parse(tt_http_request(rq->ex)->authorization, ret_signature, err);
-    return r ? r : tt_access_key_read(&source, ret_signature->key_id, ret_key, err);
+    *lookup = (struct lookup){
+        .worker = rq->worker,
+        .source = {version, config->sealer, rq->arena, tt_clock_wall_ms(config->clock)}};
+    return tt_signature_parse(tt_http_request(rq->ex)->authorization, &lookup->signature, err);
+}
+
+static struct cached_key *slot_of(const struct lookup *lookup)
+{
+    struct tt_api_worker *worker = lookup->worker;
+    if (worker->signing_keys == NULL) {
+        worker->signing_keys = TT_NEW(struct api_signing_keys);
+    }
+    uint64_t hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, lookup->signature.key_id);
+    return &worker->signing_keys->slots[hash % SLOT_COUNT];
+}
+
+/* Returns a token for `account` that is bound to the access key's Secret. */
+static struct tt_account_token token_of(const struct lookup *lookup, struct tt_token_object account)
+{
+    struct tt_account_token token = {.account = account, .secret.name = lookup->signature.key_id};
+    (void)tt_str_cut(&token.secret.name, '.', &token.ns); /* the ID has been validated */
+    return token;
+}
+
+/* Returns a value that changes whenever the access key's Secret or ServiceAccount does. */
+static uint64_t stamp_of(const struct lookup *lookup, struct tt_token_object account)
+{
+    const struct tt_account_token token = token_of(lookup, account);
+    return tt_token_stamp(lookup->source.version, &token);
+}
+
+/* Returns the cached key for the request's credential, or NULL if there is no valid one. */
+static const struct cached_key *find_cached(const struct lookup *lookup)
+{
+    const struct cached_key *slot = slot_of(lookup);
+    bool is_valid = slot->stamp != 0 && slot->wall_s == lookup->source.wall_ms / 1000 &&
+                    tt_str_eq(slot->id, lookup->signature.key_id) &&
+                    tt_str_eq(slot->scope, lookup->signature.scope) &&
+                    slot->stamp == stamp_of(lookup, slot->account);
+    return is_valid ? slot : NULL;
+}
+
+static void cache_key(const struct lookup *lookup, struct tt_token_object account,
+                      const struct tt_signing_key *key)
+{
+    struct cached_key *slot = slot_of(lookup);
+    *slot = (struct cached_key){
+        .id = lookup->signature.key_id, .scope = lookup->signature.scope, .account = account};
+    struct tt_str *const texts[] = {&slot->id, &slot->scope, &slot->account.name,
+                                    &slot->account.uid};
+    size_t used = 0;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        if (texts[i]->len == 0 || texts[i]->len > sizeof slot->text - used) {
+            return; /* the slot stays empty */
+        }
+        texts[i]->ptr = memcpy(slot->text + used, texts[i]->ptr, texts[i]->len);
+        used += texts[i]->len;
+    }
+    slot->key = *key;
+    slot->wall_s = lookup->source.wall_ms / 1000;
+    slot->stamp = stamp_of(lookup, account);
+}
+
+/* Verifies the signature with the key in the store, and caches the signing key on success. */
+static int verify_stored(const struct lookup *lookup, const struct tt_http_request *http,
+                         struct tt_token_object *ret_account, struct tt_err *err)
+{
+    struct tt_access_key stored;
+    struct tt_signing_key key;
+    int r = tt_access_key_read(&lookup->source, lookup->signature.key_id, &stored, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_signature_derive_key(&lookup->signature, stored.secret, &key, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_signature_check(&lookup->signature, http, &key, lookup->source.wall_ms, err);
+    if (r == TT_OK) {
+        cache_key(lookup, stored.token.account, &key);
+    }
+    OPENSSL_cleanse(&key, sizeof key);
+    *ret_account = stored.token.account;
+    return r;
+}
+
+/* Verifies the signature. *ret_account is valid until the cache is used again. */
+static int verify(const struct lookup *lookup, const struct tt_http_request *http,
+                  struct tt_token_object *ret_account, struct tt_err *err)
+{
+    const struct cached_key *cached = find_cached(lookup);
+    if (cached == NULL) {
+        return verify_stored(lookup, http, ret_account, err);
+    }
+    *ret_account = cached->account;
+    return tt_signature_check(&lookup->signature, http, &cached->key, lookup->source.wall_ms, err);
 }
 
 static int identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    uint64_t wall_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
-    struct tt_signature signature;
-    struct tt_access_key key;
-    int r = read_key(rq, version, &signature, &key, err);
-    r = r ? r : tt_signature_check(&signature, rq->http, key.secret, wall_ms, err);
-    if (r) {
+    struct lookup lookup;
+    struct tt_token_object account;
+    int r = lookup_init(&lookup, rq, version, err);
+    if (r != TT_OK) {
         return r;
     }
-    if (!api_token_subject(rq->arena, &key.token, &rq->subject)) {
+    r = verify(&lookup, rq->http, &account, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const char *uid = tt_arena_strndup(rq->arena, account.uid.ptr, account.uid.len);
+    account.uid = tt_str_c(uid != NULL ? uid : ""); /* the subject borrows it */
+    const struct tt_account_token token = token_of(&lookup, account);
+    if (uid == NULL || !api_token_subject(rq->arena, &token, &rq->subject)) {
         return api_no_memory(err);
     }
     rq->subject.expires_ms = UINT64_MAX; /* valid as long as its Secret */
@@ -48,9 +181,12 @@ int api_signature_identify(struct api_request *rq, struct tt_version *version, s
 
 int api_signature_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct tt_signature signature;
+    struct lookup lookup;
     struct tt_access_key key;
-    int r = read_key(rq, version, &signature, &key, err);
+    int r = lookup_init(&lookup, rq, version, err);
+    if (r == TT_OK && find_cached(&lookup) == NULL) {
+        r = tt_access_key_read(&lookup.source, lookup.signature.key_id, &key, err);
+    }
     if (r == TT_ENOTFOUND) {
         r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
     }

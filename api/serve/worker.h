@@ -113,6 +113,7 @@ struct tt_api_worker {
     struct api_metrics metrics;              /* thread-local; gathered by message (health.c) */
     struct api_revocations revocations;      /* last observed */
     struct api_bearers bearers;              /* clients that present a bearer token */
+    struct api_signing_keys *signing_keys;   /* owned; cache of signed.c; NULL until it is used */
     struct api_guards guards;                /* streams to reauthorize */
     struct tt_webhooks webhooks;             /* from the newest version used for a write */
     struct tt_list reviews;                  /* struct api_reviews of requests and their calls */

@@ -52,6 +52,15 @@ class StatesTest(StatesCase):
         self.cluster.ctl("delete", "secret", "unbound-key")
         self.assertEqual(unbound.error("ListStateMachines"), "UnrecognizedClientException")
 
+    def test_a_key_in_use_is_rejected_after_its_account_is_deleted(self):
+        key_id, secret = self.account("departed", BINDING)
+        departed, error = self.client(key_id, secret), "UnrecognizedClientException"
+        departed.good("ListStateMachines")
+        self.assertEqual(self.client(key_id, secret + "x").error("ListStateMachines"), error)
+        departed.good("ListStateMachines")
+        self.cluster.ctl("delete", "serviceaccount", "departed")
+        self.assertEqual(departed.error("ListStateMachines"), error)
+
     def test_creating_a_key_needs_permission_to_create_tokens(self):
         secret = {
             "metadata": {"name": "stolen"}, "type": "tutti.dev/access-key",

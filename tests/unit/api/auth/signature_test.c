@@ -44,10 +44,14 @@ static void init_request(struct signed_request *request)
 static int check(const struct signed_request *request, struct tt_str secret, uint64_t wall_ms)
 {
     struct tt_signature signature;
+    struct tt_signing_key key;
     struct tt_err err;
     tt_err_init(&err);
     int r = tt_signature_parse(request->http.authorization, &signature, &err);
-    return r ? r : tt_signature_check(&signature, &request->http, secret, wall_ms, &err);
+    if (r == TT_OK) {
+        r = tt_signature_derive_key(&signature, secret, &key, &err);
+    }
+    return r ? r : tt_signature_check(&signature, &request->http, &key, wall_ms, &err);
 }
 
 static void botocore_signature_is_accepted(void **state)
