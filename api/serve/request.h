@@ -104,7 +104,7 @@ struct api_request {
     bool carries_record;        /* the proposal in flight has the request's record */
     bool is_recorded;           /* the request's record is committed */
     bool lacks_record;          /* a record did not fit, so the request must fail */
-    bool is_up_to_date;         /* a commit has served as a read barrier */
+    bool is_up_to_date;         /* an earlier step has served as a read barrier */
 };
 
 /* Suspends the request for a linearizable read, then calls `resume` with a borrowed version that

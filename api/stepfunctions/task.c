@@ -1,7 +1,9 @@
 /* Activity polling and task token callbacks.
  * A worker claims a Task by writing its status against the revision that it read, so only one
  * worker gets it. A token starts with the name of its Task and is compared in full with the Task's
- * token, so knowing the name is not enough. */
+ * token, so knowing the name is not enough.
+ * Tasks are read from the local version, because a write that is based on a stale Task conflicts.
+ * A conflict or a rejected token is followed by a linearizable read. */
 #include "api/stepfunctions/call.h"
 #include "api/stepfunctions/work.h"
 
@@ -75,16 +77,18 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     struct states_work *work = work_of(rq->worker);
     uint64_t now_ms = api_now_ms(rq->worker);
     uint8_t random = 0;
+    bool has_reserved;
     if (!states_work_sync(work, version, rq->worker->scratch)) {
         api_barrier(rq, search); /* yield to the loop between steps */
         return TT_OK;
     }
     api_worker_random(rq->worker, &random, sizeof random);
-    struct tt_str name = states_work_find(work, call->ns, call->arn, random % CHOICES + 1);
+    struct tt_str name =
+        states_work_find(work, call->ns, call->arn, random % CHOICES + 1, now_ms, &has_reserved);
     const char *copy = tt_arena_strndup(call->arena, name.ptr, name.len);
     call->name = tt_str(copy, copy != NULL ? name.len : 0);
     const struct states_subrequest request = {
-        .plural = "tasks", .name = call->name, .next = on_candidate};
+        .plural = "tasks", .name = call->name, .suffix = STATES_LOCAL_READ, .next = on_candidate};
     if (call->name.len > 0) {
         int r = api_signature_confirm(rq, version, err); /* the poll may have waited for a minute */
         if (r != TT_OK) {
@@ -92,7 +96,9 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
         }
         states_send(call, &request);
     } else if (now_ms < call->deadline_ms) {
-        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, search);
+        /* A claim that is abandoned publishes no version. */
+        uint64_t wait_ms = has_reserved ? STATES_RESERVATION_MS : call->deadline_ms - now_ms;
+        api_wait(rq, tt_version_revision(version), wait_ms, search);
     } else {
         states_respond(
             call, TT_JSON_BUILD(call->doc, "{taskToken: %}", TT_IN(yyjson_mut_null(call->doc))));
@@ -104,7 +110,8 @@ static void on_activity(struct states_call *call)
 {
     if (call->http_status == 200) {
         call->deadline_ms = api_now_ms(call->rq->worker) + POLL_MS;
-        api_barrier(call->rq, search);
+        call->rq->is_up_to_date = true; /* the read of the Activity was linearizable */
+        api_read_version(call->rq, search);
     } else if (call->http_status == 404) {
         states_fail_missing(call, "ActivityDoesNotExist");
     } else {
@@ -121,10 +128,13 @@ static void get_task(struct states_call *call)
 
 static void on_token_task(struct states_call *call);
 
+/* Reads the Task, linearizably if call->is_retry is set. */
 static void get_token_task(struct states_call *call)
 {
-    const struct states_subrequest request = {
-        .plural = "tasks", .name = call->name, .next = on_token_task};
+    const struct states_subrequest request = {.plural = "tasks",
+                                              .name = call->name,
+                                              .suffix = call->is_retry ? NULL : STATES_LOCAL_READ,
+                                              .next = on_token_task};
     states_send(call, &request);
 }
 
@@ -134,6 +144,7 @@ static void on_put_status(struct states_call *call)
         states_respond(call, yyjson_mut_obj(call->doc));
     } else if ((call->http_status == 409 && ++call->tries < TRIES_MAX) ||
                call->http_status == 404) {
+        call->is_retry = true;
         get_token_task(call); /* concurrent heartbeat or deletion */
     } else {
         states_forward_error(call);
@@ -146,15 +157,19 @@ static void on_token_task(struct states_call *call)
     struct tt_str expected = tt_json_get_str(call->out, "spec.token");
     struct tt_str phase = tt_json_get_str(call->out, "status.phase");
     bool is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    if (call->http_status == 404 || (call->http_status == 200 && is_finished)) {
+    bool is_match =
+        expected.len == token.len && CRYPTO_memcmp(expected.ptr, token.ptr, token.len) == 0;
+    if (call->http_status == 200 && !is_finished && is_match) {
+        call->found(call);
+    } else if (!call->is_retry && (call->http_status == 200 || call->http_status == 404)) {
+        call->is_retry = true;
+        get_token_task(call);
+    } else if (call->http_status == 404 || (call->http_status == 200 && is_finished)) {
         states_fail(call, "TaskTimedOut", "Task Timed Out: 'Provided task does not exist anymore'");
     } else if (call->http_status != 200) {
         states_forward_error(call);
-    } else if (expected.len != token.len ||
-               CRYPTO_memcmp(expected.ptr, token.ptr, token.len) != 0) {
-        states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
     } else {
-        call->found(call);
+        states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
     }
 }
 

@@ -9,8 +9,12 @@
 enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
 #define TASKS "o/workflow.tutti.dev/tasks/"
 
+struct entry {
+    uint64_t reserved_until_ms; /* 0: the Task has not been offered to a poll */
+};
+
 struct states_work {
-    struct tt_map *by_resource; /* values are owned maps of names */
+    struct tt_map *by_resource; /* values are owned maps from names to owned entries */
     uint64_t revision;          /* changes are processed up to here */
     struct tt_buf list_key;     /* next key to list; "": listing is complete */
     bool needs_relist;          /* the index must be rebuilt */
@@ -44,14 +48,19 @@ static void add(struct states_work *work, struct tt_str term, struct tt_str name
 {
     struct tt_map *names = tt_map_get(work->by_resource, term);
     if (names == NULL) {
-        names = tt_map_new(NAMES_MAX, NULL);
+        names = tt_map_new(NAMES_MAX, tt_free);
         if (tt_map_set(work->by_resource, term, names, NULL) != TT_OK) {
             tt_map_free(names);
             work->has_overflowed = true;
             return;
         }
     }
-    if (tt_map_set(names, name, names, NULL) != TT_OK) { /* only the key matters */
+    if (tt_map_get(names, name) != NULL) {
+        return;
+    }
+    struct entry *entry = TT_NEW(struct entry);
+    if (tt_map_set(names, name, entry, NULL) != TT_OK) {
+        tt_free(entry);
         work->has_overflowed = true;
     }
 }
@@ -157,19 +166,30 @@ bool states_work_sync(struct states_work *work, struct tt_version *version,
 }
 
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
-                               size_t choices)
+                               size_t choices, uint64_t now_ms, bool *ret_has_reserved)
 {
     TT_AUTO_BUF struct tt_buf term;
     struct tt_str found = TT_STR(""), name;
+    struct entry *chosen = NULL;
     void *value;
+    *ret_has_reserved = false;
     tt_buf_init(&term, 64 << 10);
     tt_buf_str(&term, ns);
     tt_buf_char(&term, '/');
     tt_buf_str(&term, resource);
     const struct tt_map *names = tt_map_get(work->by_resource, tt_buf_view(&term));
     for (size_t i = 0; names != NULL && choices > 0 && tt_map_next(names, &i, &name, &value);) {
+        struct entry *entry = value;
+        if (now_ms < entry->reserved_until_ms) {
+            *ret_has_reserved = true;
+            continue;
+        }
+        chosen = entry;
         found = name;
         choices--;
+    }
+    if (chosen != NULL && chosen->reserved_until_ms == 0) {
+        chosen->reserved_until_ms = now_ms + STATES_RESERVATION_MS;
     }
     work->needs_relist = work->needs_relist || (found.len == 0 && work->has_overflowed);
     return found;

@@ -10,6 +10,8 @@
 #include "base/mem.h"
 #include "store/version.h"
 
+enum { STATES_RESERVATION_MS = 100 };
+
 struct states_work;
 struct states_work *states_work_new(void);
 void states_work_free(struct states_work *work); /* accepts NULL */
@@ -20,8 +22,12 @@ bool states_work_sync(struct states_work *work, struct tt_version *version,
 /* Returns the name of an unclaimed Task for `resource` in `ns`: the one at position `choices`
  * (counted from 1, in no particular order), the last one if there are fewer, or "" if there is
  * none. `choices` must be at least 1. Does not claim the Task. If there is none and the index has
- * overflowed, schedules a relist. The name is valid until the next states_work_sync. */
+ * overflowed, schedules a relist. The name is valid until the next states_work_sync.
+ *
+ * A Task that is returned for the first time is skipped for STATES_RESERVATION_MS, so that waiting
+ * polls do not all try to claim it. That happens only once, so a client that never claims cannot
+ * withhold it. *ret_has_reserved reports whether a Task was skipped. `now_ms` is monotonic. */
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
-                               size_t choices);
+                               size_t choices, uint64_t now_ms, bool *ret_has_reserved);
 
 #endif

@@ -17,6 +17,7 @@ struct bench {
     struct store_fixture fixture;
     struct states_work *work;
     struct tt_arena *scratch;
+    uint64_t now_ms;
     char phases[NAMES]; /* 0: absent, 'f': unclaimed, 'r': running */
 };
 
@@ -68,6 +69,17 @@ static void follow(struct bench *b)
     assert_true(is_caught_up);
 }
 
+/* Finds a Task after all earlier reservations have expired. */
+static struct tt_str find(struct bench *b, const char *ns, const char *resource, size_t choices)
+{
+    bool has_reserved = true;
+    b->now_ms += STATES_RESERVATION_MS;
+    struct tt_str name = states_work_find(b->work, tt_str_c(ns), tt_str_c(resource), choices,
+                                          b->now_ms, &has_reserved);
+    assert_false(has_reserved);
+    return name;
+}
+
 /* Asserts that the index returns exactly the unclaimed Tasks of `resource`. */
 static void assert_found(struct bench *b, unsigned resource)
 {
@@ -79,7 +91,7 @@ static void assert_found(struct bench *b, unsigned resource)
         expected += b->phases[i] == 'f';
     }
     for (size_t choices = 1; choices <= NAMES; choices++) {
-        struct tt_str name = states_work_find(b->work, TT_STR("shop"), tt_str_c(text), choices);
+        struct tt_str name = find(b, "shop", text, choices);
         uint64_t number = 0;
         assert_int_equal(name.len > 0, expected > 0);
         if (name.len > 0) {
@@ -130,13 +142,35 @@ static void tasks_are_scoped_by_namespace_and_resource(void **state)
     struct bench *b = *state;
     put(b, 0, 'f');
     follow(b);
-    assert_int_equal(states_work_find(b->work, TT_STR("else"), TT_STR("w0"), 1).len, 0);
-    assert_int_equal(states_work_find(b->work, TT_STR("shop"), TT_STR("w"), 1).len, 0);
+    assert_int_equal(find(b, "else", "w0", 1).len, 0);
+    assert_int_equal(find(b, "shop", "w", 1).len, 0);
+}
+
+static void task_is_reserved_only_once(void **state)
+{
+    static const struct {
+        uint64_t now_ms;
+        bool is_found;
+    } polls[] = {{0, true},
+                 {STATES_RESERVATION_MS - 1, false},
+                 {STATES_RESERVATION_MS, true},
+                 {STATES_RESERVATION_MS, true}};
+    struct bench *b = *state;
+    put(b, 0, 'f');
+    follow(b);
+    for (size_t i = 0; i < sizeof polls / sizeof polls[0]; i++) {
+        bool has_reserved;
+        struct tt_str name = states_work_find(b->work, TT_STR("shop"), TT_STR("w0"), 1,
+                                              polls[i].now_ms, &has_reserved);
+        assert_int_equal(name.len > 0, polls[i].is_found);
+        assert_int_equal(has_reserved, !polls[i].is_found);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(task_is_reserved_only_once, setup, teardown),
         cmocka_unit_test_setup_teardown(index_matches_full_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(backlog_is_processed_incrementally, setup, teardown),
         cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup,
