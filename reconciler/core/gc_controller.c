@@ -393,10 +393,12 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
     bool had = !tt_index_empty(self->owners) &&
                (tt_observe_metadata(observer, change->prev, names, 1) & OWNERS) != 0;
     unsigned has = tt_observe_metadata(observer, change->item, names, 2);
-    if (had && tt_observe_view(observer, change->prev, &view)) {
+    /* A status update changes neither the references nor whether the object can be collected. */
+    bool is_same = had && tt_observe_same_metadata(observer, change->prev, change->item);
+    if (had && !is_same && tt_observe_view(observer, change->prev, &view)) {
         index_references(self, &view, false);
     }
-    if ((has & OWNERS) != 0 && tt_observe_view(observer, change->item, &view)) {
+    if ((has & OWNERS) != 0 && !is_same && tt_observe_view(observer, change->item, &view)) {
         index_references(self, &view, true);
         tt_observe_add(observer, change->item->key, 0);
     }
