@@ -109,6 +109,9 @@ struct tt_object_ref tt_journal_machine(const struct tt_object *execution);
 /* Returns the ID of the Execution's row `part` ("state", "tasks") in TT_EXECUTION_TABLE. The ID is
  * in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_part_id(const struct tt_object *execution, const char *part);
+/* Returns the same ID for the Execution with this uid and status.machineRevision. */
+struct tt_str tt_journal_part_row(struct tt_arena *arena, struct tt_str uid, uint64_t revision,
+                                  const char *part);
 /* Returns the ID in TT_MACHINE_TABLE of the StateMachine snapshot that the Execution runs. The ID
  * is in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_machine_id(const struct tt_object *execution);

@@ -162,14 +162,18 @@ uint64_t tt_journal_revision(const struct tt_object *execution)
     return revision > 0 ? (uint64_t)revision : 0;
 }
 
+struct tt_str tt_journal_part_row(struct tt_arena *arena, struct tt_str uid, uint64_t revision,
+                                  const char *part)
+{
+    return id_of(revision > 0 ? tt_arena_printf(arena, "%" PRIu64 ".%.*s.%s", revision,
+                                                TT_STR_ARG(uid), part)
+                              : tt_arena_printf(arena, "%.*s.%s", TT_STR_ARG(uid), part));
+}
+
 struct tt_str tt_journal_part_id(const struct tt_object *execution, const char *part)
 {
-    struct tt_str uid = tt_object_uid(execution);
-    uint64_t revision = tt_journal_revision(execution);
-    return id_of(revision > 0
-                     ? tt_arena_printf(execution->arena, "%" PRIu64 ".%.*s.%s", revision,
-                                       TT_STR_ARG(uid), part)
-                     : tt_arena_printf(execution->arena, "%.*s.%s", TT_STR_ARG(uid), part));
+    return tt_journal_part_row(execution->arena, tt_object_uid(execution),
+                               tt_journal_revision(execution), part);
 }
 
 struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_object_ref *machine,

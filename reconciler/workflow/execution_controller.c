@@ -16,6 +16,7 @@
 #include "lib/json/build.h"
 #include "model/execution/map_runs.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/observer.h"
 #include "reconciler/engine/pass_expiry.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
@@ -321,6 +322,9 @@ static int resume(struct execution_step *step, struct tt_err *err)
 {
     bool is_stopped = yyjson_is_true(tt_json_get(step->view.root, "spec.stop"));
     int r = load(step, err);
+    if (r == TT_OK && is_stopped && step->now.status == TT_ASL_RUNNING) {
+        r = tasks_record_claim(step, err);
+    }
     if (r == TT_OK && is_stopped && step->now.status == TT_ASL_RUNNING) {
         const struct tt_asl_signal stop = {.kind = TT_ASL_STOP,
                                            .error = step_text(&step->view, "spec.stopError"),
@@ -642,6 +646,9 @@ static void observe_execution(const struct execution_controller *self, struct tt
     if (is_read) {
         index_nested(self, &view, change->item != NULL);
     }
+    if (is_read && !is_idle) {
+        wake_ms = observer->wall_ms + enqueue_execution_delay_ms(observer, change, &view);
+    }
     if (!is_idle || tt_view_str(&view, "status.completionTime").len == 0) {
         tt_observe_object_at(observer, ref->ns, ref->name, change->item != NULL ? wake_ms : 0);
     }
@@ -652,6 +659,8 @@ static void execution_observe(struct tt_controller *self, const struct tt_change
 {
     if (tt_str_eq_c(ref->group, WORKFLOW_GROUP) && tt_str_eq_c(ref->resource, "executions")) {
         observe_execution(self_of(self), observer, change, ref);
+    } else if (tt_str_eq_c(ref->group, WORKFLOW_GROUP) && tt_str_eq_c(ref->resource, "tasks")) {
+        enqueue_task_owner(observer, change);
     }
 }
 
@@ -676,8 +685,7 @@ static const struct tt_controller declaration = {
                  .plural = "executions",
                  .kind = "Execution",
                  .predicate = tt_predicate_never},
-    .owns = {{.group = WORKFLOW_GROUP, .plural = "tasks"},
-             {.group = WORKFLOW_GROUP, .plural = "approvals"},
+    .owns = {{.group = WORKFLOW_GROUP, .plural = "approvals"},
              {.group = WORKFLOW_GROUP, .plural = "executions"}},
     .observe = execution_observe,
     .reconcile_object = reconcile_execution,

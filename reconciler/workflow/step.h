@@ -59,6 +59,13 @@ struct tt_str step_root_name(const struct tt_view *view);
  * step->is_unfinished. Uses only the members pass, view and object of `step` as input. */
 int step_expire(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
+struct tt_observer;
+/* Enqueues the Execution that owns a changed Task, with a delay if the change is not urgent. */
+void enqueue_task_owner(struct tt_observer *observer, const struct tt_change *change);
+/* Returns how long the pass for a change of `execution`, which is not idle, can wait. */
+uint64_t enqueue_execution_delay_ms(struct tt_observer *observer, const struct tt_change *change,
+                                    const struct tt_view *execution);
+
 /* Returns the string at the dotted path `field` of an object, or TT_STR_NONE if it is absent or
  * empty. */
 struct tt_str step_text(const struct tt_view *view, const char *field);
@@ -70,6 +77,9 @@ int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
  * marked for removal. Stops when the execution ends, or after 32 tasks with events, which sets
  * step->is_unfinished. */
 int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
+/* Records the claim of the execution's only open Task, whose pass may have been delayed, and none
+ * of the Task's other events. Call it just before the execution is stopped. */
+int tasks_record_claim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Creates the API objects that represent the execution's new tasks, and executes new object tasks.
  * Cancels the tasks marked for removal (executor_cancel) and removes them from step->tasks. Sets
  * step->is_unfinished if not all fit in the pass. */

@@ -137,6 +137,25 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
     return TT_OK;
 }
 
+int tasks_record_claim(struct execution_step *step, struct tt_err *err)
+{
+    yyjson_mut_val *task = yyjson_mut_arr_get_first(step->tasks);
+    if (yyjson_mut_arr_size(step->tasks) != 1 || has(task, "make") || has(task, "drop") ||
+        strcmp(executor_kind(task), "Task") != 0) {
+        return TT_OK;
+    }
+    struct tt_asl_signal signal = {.task = (uint64_t)tt_json_mut_get_i64(task, "number", 0)};
+    const struct tt_object_ref ref = executor_ref(step, task);
+    struct tt_view view;
+    int r = tt_pass_get(step->pass, &ref, &view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return executor_poll(step, task, &view, &signal) && signal.kind == TT_ASL_TASK_STARTED
+               ? step_advance(step, &signal, err)
+               : TT_OK;
+}
+
 /* ---- objects ---- */
 
 /* Records the uid of the created object. An empty uid means that the object is not this task's. */
