@@ -22,7 +22,7 @@ enum {
 
 struct import_options {
     const char *name, *out, *secrets_out, *env_file;
-    bool includes_secrets;
+    bool includes_secrets, allows_outside_files;
     struct tt_option_values images, profiles;
 };
 
@@ -45,11 +45,18 @@ static int read_into_arena(struct tt_arena *arena, const char *path, size_t size
     return TT_OK;
 }
 
+static const char *resolve_path(struct tt_arena *arena, const char *path)
+{
+    char resolved[PATH_MAX];
+    return realpath(path, resolved) != NULL ? tt_arena_printf(arena, "%s", resolved) : NULL;
+}
+
+/* Reads a regular file. `path` is resolved, so a symbolic link is refused as well. */
 static struct tt_str read_project_file(struct tt_arena *arena, const char *path)
 {
     struct stat status;
     struct tt_str text = TT_STR_NONE;
-    bool is_read = stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+    bool is_read = lstat(path, &status) == 0 && S_ISREG(status.st_mode) &&
                    read_into_arena(arena, path, MOUNTED_SIZE_MAX, &text, NULL) == TT_OK;
     return is_read ? text : TT_STR_NONE;
 }
@@ -179,6 +186,8 @@ static int run_import(const struct ctl_args *args, struct tt_err *err)
         .images = list_of(arena, &options->images),
         .profiles = list_of(arena, &options->profiles),
         .env_file = options->env_file,
+        .allows_outside_files = options->allows_outside_files,
+        .resolve_path = resolve_path,
         .read_file = read_project_file,
     };
     int r = strcmp(args->command->name, "import ecs") == 0
@@ -203,6 +212,8 @@ static const struct ctl_option compose_options[] = {
     COMMON_OPTIONS,
     CTL_OPTION(struct import_options, env_file, "env-file", 0, "FILE",
                "Variables for interpolation (default: .env)"),
+    CTL_OPTION(struct import_options, allows_outside_files, "allow-outside-files", 0, NULL,
+               "Also read files outside the directory of the first file"),
     CTL_OPTION(struct import_options, images, "image", 0, "SERVICE=IMAGE",
                "Image of a service; can be repeated"),
     CTL_OPTION(struct import_options, profiles, "profile", 0, "NAME",

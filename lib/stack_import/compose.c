@@ -88,37 +88,19 @@ static void merge(struct conv *c, yyjson_mut_val *base, yyjson_mut_val *override
     }
 }
 
-/* Fails on the tags that change how files are merged, because the YAML reader discards tags. */
-static int check_tags(const struct tt_stack_import_file *file, struct tt_err *err)
-{
-    struct tt_str rest = file->text, line;
-    for (unsigned number = 1; tt_str_cut(&rest, '\n', &line); number++) {
-        if (!tt_str_starts(tt_str_trim(line), TT_STR("#")) &&
-            (tt_str_find_str(line, TT_STR(": !reset")) >= 0 ||
-             tt_str_find_str(line, TT_STR(": !override")) >= 0)) {
-            return TT_FAIL(err, TT_EINVALID,
-                           "%s:%u: !reset and !override are not supported: merge the files first "
-                           "with \"docker compose config\"",
-                           file->path, number);
-        }
-    }
-    return TT_OK;
-}
-
 static int load_project(struct conv *c, yyjson_mut_val **ret_project, struct tt_err *err)
 {
-    const char *env_file = c->request->env_file;
-    if (!compose_read_env_file(c, env_file ? env_file : compose_path(c, ".env"), c->variables) &&
-        env_file != NULL) {
-        return TT_FAIL(err, TT_EINVALID, "the env file %s cannot be read", env_file);
+    int r = compose_load_variables(c, err);
+    if (r != TT_OK) {
+        return r;
     }
     for (size_t i = 0; i < c->request->file_count; i++) {
         yyjson_mut_val *root = NULL;
-        int r = check_tags(&c->request->files[i], err);
+        r = conv_load(c, &c->request->files[i], &root, err);
         if (r != TT_OK) {
             return r;
         }
-        r = conv_load(c, &c->request->files[i], &root, err);
+        r = conv_check_tags(c, &c->request->files[i], err);
         if (r != TT_OK) {
             return r;
         }

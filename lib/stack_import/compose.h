@@ -16,18 +16,24 @@ struct compose_service {
 
 /* ---- compose_text.c ---- */
 
-/* Returns a path of the project as one that the request can read. */
-const char *compose_path(struct conv *c, const char *path);
-/* Returns the contents of a file, or a NULL ptr. */
-struct tt_str compose_read(struct conv *c, const char *path);
+/* Reads a file that the project refers to. If the file is outside the project directory, rejects
+ * `at`, or the file itself if `at` is NULL, and returns false. Otherwise sets *ret_text, to a NULL
+ * ptr if the file cannot be read. */
+bool compose_read(struct conv *c, yyjson_mut_val *at, const char *path, struct tt_str *ret_text);
+/* Reads the variables for interpolation from the request's env file, or from .env. */
+int compose_load_variables(struct conv *c, struct tt_err *err) TT_MUST_USE;
+/* Reports whether a variable has a sensitive name, or is built from one that has. */
+bool compose_is_sensitive_variable(struct conv *c, const char *name);
 /* Returns the value for `name` in a list of NAME=VALUE, or NULL. */
 const char *compose_lookup(const char *const *list, const char *name);
 /* Returns the value of a variable, or NULL if it is not set. */
 const char *compose_variable(struct conv *c, const char *name);
 /* Replaces the variables in all strings below `val`. */
 void compose_interpolate(struct conv *c, yyjson_mut_val *val);
-/* Adds the variables of an env file to the mapping `into`. Returns false if it cannot be read. */
-bool compose_read_env_file(struct conv *c, const char *path, yyjson_mut_val *into);
+/* Adds the variables of an env file of the project to the mapping `into`. Returns false if the
+ * file cannot be read and compose_read has not reported that. */
+bool compose_read_env_file(struct conv *c, yyjson_mut_val *at, const char *path,
+                           yyjson_mut_val *into);
 /* Returns the words of a command, which is a list or a string in the syntax of the shell. */
 yyjson_mut_val *compose_command(struct conv *c, yyjson_mut_val *val);
 /* Consumes a duration and returns it in seconds, rounded up, or else `fallback`. */

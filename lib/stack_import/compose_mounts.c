@@ -2,6 +2,8 @@
  * and a file of the project a ConfigMap or a Secret. */
 #include "lib/stack_import/compose.h"
 
+enum { WORD_SIZE_MAX = 250 };
+
 struct mount {
     yyjson_mut_val *at;
     const char *type, *source, *target;
@@ -43,49 +45,91 @@ static yyjson_mut_val *find_definition(struct compose_service *s, yyjson_mut_val
     return definition;
 }
 
-/* Returns the name of the object for a definition, and reports whether it must exist already. */
-static const char *object_name(struct conv *c, yyjson_mut_val *definition, const char *key,
-                               bool *ret_is_external)
+struct object {
+    const char *name;
+    const char *owner; /* for conv_reserve; definitions of one external object share it */
+    bool is_external;  /* it must exist already */
+};
+
+/* Returns the object for the definition `key` of a top-level section. */
+static struct object object_of(struct conv *c, yyjson_mut_val *definition, const char *section,
+                               const char *key)
 {
     const char *external = conv_text_at(c, definition, "external.name");
     const char *name = *external != '\0' ? external : conv_text_at(c, definition, "name");
-    *ret_is_external = *external != '\0' || conv_flag(c, definition, "external");
-    if (*name != '\0' || *ret_is_external) {
-        return conv_label(c, *name != '\0' ? name : key);
+    if (*external != '\0' || conv_flag(c, definition, "external")) {
+        name = *name != '\0' ? name : key;
+        return (struct object){conv_label(c, name), conv_printf(c, "the external %s", name), true};
     }
-    return conv_printf(c, "%s-%s", c->name, conv_label(c, key));
+    name =
+        *name != '\0' ? conv_label(c, name) : conv_printf(c, "%s-%s", c->name, conv_label(c, key));
+    return (struct object){name, conv_printf(c, "%s.%s", section, key), false};
 }
 
 static void mount_named(struct compose_service *s, const struct mount *m)
 {
     struct conv *c = s->w.c;
     yyjson_mut_val *definition = find_definition(s, m->at, "volumes", m->source);
-    bool is_external = false;
     if (definition == NULL) {
         return;
     }
-    const char *name = object_name(c, definition, m->source, &is_external);
+    struct object claim = object_of(c, definition, "volumes", m->source);
+    if (!conv_reserve(c, definition, "PersistentVolumeClaim", claim.name, claim.owner)) {
+        conv_consume(c, m->at);
+        return;
+    }
     (void)conv_is(c, definition, "driver", "local");  /* the default */
     (void)conv_is(c, m->at, "volume.nocopy", "true"); /* a claim always starts empty */
-    conv_warn(c, is_external ? definition : NULL,
-              conv_printf(c, "create the PersistentVolumeClaim %s", name));
-    yyjson_mut_val *mount =
-        conv_mount(&s->w, conv_claim(&s->w, name, is_external), m->target, m->is_read_only);
+    conv_warn(c, claim.is_external ? definition : NULL,
+              conv_printf(c, "create the PersistentVolumeClaim %s", claim.name));
+    yyjson_mut_val *mount = conv_mount(&s->w, conv_claim(&s->w, claim.name, claim.is_external),
+                                       m->target, m->is_read_only);
     conv_put_text(c, mount, "subPath", conv_text_at(c, m->at, "volume.subpath"));
 }
 
-/* Reports whether a file has a line that assigns to a sensitive name, or any other secret. */
+static bool is_name_character(char letter)
+{
+    return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z') ||
+           (letter >= '0' && letter <= '9') || letter == '_' || letter == '-';
+}
+
+/* Reports whether a line has a sensitive name. In a comment, only an assignment to it counts. */
+static bool is_sensitive_line(struct tt_str line)
+{
+    bool is_comment = tt_str_starts(line, TT_STR("#"));
+    while (line.len > 0) {
+        char word[WORD_SIZE_MAX];
+        size_t size = 0;
+        for (; size < line.len && size + 1 < sizeof word && is_name_character(line.ptr[size]);
+             size++) {
+            word[size] = line.ptr[size];
+        }
+        word[size] = '\0';
+        line = tt_str_skip(line, size > 0 ? size : 1);
+        if (size > 0 && conv_is_sensitive_name(word)) {
+            struct tt_str rest = tt_str_trim(tt_str_skip(line, tt_str_starts(line, TT_STR("\""))));
+            if (!is_comment || tt_str_starts(rest, TT_STR("=")) ||
+                tt_str_starts(rest, TT_STR(":"))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Reports whether a file has a sensitive name or a secret, or is binary and cannot be checked. */
 static bool is_sensitive_file(struct conv *c, struct tt_str text)
 {
     struct tt_str rest = text, line;
+    if (tt_str_find(text, '\0') >= 0 || !tt_utf8_valid(text)) {
+        return true;
+    }
     while (tt_str_cut(&rest, '\n', &line)) {
-        const char *start = conv_copy(c, tt_str_head(tt_str_trim(line), 80));
-        if (*start != '#' &&
-            conv_is_sensitive_name(conv_copy(c, tt_str(start, strcspn(start, " :="))))) {
+        if (is_sensitive_line(tt_str_trim(line))) {
             return true;
         }
     }
-    return !tt_utf8_valid(text) || conv_has_secret(c, conv_copy(c, text));
+    return conv_has_secret(c, conv_copy(c, text));
 }
 
 static void mount_bind(struct compose_service *s, const struct mount *m)
@@ -101,7 +145,10 @@ static void mount_bind(struct compose_service *s, const struct mount *m)
                    m->target, m->is_read_only);
         return;
     }
-    struct tt_str text = compose_read(c, compose_path(c, m->source));
+    struct tt_str text;
+    if (!compose_read(c, m->at, m->source, &text)) {
+        return;
+    }
     if (text.ptr == NULL) {
         conv_reject(c, m->at,
                     conv_printf(c,
@@ -112,6 +159,10 @@ static void mount_bind(struct compose_service *s, const struct mount *m)
     }
     const char *name = conv_printf(c, "%s-%s-file-%u", c->name, s->w.name, ++s->w.serial);
     bool is_secret = is_sensitive_file(c, text);
+    if (!conv_reserve(c, m->at, is_secret ? "Secret" : "ConfigMap", name,
+                      conv_printf(c, "a file of services.%s", s->key))) {
+        return;
+    }
     conv_store(&s->w, is_secret, name, "content", text);
     mount_file(s, is_secret, name, m->target, tt_str_starts(text, TT_STR("#!")) ? 0755 : -1);
     conv_warn(c, m->is_read_only ? NULL : m->at, "the container gets a read-only copy of the file");
@@ -169,25 +220,29 @@ static void convert_volume(struct compose_service *s, yyjson_mut_val *val)
     }
 }
 
-/* Returns the value of a secret or a config, or rejects its definition and returns a NULL ptr. */
-static struct tt_str read_content(struct conv *c, yyjson_mut_val *definition, bool *is_secret)
+/* Reads the value of a secret or a config. The results are those of compose_read. */
+static bool read_content(struct conv *c, yyjson_mut_val *definition, bool *is_secret,
+                         struct tt_str *ret_text)
 {
     const char *file = conv_text_at(c, definition, "file");
     const char *variable = conv_text_at(c, definition, "environment");
     yyjson_mut_val *content = conv_get(definition, "content");
     struct tt_str text = TT_STR_NONE;
     if (*file != '\0') {
-        text = compose_read(c, compose_path(c, file));
+        if (!compose_read(c, definition, file, &text)) {
+            return false;
+        }
     } else if (*variable != '\0') {
         text = tt_str_c(compose_variable(c, variable));
-        *is_secret |= conv_is_sensitive_name(variable);
+        *is_secret |= compose_is_sensitive_variable(c, variable);
     } else if (content != NULL) {
         const struct conv_origin *origin = conv_origin(c, content);
         text = tt_str_c(conv_sensitive_text(c, content));
         *is_secret |= origin != NULL && origin->is_secret;
     }
     *is_secret |= is_sensitive_file(c, text);
-    return text;
+    *ret_text = text;
+    return true;
 }
 
 static int64_t read_mode(struct conv *c, yyjson_mut_val *val)
@@ -211,21 +266,26 @@ static void convert_grant(struct compose_service *s, yyjson_mut_val *val, bool i
     struct conv *c = s->w.c;
     const char *key = conv_text(c, yyjson_mut_is_obj(val) ? conv_get(val, "source") : val);
     const char *target = conv_text_at(c, val, "target");
-    yyjson_mut_val *definition = find_definition(s, val, is_secret ? "secrets" : "configs", key);
-    bool is_external = false;
+    const char *section = is_secret ? "secrets" : "configs";
+    yyjson_mut_val *definition = find_definition(s, val, section, key);
     if (definition == NULL) {
         return;
     }
     if (*target != '/') {
         target = conv_printf(c, "%s/%s", is_secret ? "/run/secrets" : "", *target ? target : key);
     }
-    const char *name = object_name(c, definition, key, &is_external);
-    struct tt_str text = is_external ? TT_STR_NONE : read_content(c, definition, &is_secret);
-    const char *remedy = conv_printf(c, "create the %s %s with the key \"content\"",
-                                     is_secret ? "Secret" : "ConfigMap", name);
+    struct object object = object_of(c, definition, section, key);
+    struct tt_str text = TT_STR_NONE;
+    bool is_allowed = object.is_external || read_content(c, definition, &is_secret, &text);
+    const char *kind = is_secret ? "Secret" : "ConfigMap", *name = object.name;
+    if (!is_allowed || !conv_reserve(c, definition, kind, name, object.owner)) {
+        conv_consume(c, val);
+        return;
+    }
+    const char *remedy = conv_printf(c, "create the %s %s with the key \"content\"", kind, name);
     if (text.ptr != NULL) {
         conv_store(&s->w, is_secret, name, "content", text);
-    } else if (is_external) {
+    } else if (object.is_external) {
         conv_warn(c, definition, remedy);
     } else {
         conv_reject(c, definition, conv_printf(c, "the value cannot be read: %s", remedy));

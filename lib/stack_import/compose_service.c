@@ -55,6 +55,14 @@ static void convert_image(struct compose_service *s)
                                                                   : "IfNotPresent");
 }
 
+/* Reports whether a member of `environment` gets its value from a sensitive variable. */
+static bool is_secret_value(struct conv *c, const char *name, yyjson_mut_val *val)
+{
+    const struct conv_origin *origin = conv_origin(c, val);
+    return yyjson_mut_is_null(val) ? compose_is_sensitive_variable(c, name)
+                                   : origin != NULL && origin->is_secret;
+}
+
 static void convert_environment(struct compose_service *s)
 {
     struct conv *c = s->w.c;
@@ -64,7 +72,7 @@ static void convert_environment(struct compose_service *s)
         const char *path =
             conv_text(c, yyjson_mut_is_obj(it.val) ? conv_get(it.val, "path") : it.val);
         bool is_required = conv_flag(c, it.val, "required") || !conv_get(it.val, "required");
-        if (!compose_read_env_file(c, compose_path(c, path), from_files) && is_required) {
+        if (!compose_read_env_file(c, it.val, path, from_files) && is_required) {
             conv_reject(c, it.val, conv_printf(c, "%s cannot be read", path));
         }
     }
@@ -75,7 +83,6 @@ static void convert_environment(struct compose_service *s)
         }
     }
     for (struct conv_cursor it = conv_members(environment); conv_next(&it);) {
-        const struct conv_origin *origin = conv_origin(c, it.val);
         conv_use(c, it.val);
         if (yyjson_mut_is_ctn(it.val)) {
             conv_reject(c, it.val, "expected a string");
@@ -84,7 +91,7 @@ static void convert_environment(struct compose_service *s)
         const char *value = yyjson_mut_is_null(it.val) ? compose_variable(c, it.key)
                                                        : conv_sensitive_text(c, it.val);
         if (value != NULL && *it.key != '\0') {
-            conv_env(&s->w, it.key, value, origin != NULL && origin->is_secret);
+            conv_env(&s->w, it.key, value, is_secret_value(c, it.key, it.val));
         } else {
             conv_warn(c, it.val, "the variable has no name or no value, and is omitted");
         }

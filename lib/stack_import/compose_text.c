@@ -8,7 +8,8 @@
 enum { NESTING_MAX = 16, NS_PER_S = 1000000000 };
 #define NAME_CHARACTERS "_0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
-const char *compose_path(struct conv *c, const char *path)
+/* Returns a path of the project as one that the request can resolve. */
+static const char *project_path(struct conv *c, const char *path)
 {
     const char *first = c->request->files[0].path, *slash = strrchr(first, '/');
     path += strncmp(path, "./", 2) == 0 ? 2 : 0;
@@ -17,9 +18,42 @@ const char *compose_path(struct conv *c, const char *path)
                : conv_printf(c, "%.*s/%s", (int)(slash - first), first, path);
 }
 
-struct tt_str compose_read(struct conv *c, const char *path)
+static const char *resolve(struct conv *c, const char *path)
 {
-    return c->request->read_file != NULL ? c->request->read_file(c->arena, path) : TT_STR_NONE;
+    return c->request->resolve_path != NULL ? c->request->resolve_path(c->arena, path) : NULL;
+}
+
+static bool is_in_project(struct conv *c, const char *resolved)
+{
+    const char *directory = resolve(c, project_path(c, "."));
+    if (directory == NULL) {
+        return false;
+    }
+    size_t size = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+    return strncmp(resolved, directory, size) == 0 &&
+           (resolved[size] == '/' || resolved[size] == '\0');
+}
+
+bool compose_read(struct conv *c, yyjson_mut_val *at, const char *path, struct tt_str *ret_text)
+{
+    const char *resolved = resolve(c, project_path(c, path));
+    *ret_text = TT_STR_NONE;
+    if (resolved == NULL) {
+        return true;
+    }
+    if (c->request->allows_outside_files || is_in_project(c, resolved)) {
+        *ret_text = c->request->read_file(c->arena, resolved);
+        return true;
+    }
+    const char *message = conv_printf(
+        c, "%s is outside the project directory: copy it there, or pass --allow-outside-files",
+        resolved);
+    if (at != NULL) {
+        conv_reject(c, at, message);
+    } else {
+        conv_report(c, (struct tt_stack_import_finding){project_path(c, path), 1, true, message});
+    }
+    return false;
 }
 
 const char *compose_lookup(const char *const *list, const char *name)
@@ -37,6 +71,11 @@ const char *compose_variable(struct conv *c, const char *name)
 {
     const char *value = compose_lookup(c->request->variables, name);
     return value != NULL ? value : yyjson_mut_get_str(yyjson_mut_obj_get(c->variables, name));
+}
+
+bool compose_is_sensitive_variable(struct conv *c, const char *name)
+{
+    return conv_is_sensitive_name(name) || yyjson_mut_obj_get(c->tainted, name) != NULL;
 }
 
 /* ---- interpolation ---- */
@@ -65,7 +104,8 @@ static void note_value(struct expansion *e, const char *name, const char *value)
         e->origin->is_secret = true;
         conv_remember_secret(e->c, value);
     }
-    e->origin->is_secret |= conv_has_secret(e->c, value);
+    e->origin->is_secret |=
+        compose_is_sensitive_variable(e->c, name) || conv_has_secret(e->c, value);
 }
 
 /* Appends the value of NAME, or of NAME with a modifier such as :-DEFAULT. */
@@ -212,16 +252,25 @@ static const char *read_assignment(struct conv *c, struct conv_origin *origin, c
     } else {
         conv_put_member(c, into, name, conv_string(c, value));
     }
+    if (origin->is_secret && into == c->variables) {
+        conv_put_member(c, c->tainted, name, yyjson_mut_true(c->doc));
+    }
     return at;
 }
 
-bool compose_read_env_file(struct conv *c, const char *path, yyjson_mut_val *into)
+static void parse_env_file(struct conv *c, const char *path, struct tt_str file,
+                           yyjson_mut_val *into)
 {
-    struct tt_str file = compose_read(c, path);
     struct conv_origin origin = {.path = path, .line = 1};
+    if (tt_str_find(file, '\0') >= 0) {
+        conv_report(c, (struct tt_stack_import_finding){path, 1, true,
+                                                        "an env file must not contain a NUL byte"});
+        return;
+    }
     for (const char *at = conv_copy(c, file); *at != '\0' && !c->is_full;) {
         const char *end = at + strspn(at, " \t\r");
         if (strchr("#\n", *end) == NULL) {
+            origin.is_secret = false;
             end = read_assignment(c, &origin, end, into);
         }
         end += strcspn(end, "\n");
@@ -229,7 +278,33 @@ bool compose_read_env_file(struct conv *c, const char *path, yyjson_mut_val *int
             origin.line += *at == '\n';
         }
     }
+}
+
+bool compose_read_env_file(struct conv *c, yyjson_mut_val *at, const char *path,
+                           yyjson_mut_val *into)
+{
+    struct tt_str file;
+    if (!compose_read(c, at, path, &file)) {
+        return true;
+    }
+    parse_env_file(c, project_path(c, path), file, into);
     return file.ptr != NULL;
+}
+
+int compose_load_variables(struct conv *c, struct tt_err *err)
+{
+    const char *path = c->request->env_file;
+    if (path == NULL) {
+        (void)compose_read_env_file(c, NULL, ".env", c->variables); /* it is optional */
+        return TT_OK;
+    }
+    const char *resolved = resolve(c, path); /* the user chose it, so it may be anywhere */
+    struct tt_str file = resolved != NULL ? c->request->read_file(c->arena, resolved) : TT_STR_NONE;
+    if (file.ptr == NULL) {
+        return TT_FAIL(err, TT_EINVALID, "the env file %s cannot be read", path);
+    }
+    parse_env_file(c, path, file, c->variables);
+    return TT_OK;
 }
 
 /* ---- commands and units ---- */

@@ -35,6 +35,8 @@ struct conv {
     yyjson_mut_val *secrets;       /* Secrets outside the Stack, by name */
     yyjson_mut_val *secret_values; /* an array of the sensitive strings seen so far */
     yyjson_mut_val *variables;     /* for interpolation, by name */
+    yyjson_mut_val *tainted;       /* the variables that are built from sensitive ones, by name */
+    yyjson_mut_val *owners;        /* see conv_reserve */
     struct tt_stack_import_finding *findings;
     size_t finding_count;
     bool is_full;
@@ -46,6 +48,7 @@ struct conv_workload {
     const char *name;
     yyjson_mut_val *resource, *spec, *pod; /* the Stack's entry, the object's spec, the pod spec */
     yyjson_mut_val *container;             /* the current one */
+    yyjson_mut_val *at;                    /* its definition in the source */
     unsigned serial;                       /* for the names of volumes and variables */
 };
 
@@ -57,6 +60,9 @@ void conv_fini(struct conv *c);
 /* Parses a file that holds one mapping. */
 int conv_load(struct conv *c, const struct tt_stack_import_file *file, yyjson_mut_val **ret_root,
               struct tt_err *err) TT_MUST_USE;
+/* Fails if a file that conv_load has accepted has a custom tag, which conv_load discards. */
+int conv_check_tags(struct conv *c, const struct tt_stack_import_file *file,
+                    struct tt_err *err) TT_MUST_USE;
 /* Reports the values below `root` that were not consumed. */
 void conv_report_rest(struct conv *c, yyjson_mut_val *root);
 /* Returns the origin of a source value, or NULL. */
@@ -137,6 +143,10 @@ const char *conv_label(struct conv *c, const char *text);
 
 /* Sets the name of the Stack. `own_name` is the name in the source, or "". */
 void conv_name_stack(struct conv *c, const char *own_name);
+/* Reserves a name for `owner`, a text that identifies a definition in the source. Rejects `at` and
+ * returns false if the name has another owner. */
+bool conv_reserve(struct conv *c, yyjson_mut_val *at, const char *kind, const char *name,
+                  const char *owner);
 /* Returns the Stack's entry for an object, or NULL. */
 yyjson_mut_val *conv_find(struct conv *c, const char *kind, const char *name);
 /* Returns the Stack's entry for an object, which is added if necessary. */
@@ -185,8 +195,10 @@ void conv_remember_secret(struct conv *c, const char *value);
 /* Stores a key of a Secret or a ConfigMap that the workload uses. */
 void conv_store(struct conv_workload *w, bool is_secret, const char *name, const char *key,
                 struct tt_str value);
-/* Sets a variable of the container to the key of a Secret. */
-void conv_env_from_secret(struct conv_workload *w, const char *name, const char *secret);
+/* Sets a variable of the container to a key of the container's own Secret with `suffix`. `owner`
+ * identifies the value. Returns the name of the Secret, or NULL if it or the key is in use. */
+const char *conv_env_from_secret(struct conv_workload *w, const char *name, const char *suffix,
+                                 const char *owner);
 /* Sets a variable of the container, through a Secret if it is or looks sensitive. */
 void conv_env(struct conv_workload *w, const char *name, const char *value, bool is_secret);
 /* Sets the container's `field`, command or args, to an array of strings. */

@@ -98,13 +98,15 @@ static void convert_environment(struct task *t, yyjson_mut_val *source)
             conv_env(&t->w, name, conv_text_at(c, it.val, "value"), false);
         }
     }
-    const char *secret = conv_printf(c, "%s-%s-aws", c->name, t->w.name);
     for (struct conv_cursor it = conv_items(conv_get(source, "secrets")); conv_next(&it);) {
         const char *name = conv_text_at(c, it.val, "name");
-        conv_env_from_secret(&t->w, name, secret);
-        conv_warn(c, it.val,
-                  conv_printf(c, "create the Secret %s with the key %s from %s", secret, name,
-                              conv_text_at(c, it.val, "valueFrom")));
+        const char *source_arn = conv_text_at(c, it.val, "valueFrom");
+        const char *secret = conv_env_from_secret(&t->w, name, "aws", source_arn);
+        if (secret != NULL) {
+            conv_warn(c, it.val,
+                      conv_printf(c, "create the Secret %s with the key %s from %s", secret, name,
+                                  source_arn));
+        }
     }
 }
 
@@ -132,11 +134,14 @@ static void convert_ports(struct task *t, yyjson_mut_val *source)
     }
 }
 
-/* Returns the pod's volume for a volume of the task. */
+/* Returns the pod's volume for a volume of the task, or NULL if its name is in use. */
 static yyjson_mut_val *convert_volume(struct task *t, yyjson_mut_val *source)
 {
     struct conv *c = t->w.c;
-    const char *name = conv_label(c, conv_text_at(c, source, "name"));
+    const char *key = conv_text_at(c, source, "name"), *name = conv_label(c, key);
+    if (!conv_reserve(c, source, "volume", conv_printf(c, "%s/%s", t->w.name, name), key)) {
+        return NULL;
+    }
     const char *path = conv_text_at(c, source, "host.sourcePath");
     yyjson_mut_val *efs = conv_get(source, "efsVolumeConfiguration");
     if (*path != '\0') {
@@ -147,8 +152,16 @@ static yyjson_mut_val *convert_volume(struct task *t, yyjson_mut_val *source)
     (void)conv_is(c, source, "dockerVolumeConfiguration.scope", "task");   /* an emptyDir */
     (void)conv_is(c, source, "dockerVolumeConfiguration.autoprovision", "true");
     if (efs != NULL || conv_is(c, source, "dockerVolumeConfiguration.scope", "shared")) {
+        const char *claim = conv_printf(c, "%s-%s", c->name, name);
+        const char *owner =
+            efs == NULL ? key
+                        : conv_printf(c, "%s (%s:%s)", key, conv_text_at(c, efs, "fileSystemId"),
+                                      conv_text_at(c, efs, "rootDirectory"));
+        if (!conv_reserve(c, source, "PersistentVolumeClaim", claim, owner)) {
+            return NULL;
+        }
         conv_reject(c, efs, "an empty claim on one node replaces the file system: copy the data");
-        return conv_claim(&t->w, conv_printf(c, "%s-%s", c->name, name), false);
+        return conv_claim(&t->w, claim, false);
     }
     return TT_JSON_BUILD(c->doc, "{name: %, emptyDir: %}", TT_IN(name),
                          TT_IN(yyjson_mut_obj(c->doc)));
@@ -164,7 +177,12 @@ static void convert_mounts(struct task *t, yyjson_mut_val *source)
             conv_reject(c, it.val, "the task definition has no such volume");
             continue;
         }
-        conv_mount(&t->w, convert_volume(t, volume), conv_text_at(c, it.val, "containerPath"),
+        volume = convert_volume(t, volume);
+        if (volume == NULL) {
+            conv_consume(c, it.val);
+            continue;
+        }
+        conv_mount(&t->w, volume, conv_text_at(c, it.val, "containerPath"),
                    conv_flag(c, it.val, "readOnly"));
     }
 }
@@ -300,7 +318,9 @@ static void convert_container(struct task *t, yyjson_mut_val *source)
 {
     struct conv *c = t->w.c;
     const char *name = conv_text_at(c, source, "name");
-    if (yyjson_mut_obj_get(t->started, name) != NULL) {
+    if (yyjson_mut_obj_get(t->started, name) != NULL ||
+        !conv_reserve(c, source, "container",
+                      conv_printf(c, "%s/%s", t->w.name, conv_label(c, name)), name)) {
         return;
     }
     conv_put_member(c, t->started, name, yyjson_mut_false(c->doc));
@@ -439,19 +459,27 @@ static void convert_task(struct conv *c, yyjson_mut_val *definition, yyjson_mut_
     } else {
         conv_warn(c, conv_get(definition, "family"), "no service was given, so one replica runs");
     }
-    if (conv_find(c, "Service", name) == NULL) {
-        (void)conv_service(&t.w, service, name, "Headless"); /* the name is free */
-    }
+    (void)conv_service(&t.w, t.w.at, name, "Headless"); /* reports a conflict */
 }
 
 /* ---- files ---- */
 
-/* Reports whether a service runs a task definition, which it names by FAMILY[:REVISION] or ARN. */
-static bool runs(struct conv *c, yyjson_mut_val *service, yyjson_mut_val *definition)
+/* Parses FAMILY[:REVISION] or an ARN. Returns the revision, or 0 if there is none. */
+static int64_t parse_reference(const char *text, struct tt_str *ret_family)
 {
-    const char *text = conv_text_at(c, service, "taskDefinition"), *slash = strrchr(text, '/');
-    text = slash != NULL ? slash + 1 : text;
-    return tt_str_eq(tt_str(text, strcspn(text, ":")), tt_json_mut_get_str(definition, "family"));
+    const char *slash = strrchr(text, '/');
+    struct tt_str rest = tt_str_c(slash != NULL ? slash + 1 : text);
+    int64_t revision = 0;
+    (void)tt_str_cut(&rest, ':', ret_family); /* there is always one part */
+    return tt_str_to_i64(rest, &revision) && revision > 0 ? revision : 0;
+}
+
+/* Returns the revision of a task definition, or 0 if the file does not state it. */
+static int64_t revision_of(struct conv *c, yyjson_mut_val *definition)
+{
+    struct tt_str family = TT_STR_NONE;
+    return conv_number(c, definition, "revision",
+                       parse_reference(conv_text_at(c, definition, "taskDefinitionArn"), &family));
 }
 
 /* Returns the task definition in a file, or NULL. */
@@ -461,15 +489,41 @@ static yyjson_mut_val *definition_in(yyjson_mut_val *root)
     return yyjson_mut_is_obj(inner) ? inner : conv_get(root, "containerDefinitions") ? root : NULL;
 }
 
+/* Converts a service with the revision that it names, or else with a definition that states none.
+ * A service that names no revision runs the latest one. */
 static void convert_service_of(struct conv *c, yyjson_mut_val *service, yyjson_mut_val **roots)
 {
+    struct tt_str family = TT_STR_NONE;
+    int64_t wanted = parse_reference(conv_text_at(c, service, "taskDefinition"), &family);
+    int64_t best_revision = -1, other_revision = 0;
+    yyjson_mut_val *best = NULL;
     for (size_t i = 0; i < c->request->file_count; i++) {
-        if (definition_in(roots[i]) != NULL && runs(c, service, definition_in(roots[i]))) {
-            convert_task(c, definition_in(roots[i]), service);
-            return;
+        yyjson_mut_val *definition = definition_in(roots[i]);
+        if (definition == NULL || !tt_str_eq(family, tt_json_mut_get_str(definition, "family"))) {
+            continue;
+        }
+        int64_t revision = revision_of(c, definition);
+        if (wanted > 0 && revision > 0 && revision != wanted) {
+            other_revision = revision;
+        } else if (revision > best_revision) {
+            best = definition;
+            best_revision = revision;
         }
     }
-    conv_reject(c, service, "pass the file with the task definition of this service as well");
+    if (best != NULL) {
+        conv_warn(c, wanted > 0 && best_revision == 0 ? conv_get(service, "taskDefinition") : NULL,
+                  "the task definition states no revision: check that it is this one");
+        convert_task(c, best, service);
+    } else if (other_revision > 0) {
+        conv_reject(
+            c, service,
+            conv_printf(
+                c,
+                "the service runs revision %lld, not %lld: pass the file with that task definition",
+                (long long)wanted, (long long)other_revision));
+    } else {
+        conv_reject(c, service, "pass the file with the task definition of this service as well");
+    }
 }
 
 static int convert_files(struct conv *c, yyjson_mut_val **roots, struct tt_err *err)

@@ -25,6 +25,10 @@ struct tt_stack_import_request {
     const char *const *images;    /* SERVICE=IMAGE */
     const char *const *profiles;
     const char *env_file; /* NULL: .env beside the first file, if it exists */
+    /* Also read the files outside the directory of the first file. */
+    bool allows_outside_files;
+    /* Returns what realpath does, in the arena, or NULL. If this is NULL, no file is read. */
+    const char *(*resolve_path)(struct tt_arena *arena, const char *path);
     /* Returns the contents of a regular file, in the arena, or a NULL ptr if it cannot be read. */
     struct tt_str (*read_file)(struct tt_arena *arena, const char *path);
 };

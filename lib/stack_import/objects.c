@@ -103,6 +103,22 @@ void conv_name_stack(struct conv *c, const char *own_name)
                                                      : fallback);
 }
 
+bool conv_reserve(struct conv *c, yyjson_mut_val *at, const char *kind, const char *name,
+                  const char *owner)
+{
+    const char *key = conv_printf(c, "%s/%s", kind, name);
+    const char *other = yyjson_mut_get_str(yyjson_mut_obj_get(c->owners, key));
+    if (other == NULL) {
+        conv_put_member(c, c->owners, key, conv_string(c, owner));
+    } else if (strcmp(other, owner) != 0) {
+        conv_reject(c, at,
+                    conv_printf(c, "the %s %s would stand for both %s and %s: rename one", kind,
+                                name, other, owner));
+        return false;
+    }
+    return true;
+}
+
 yyjson_mut_val *conv_find(struct conv *c, const char *kind, const char *name)
 {
     return yyjson_mut_obj_get(c->resources, conv_printf(c, "%s/%s", kind, name));
@@ -170,6 +186,7 @@ bool conv_workload_init(struct conv_workload *w, yyjson_mut_val *at, const char 
         conv_reject(c, at, conv_printf(c, "the name %s is already in use: rename it", w->name));
         return false;
     }
+    w->at = at;
     w->resource = conv_resource(c, kind, w->name);
     w->spec = conv_mapping(c, w->resource, "object.spec");
     if (strcmp(kind, "Job") != 0) {
@@ -321,12 +338,14 @@ void conv_annotate(struct conv_workload *w, yyjson_mut_val *labels)
 {
     struct conv *c = w->c;
     for (struct conv_cursor it = conv_members(labels); conv_next(&it);) {
+        bool is_sensitive = conv_is_sensitive_name(it.key) ||
+                            conv_has_secret(c, conv_copy(c, tt_json_mut_str_of(it.val)));
         conv_use(c, it.val);
         if (tt_str_starts(tt_str_c(it.key), TT_STR("traefik."))) {
             conv_reject(c, it.val, "Traefik cannot read the labels of pods: write an Ingress");
         } else if (!is_annotation_key(it.key)) {
             conv_reject(c, it.val, "the name is not valid for an annotation");
-        } else if (conv_is_sensitive_name(it.key) && !c->request->includes_secrets) {
+        } else if (is_sensitive && !c->request->includes_secrets) {
             conv_reject(c, it.val, "the label looks sensitive; --include-secrets converts it");
         } else {
             conv_put_member(c, conv_mapping(c, w->spec, "template.metadata.annotations"), it.key,

@@ -104,11 +104,24 @@ static const char *key_of(struct conv *c, const char *name)
     return name[strspn(name, valid)] == '\0' ? name : conv_label(c, name);
 }
 
-void conv_env_from_secret(struct conv_workload *w, const char *name, const char *secret)
+const char *conv_env_from_secret(struct conv_workload *w, const char *name, const char *suffix,
+                                 const char *owner)
 {
-    conv_append(w->c, w->container, "env",
-                TT_JSON_BUILD(w->c->doc, "{name: %, valueFrom: {secretKeyRef: {name: %, key: %}}}",
-                              TT_IN(name), TT_IN(secret), TT_IN(key_of(w->c, name))));
+    struct conv *c = w->c;
+    const char *container = conv_copy(c, tt_json_mut_get_text(w->container, "name"));
+    const char *key = key_of(c, name);
+    const char *secret = strcmp(container, w->name) == 0
+                             ? conv_printf(c, "%s-%s-%s", c->name, w->name, suffix)
+                             : conv_printf(c, "%s-%s-%s-%s", c->name, w->name, container, suffix);
+    if (!conv_reserve(c, w->at, "Secret", secret,
+                      conv_printf(c, "the variables of %s/%s", w->name, container)) ||
+        !conv_reserve(c, w->at, "key", conv_printf(c, "%s/%s", secret, key), owner)) {
+        return NULL;
+    }
+    conv_append(c, w->container, "env",
+                TT_JSON_BUILD(c->doc, "{name: %, valueFrom: {secretKeyRef: {name: %, key: %}}}",
+                              TT_IN(name), TT_IN(secret), TT_IN(key)));
+    return secret;
 }
 
 void conv_env(struct conv_workload *w, const char *name, const char *value, bool is_secret)
@@ -118,19 +131,16 @@ void conv_env(struct conv_workload *w, const char *name, const char *value, bool
     if (is_sensitive) {
         conv_remember_secret(c, value);
     }
-    if (*value == '\0' || !(is_secret || is_sensitive || has_credentials(value))) {
+    if (*value == '\0' || !(is_secret || is_sensitive || conv_has_secret(c, value))) {
         conv_append(c, w->container, "env",
                     TT_JSON_BUILD(c->doc, "{name: %, value: %}", TT_IN(name),
                                   TT_IN(escape_expansion(c, value))));
         return;
     }
-    struct tt_str container = tt_json_mut_get_text(w->container, "name");
-    const char *secret =
-        tt_str_eq_c(container, w->name)
-            ? conv_printf(c, "%s-%s-env", c->name, w->name)
-            : conv_printf(c, "%s-%s-%.*s-env", c->name, w->name, TT_STR_ARG(container));
-    conv_store(w, true, secret, key_of(c, name), tt_str_c(value));
-    conv_env_from_secret(w, name, secret);
+    const char *secret = conv_env_from_secret(w, name, "env", name);
+    if (secret != NULL) {
+        conv_store(w, true, secret, key_of(c, name), tt_str_c(value));
+    }
 }
 
 /* Stores `text` in a Secret, and returns the name of a variable that holds it. */

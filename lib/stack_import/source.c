@@ -15,6 +15,8 @@ void conv_init(struct conv *c, struct tt_arena *arena,
     c->resources = yyjson_mut_obj(c->doc);
     c->secrets = yyjson_mut_obj(c->doc);
     c->variables = yyjson_mut_obj(c->doc);
+    c->tainted = yyjson_mut_obj(c->doc);
+    c->owners = yyjson_mut_obj(c->doc);
     c->secret_values = yyjson_mut_arr(c->doc);
     c->findings = tt_arena_alloc(arena, FINDINGS_MAX * sizeof *c->findings);
     c->is_full = c->secret_values == NULL || c->findings == NULL;
@@ -98,6 +100,40 @@ int conv_load(struct conv *c, const struct tt_stack_import_file *file, yyjson_mu
     name_fields(c, document.root, "");
     *ret_root = document.root;
     return TT_OK;
+}
+
+/* Parses a copy with "@" in place of each single "!". YAML forbids "@" exactly where "!" starts a
+ * tag, and treats both alike in scalars and comments. */
+int conv_check_tags(struct conv *c, const struct tt_stack_import_file *file, struct tt_err *err)
+{
+    if (tt_str_find(file->text, '!') < 0) {
+        return TT_OK;
+    }
+    const char *text = file->text.ptr;
+    size_t size = file->text.len;
+    char *copy = tt_arena_alloc(c->arena, size);
+    if (copy == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "%s: the file is too large", file->path);
+    }
+    for (size_t i = 0; i < size; i++) {
+        bool is_double = (i > 0 && text[i - 1] == '!') || (i + 1 < size && text[i + 1] == '!');
+        copy[i] = (char)(text[i] == '!' && !is_double ? '@' : text[i]);
+    }
+    TT_AUTO(tt_yaml) yaml = tt_yaml_new(c->arena, tt_str(copy, size));
+    struct tt_yaml_document document;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_yaml_use_kubernetes_dialect(yaml, true);
+    int r = tt_yaml_next(yaml, &document, &cause);
+    const char *message = r != TT_OK ? tt_err_cause(&cause) : "";
+    if (r == TT_ETOOLARGE) {
+        return TT_FAIL(err, r, "%s:%s", file->path, message);
+    }
+    return r == TT_OK ? TT_OK
+                      : TT_FAIL(err, TT_EINVALID,
+                                "%s:%.*s: tags such as !reset and !override are not supported: "
+                                "merge the files first with \"docker compose config\"",
+                                file->path, (int)strspn(message, "0123456789"), message);
 }
 
 /* ---- findings ---- */
