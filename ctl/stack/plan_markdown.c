@@ -178,7 +178,7 @@ static void render_deletions(yyjson_val *plan, struct block *block)
     }
 }
 
-/* Renders the block anew with `limit`. Returns whether every line fits. */
+/* Renders the block again with `limit`. Returns whether every line fits. */
 static bool try_limit(render_fn *render, yyjson_val *plan, size_t limit, struct block *block)
 {
     tt_buf_reset(&block->text);
