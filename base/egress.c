@@ -2,6 +2,7 @@
 
 #define PLAIN  "http://"
 #define SECURE "https://"
+#define SSH    "ssh://"
 
 static bool is_alnum(char c)
 {
@@ -45,6 +46,19 @@ bool tt_egress_allows(struct tt_str url, const char *allowed)
         bool is_plain = tt_egress_is_plain(entry);
         if (is_plain == tt_egress_is_plain(url) &&
             host_matches(host, tt_str_skip(entry, is_plain ? sizeof PLAIN - 1 : 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tt_egress_allows_ssh(struct tt_str host, const char *allowed)
+{
+    struct tt_str rest = tt_str_c(allowed), entry;
+    while (host.len > 0 && tt_str_cut(&rest, ',', &entry)) {
+        entry = tt_str_trim(entry);
+        if (tt_str_starts(entry, TT_STR(SSH)) &&
+            host_matches(host, tt_str_skip(entry, sizeof SSH - 1))) {
             return true;
         }
     }

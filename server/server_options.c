@@ -155,8 +155,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "10.244.0.0/16)"},
         TT_OPTION_ALIAS_OF("pod-range", "pod-network-cidr"),
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
-         "Comma-separated hosts that workflows, webhooks and AWS account endpoints may call over "
-         "HTTPS; accepts *.example.com, and http://HOST:PORT without TLS (default: none)"},
+         "Comma-separated hosts that workflows, webhooks, GitRepositories and AWS account "
+         "endpoints may call over HTTPS; accepts *.example.com, http://HOST:PORT without TLS, and "
+         "ssh://HOST for Git (default: none)"},
         {"controllers", 0, TT_OPTION_STRING, &o->controllers, "LIST",
          "Controllers to run while leading: * enables all, NAME enables one, -NAME disables one, "
          "none disables all; see docs/ops/quarantine.md (default: *)"},

@@ -44,13 +44,14 @@ struct tt_git_manifests {
     /* Private. */
     struct tt_arena *arena;
     size_t json_size;
+    bool is_full; /* a limit was exceeded */
 };
 
 struct tt_git_manifests *tt_git_manifests_new(void);
 void tt_git_manifests_free(struct tt_git_manifests *manifests);
 TT_DEFINE_AUTO(tt_git_manifests)
-/* Adds the objects in `text`, the content of `file`, or the problems that prevent it. */
-void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str file,
+/* Adds the objects in `text`, the content of the file `name`, or the problems that prevent it. */
+void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str name,
                                struct tt_str text);
 /* Records a problem. Unprintable characters in `file` and the message are replaced. */
 void tt_git_manifests_add_problem(struct tt_git_manifests *manifests, struct tt_str file,

@@ -27,13 +27,14 @@
 #include "base/intmath.h"
 #include "reconciler/provider/sandbox.h"
 
-enum { GRACE_MS = 5000, ARGUMENTS_MIN = 5 };
+enum { GRACE_MS = 5000, ARGUMENTS_MIN = 6 };
 
 struct guard {
     const char *dir;          /* working directory, removed on exit */
     uint64_t timeout_ms;      /* until SIGTERM */
     uint64_t cpu_s;           /* 0: no limit */
     uint64_t memory_size;     /* 0: no limit */
+    uint64_t file_size;       /* 0: no limit */
     char **rules;             /* of the sandbox */
     size_t rule_count;        /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
@@ -87,6 +88,10 @@ _Noreturn static void exec_program(const struct guard *guard)
     }
     if (guard->memory_size > 0) {
         limit(RLIMIT_AS, guard->memory_size);
+    }
+    if (guard->file_size > 0) {
+        (void)signal(SIGXFSZ, SIG_IGN); /* writes fail instead, so the program can report why */
+        limit(RLIMIT_FSIZE, guard->file_size);
     }
     (void)execv(guard->program[0], guard->program);
     report(GUARD_NOT_STARTED, errno);
@@ -165,7 +170,8 @@ static bool read_arguments(int argc, char **argv, struct guard *ret)
     }
     return *ret->program != NULL && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&
            tt_str_to_u64(tt_str_c(argv[2]), &ret->cpu_s) &&
-           tt_str_to_u64(tt_str_c(argv[3]), &ret->memory_size);
+           tt_str_to_u64(tt_str_c(argv[3]), &ret->memory_size) &&
+           tt_str_to_u64(tt_str_c(argv[4]), &ret->file_size);
 }
 
 static int open_signals(void)

@@ -62,6 +62,7 @@ struct tt_process_request {
     uint32_t timeout_ms;      /* until SIGTERM (SIGKILL 5 s later); not 0 */
     uint32_t cpu_s_max;       /* per process; 0: no limit */
     uint64_t memory_size_max; /* address space per process; 0: no limit */
+    uint64_t file_size_max;   /* of each file that a process writes; 0: no limit */
     size_t output_size_max;   /* for each of `out` and `log` */
     /* Called with the buffered stdout as more arrives; the start of long output is dropped. Output
      * that is read after the process has exited goes only to `done`. May be NULL. */

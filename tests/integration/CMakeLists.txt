@@ -1,5 +1,5 @@
 # Tests against running processes. They wait most of the time, so they run in parallel.
-add_custom_target(integration_programs DEPENDS tuttid tuttictl aws_codec api_testd stall crash)
+add_custom_target(integration_programs DEPENDS tuttid tuttictl aws_codec api_testd git_fetch stall crash)
 
 # tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
 # the longest tests start first. The timeout only detects hangs.
@@ -115,6 +115,7 @@ tt_integration_test(clouds 30 ISOLATED NEEDS moto sshd terraform)
 tt_integration_test(dns 25 ISOLATED NEEDS bind)
 tt_integration_test(effects 40 NEEDS bind)
 tt_integration_test(external_secrets 60 FULL NEEDS moto)
+tt_integration_test(git_fetch 10 NEEDS sshd)
 tt_integration_test(infrastructure_examples 60 ISOLATED NEEDS bind haproxy redis sshd)
 tt_integration_test(libvirt 60 NEEDS libvirt)
 tt_integration_test(node_autoscaling 60)

@@ -15,3 +15,8 @@ endforeach()
 add_executable(aws_codec aws_codec.c)
 target_link_libraries(aws_codec PRIVATE tt_flags tt_lib_aws)
 set_target_properties(aws_codec PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
+# Fetches from Git repositories without a server.
+add_executable(git_fetch git_fetch.c)
+target_link_libraries(git_fetch PRIVATE tt_flags tt_reconciler_provider)
+set_target_properties(git_fetch PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -53,6 +53,9 @@ struct tt_git_outcome {
     int code;            /* TT_OK if the commit was read, even if its manifests have problems */
     const char *message; /* the error, unless code is TT_OK */
     bool is_unchanged;   /* the ref is still at `known_commit`; only commit.hash is set */
+    /* The request's `ancestor` is neither the commit nor one of its ancestors within 200
+     * generations, as after a force-push. Meaningless after an error and if `is_unchanged`. */
+    bool is_rewritten;
     struct tt_git_commit commit;
     /* NULL after an error and if `is_unchanged`. Otherwise it has at least one object or problem:
      * a missing or empty directory is a problem. Free it with tt_git_manifests_free. */
@@ -68,7 +71,8 @@ struct tt_git_request {
     /* If set, the fetch ends early when the ref still points to this commit. Leave it empty after
      * the URL or the path has changed. */
     struct tt_str known_commit;
-    uint32_t timeout_ms; /* for the whole fetch; not 0 */
+    struct tt_str ancestor; /* the hash to test for `is_rewritten`; may be empty */
+    uint32_t timeout_ms;    /* for the whole fetch; not 0 */
     void (*done)(void *ctx, const struct tt_git_outcome *outcome);
     void *ctx; /* must stay valid until done */
 };
@@ -88,7 +92,7 @@ struct tt_git_fetcher *tt_git_fetcher_new(struct tt_loop *loop, const struct tt_
  */
 void tt_git_fetcher_close(struct tt_git_fetcher *fetcher);
 /* Removes the cache of `cache_key` in the background, unless a fetch is using it. Calling this is
- * optional: every fetch evicts the caches that exceed the size limit or have been unused for a
+ * optional: every download evicts the caches that exceed the size limit or have been unused for a
  * week. */
 void tt_git_fetcher_remove_cache(struct tt_git_fetcher *fetcher, struct tt_str cache_key);
 

@@ -1,0 +1,316 @@
+"""Fetches manifests from real Git servers over HTTP, HTTPS and SSH, including hostile ones.
+
+tests/support/git_fetch.c runs the fetcher in a sandbox, without a cluster.
+"""
+import glob
+import json
+import os
+import pwd
+import random
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import unittest
+
+from cluster import HANG_S, programs, run_tests
+from git_server import GitServer
+
+PASSWORD = "s3cret \"pass\\word\" #;$(x)"
+MIB = 1 << 20
+SSHD = shutil.which("sshd", path="/usr/sbin")
+
+
+def manifest(name):
+    return f"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n"
+
+
+def noise(size, seed=0):
+    return random.Random(seed).randbytes(size)
+
+
+def read(path):
+    with open(path, encoding="utf-8", errors="replace") as file:
+        return file.read()
+
+
+class Case(unittest.TestCase):
+    tls = False
+
+    def setUp(self):
+        self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="tutti-git-"))
+        self.server = self.enterContext(GitServer(f"{self.dir}/remote", tls=self.tls))
+        self.repository = self.server.create("shop")
+        self.first = self.repository.commit({"deploy/a.yaml": manifest("a")}, "Add a\n\nDetails")
+        self.fetcher = None
+        self.addCleanup(self.stop)
+
+    def start(self, egress=None, download_size_max=0, cache_size_max=0):
+        """Starts the fetcher in an environment whose Git settings it must ignore."""
+        self.stop()
+        self.fetcher = subprocess.Popen(
+            [f"{programs()}/tests/git_fetch", f"{self.dir}/cache", egress or self.server.egress,
+             str(download_size_max), str(cache_size_max)],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            env={**os.environ, "GIT_SSL_NO_VERIFY": "1", "ALL_PROXY": "http://127.0.0.1:1",
+                 "GIT_SSH_COMMAND": "false"})  # fmt: skip
+
+    def stop(self):
+        """Stops the fetcher, which first finishes its work on the cache."""
+        fetcher, self.fetcher = self.fetcher, None
+        if fetcher:
+            fetcher.communicate(timeout=HANG_S)
+            self.assertEqual(fetcher.returncode, 0)
+
+    def fetch(self, code="TT_OK", message="", **request):
+        if not self.fetcher:
+            self.start()
+        request = {"key": "uid", "url": self.repository.url, "path": "deploy",
+                   "timeout_ms": 1000 * HANG_S, **request}  # fmt: skip
+        print(json.dumps(request), file=self.fetcher.stdin, flush=True)
+        outcome = json.loads(self.fetcher.stdout.readline())
+        self.assertEqual(outcome["code"], code, outcome["message"])
+        self.assertIn(message, outcome["message"])
+        return outcome
+
+    def names(self, **request):
+        outcome = self.fetch(**request)
+        self.assertEqual(outcome["problems"], [])
+        return [json.loads(text)["metadata"]["name"] for _, _, text in outcome["objects"]]
+
+    def assert_problems(self, expected, **request):
+        """Checks the file and part of the message of every problem."""
+        problems = self.fetch(**request)["problems"]
+        self.assertEqual([file for file, _, _ in problems], list(expected), problems)
+        for file, _, message in problems:
+            self.assertIn(expected[file], message)
+
+    def caches(self):
+        self.stop()
+        return glob.glob(f"{self.dir}/cache/*")
+
+
+class Refs(Case):
+    def test_follows_a_branch_and_downloads_only_changes(self):
+        second = self.repository.commit({"image.png": noise(MIB // 4)}, "Add \x1b[1m" + "é" * 300)
+        outcome = self.fetch(branch="main", ancestor=self.first)
+        self.assertEqual((outcome["commit"], outcome["rewritten"]), (second, False))
+        self.assertEqual(outcome["author"], "Ada Author <ada@example.com>")
+        self.assertEqual(outcome["subject"], "Add ?[1m" + "é" * 96)
+        self.assertEqual(str(outcome["time"]), self.repository.git("log", "-1", "--format=%ct"))
+        self.assertEqual(outcome["objects"][0][:2], ["deploy/a.yaml", 1])
+
+        self.server.requests.clear()
+        self.assertTrue(self.fetch(branch="main", known=second)["unchanged"])
+        self.assertFalse([body for _, _, body in self.server.requests if b"want " in body])
+
+        self.repository.git("update-ref", "refs/heads/old/refs/heads/main", second)
+        self.repository.commit({"deploy/b.yml": manifest("b")})
+        self.server.sent_size = 0
+        self.assertEqual(self.names(branch="main", known=second), ["a", "b"])
+        self.assertLess(self.server.sent_size, 8192)
+
+    def test_fetches_tags_and_commits(self):
+        self.repository.git("tag", "--annotate", "--message=Release", "main", self.first)
+        self.repository.git("tag", "tree", f"{self.first}^{{tree}}")
+        second = self.repository.commit({"deploy/a.yaml": manifest("b")})
+        self.assertEqual(self.names(commit=self.first), ["a"])
+        self.assertEqual(self.fetch(tag="main")["commit"], self.first)
+        self.assertTrue(self.fetch(tag="main", known=self.first)["unchanged"])
+        self.assertTrue(self.fetch(known=second)["unchanged"])
+        self.assertTrue(self.fetch(commit=self.first, known=self.first)["unchanged"])
+        self.fetch("TT_ENOTFOUND", "is not a commit", tag="tree")
+        self.fetch("TT_ENOTFOUND", "commit does not exist", commit="1" * 40)
+        self.fetch("TT_ENOTFOUND", "branch or tag does not exist", branch="gone", known=second)
+        self.fetch("TT_ENOTFOUND", "repository does not exist",
+                   url=f"{self.server.url}/certificates.git")  # fmt: skip
+
+    def test_detects_a_force_push(self):
+        for name in "bc":
+            last = self.repository.commit({"deploy/a.yaml": manifest(name)})
+        self.assertFalse(self.fetch(ancestor=self.first)["rewritten"])
+        self.repository.git("update-ref", "refs/heads/main", self.first)
+        outcome = self.fetch(known=last, ancestor=last)
+        self.assertEqual((outcome["commit"], outcome["rewritten"]), (self.first, True))
+        self.assertEqual(len(outcome["objects"]), 1)
+
+
+class Hostile(Case):
+    def test_links_submodules_and_attributes_have_no_effect(self):
+        self.repository.commit({
+            ".gitattributes": "* filter=lfs export-ignore working-tree-encoding=UTF-16\n",
+            ".gitmodules": '[submodule "m"]\npath = links/m\nurl = ext::false\n',
+            "deploy/.hidden/b.yaml": "{", "deploy/README.md": "{", "deployed/c.yaml": "{",
+            "deploy/sub/d.json": ("100755", '{"apiVersion": "v1", "kind": "ConfigMap",\n'
+                                            '\t"metadata": {"name": "d"}}'),
+            ":(glob)*/e.yaml": manifest("e"),
+            "alias": ("120000", "deploy"), "links/key.yaml": ("120000", "/etc/passwd"),
+            "links/m": ("160000", self.first), "links/overlay/kustomization.yaml": "resources: []",
+            "docs/README.md": "text"})  # fmt: skip
+        self.assertEqual(self.names(path="./deploy/"), ["a", "d"])
+        self.assertEqual(self.names(path=":(glob)*"), ["e"])
+        self.assert_problems({"links/key.yaml": "symbolic links", "links/m": "submodules",
+                              "links/overlay/kustomization.yaml": "Kustomize"}, path="links")
+        self.assert_problems({"alias": "no such directory"}, path="alias")
+        self.assert_problems({"docs": "no manifests"}, path="docs")
+
+    def test_stops_a_git_bomb(self):
+        """Ten levels of ten entries expand to 10^10 directories."""
+        git = self.repository.git
+        tree = git("mktree")
+        for _ in range(10):
+            entries = "".join(f"040000 tree {tree}\t{'d' * 40}{i}\n" for i in range(10))
+            tree = git("mktree", stdin=entries.encode())
+        git("update-ref", "refs/heads/main", git("commit-tree", "-m", "Bomb", tree))
+        self.assert_problems({".": "more than 20000 entries"}, path="")
+
+    def test_bounds_files_and_downloads(self):
+        self.start(download_size_max=MIB // 8)
+        huge = noise(MIB // 4) + bytes(8 * MIB)
+        self.repository.commit({"other/huge.yaml": huge,
+                                **{f"many/{i}.yaml": "#" * MIB for i in range(24)}})  # fmt: skip
+        self.assertEqual(self.names(), ["a"])
+        self.assert_problems({"other/huge.yaml": "larger than 8 MiB"}, path="other")
+        self.assert_problems({"many": "more than 16 MiB"}, path="many")
+        self.repository.git("config", "uploadpack.allowFilter", "false")
+        self.fetch("TT_ETOOLARGE", "download limit", key="other")
+        self.assertEqual(len(self.caches()), 1)
+
+    def test_applies_the_egress_policy(self):
+        self.start(f"{self.server.egress},169.254.169.254,2852039166,ssh://169.254.169.254")
+        self.fetch("TT_EFORBIDDEN", "add http://127.0.0.1:1 to", url="http://127.0.0.1:1/a")
+        self.fetch("TT_EFORBIDDEN", "add ssh://2852039166 to", url="git@2852039166:a")
+        for url in ("https://169.254.169.254/a", "https://2852039166/a", "git@169.254.169.254:a"):
+            self.fetch("TT_EFORBIDDEN", "metadata", url=url, identity="x", known_hosts="x")
+        self.fetch("TT_EINVALID", url=f"file://{self.repository.path}")
+        self.fetch("TT_EINVALID", branch="--upload-pack=id")
+        self.fetch("TT_EINVALID", path="../deploy")
+        self.fetch("TT_EINVALID", bearerToken="x\n[core]\nsshCommand = id")
+        self.assertEqual(self.server.requests, [])
+
+    def test_times_out_and_can_be_cancelled(self):
+        for turns in (0, 2, 5):
+            self.fetch("TT_ETIMEOUT", "cancelled", cancel_after_turns=turns)
+        self.server.intercept = lambda handler: handler.rfile.read()
+        self.fetch("TT_ETIMEOUT", "timed out", timeout_ms=300)
+        self.server.intercept = None
+        self.assertEqual(self.names(), ["a"])
+
+
+class Cache(Case):
+    def test_is_separate_bounded_and_removable(self):
+        self.start(cache_size_max=150 << 10)  # room for two repositories
+        for key in "abc":
+            self.fetch(key=key)
+        self.assertEqual(len(self.caches()), 2)
+        for key in "abc":
+            self.fetch(key=key, remove=True)
+        self.assertEqual(self.caches(), [])
+
+    def test_recovers_from_a_crash_and_forgets_another_url(self):
+        self.fetch()
+        (cache,) = self.caches()
+        os.rename(f"{cache}/url", f"{cache}/shallow.lock")
+        self.assertEqual(self.names(), ["a"])
+        other = self.server.create("other")
+        other.commit({"b.yaml": manifest("b")})
+        self.fetch("TT_ENOTFOUND", url=other.url, commit=self.first)
+
+
+class Https(Case):
+    tls = True
+
+    def test_verifies_the_server_and_authenticates(self):
+        self.start(f"localhost:{self.server.server_port}")
+        self.repository.url = self.repository.url.replace("127.0.0.1", "localhost")
+        self.fetch("TT_ETLS", "ca.crt", password=PASSWORD)
+        self.assertEqual(self.server.requests, [])
+        self.server.authorization = "Bearer token"
+        self.fetch("TT_EUNAUTHORIZED", ca=self.server.ca, bearerToken="wrong")
+        self.assertEqual(self.names(ca=self.server.ca, bearerToken="token\n"), ["a"])
+        self.fetch("TT_EUNAUTHORIZED", ca=self.server.ca, commit=self.first, key="other")
+
+
+class Credentials(Case):
+    def test_basic_authentication(self):
+        with GitServer(self.server.directory, password=PASSWORD) as private:
+            self.start(private.egress)
+            self.assertEqual(self.names(url=f"{private.url}/shop.git", password=PASSWORD), ["a"])
+        self.stop()
+        self.fetch("TT_EFORBIDDEN", url=private.url + "/shop.git")
+
+    def test_stay_out_of_redirects_processes_and_errors(self):
+        token, exposed = "token-" + noise(8, None).hex(), []
+
+        def redirect(handler):
+            for path in glob.glob("/proc/[0-9]*/cmdline") + glob.glob("/proc/[0-9]*/environ"):
+                try:
+                    exposed.extend([path] if token in read(path) else [])
+                except OSError:
+                    pass  # the process has exited or belongs to another user
+            handler.respond(301, [("Location", f"{self.server.url}/moved{handler.path}")])
+
+        def echo(handler):
+            line = f"ERR {handler.headers['Authorization']}".encode()
+            handler.respond(200, [("Content-Type", "application/x-git-upload-pack-advertisement")],
+                            b"%04x%s" % (len(line) + 4, line))  # fmt: skip
+
+        self.server.intercept = redirect
+        self.fetch("TT_EINVALID", "redirect", bearerToken=token)
+        self.assertEqual((len(self.server.requests), exposed), (1, []))
+        self.server.intercept = echo
+        outcome = self.fetch("TT_EUNAVAILABLE", "contains credentials", bearerToken=token)
+        self.assertNotIn(token, outcome["message"])
+
+
+@unittest.skipUnless(SSHD and shutil.which("ssh"), "OpenSSH is not installed")
+class Ssh(Case):
+    def keygen(self, name):
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{self.dir}/{name}"],
+                       check=True)  # fmt: skip
+        return read(f"{self.dir}/{name}"), read(f"{self.dir}/{name}.pub")
+
+    def start_sshd(self):
+        """Runs sshd for each connection, as inetd does, and returns the port."""
+        pam = "yes" if os.geteuid() == 0 else "no"  # PAM admits root without a password entry
+        options = [f"HostKey={self.dir}/host", f"AuthorizedKeysFile={self.dir}/user.pub",
+                   "StrictModes=no", f"UsePAM={pam}", "KexAlgorithms=curve25519-sha256"]  # fmt: skip
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        if os.geteuid() == 0:
+            os.makedirs("/run/sshd", mode=0o755, exist_ok=True)
+
+        def serve():
+            while True:
+                try:
+                    connection, _ = listener.accept()
+                except OSError:
+                    return
+                with connection:
+                    subprocess.run([SSHD, "-i", "-e", "-f", "/dev/null", *(f"-o{o}" for o in options)],
+                                   stdin=connection, stdout=connection, stderr=subprocess.DEVNULL,
+                                   check=False, env={})  # fmt: skip
+
+        thread = threading.Thread(target=serve, daemon=True)
+        thread.start()
+        self.addCleanup(thread.join, HANG_S)
+        self.addCleanup(listener.shutdown, socket.SHUT_RDWR)
+        return listener.getsockname()[1]
+
+    def test_verifies_the_host_and_authenticates(self):
+        (_, host_key), (identity, _) = self.keygen("host"), self.keygen("user")
+        other_identity, other_key = self.keygen("other")
+        port, user = self.start_sshd(), pwd.getpwuid(os.geteuid()).pw_name
+        self.start(f"ssh://127.0.0.1:{port}")
+        self.repository.url = f"ssh://{user}@127.0.0.1:{port}{self.repository.path}"
+        known_hosts = f"[127.0.0.1]:{port} {host_key}"
+        edited = identity.strip().replace("\n", "\r\n")
+        self.assertEqual(self.names(identity=edited, known_hosts=known_hosts), ["a"])
+        self.fetch("TT_EINVALID", "known_hosts", identity=identity)
+        self.fetch("TT_ETLS", "host key", identity=identity,
+                   known_hosts=f"[127.0.0.1]:{port} {other_key}")  # fmt: skip
+        self.fetch("TT_EUNAUTHORIZED", "SSH key", identity=other_identity, known_hosts=known_hosts)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
