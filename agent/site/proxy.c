@@ -412,7 +412,7 @@ static bool start_stream(struct channel *channel, struct site_request *request)
                                          .hub = channel->client,
                                          .path = channel->proxy->path,
                                          .local = config->local,
-                                         .local_side = config->local_side,
+                                         .local_config = config->local_config,
                                          .local_tls = config->local_tls,
                                          .ended = stream_ended,
                                          .ctx = channel};

@@ -17,13 +17,13 @@
 
 struct proxy;
 struct proxy_config {
-    struct tt_loop *loop;               /* borrowed */
-    const struct site_side *hub;        /* borrowed; hub servers and this site's name */
-    struct tt_tls_context *hub_tls;     /* referenced */
-    struct tt_api_client *local;        /* borrowed; closing it cancels local requests */
-    const struct site_side *local_side; /* borrowed; endpoints for sessions */
-    struct tt_tls_context *local_tls;   /* borrowed; for sessions */
-    const char *hub_name;               /* borrowed; the hub's cluster name */
+    struct tt_loop *loop;                     /* borrowed */
+    const struct site_side *hub;              /* borrowed; hub servers and this site's name */
+    struct tt_tls_context *hub_tls;           /* referenced */
+    struct tt_api_client *local;              /* borrowed; closing it cancels local requests */
+    const struct tt_kubeconfig *local_config; /* borrowed; for sessions */
+    struct tt_tls_context *local_tls;         /* borrowed; NULL = the credentials of local_config */
+    const char *hub_name;                     /* borrowed; the hub's cluster name */
 };
 int proxy_new(const struct proxy_config *config, struct proxy **ret_proxy,
               struct tt_err *err) TT_MUST_USE;

@@ -1,53 +1,70 @@
-/* On each tick, the reporter lists the local nodes, sums their resources and patches the Site's
- * status on the hub, one round at a time. Once a minute it first lists the pods to sum their
- * requests. If the site agent may not list pods, free resources are not reported.
+/* On each tick, the reporter starts a survey of the local cluster: its version, the pods and the
+ * nodes, in pages. It then patches the Site's status on the hub. Pods are listed once a minute, and
+ * so are nodes that do not fit in one page. A survey that outlasts a tick does not delay the
+ * heartbeat. A list that fails is reported in status.message, without the values that depend on it.
+ * If the API server does not respond at all, only the message is sent, and no heartbeat.
  *
  * Because a site may have a metered connection, a report contains only the heartbeat unless
  * something changed. A full report is sent once a minute, in case the hub lost state. */
 #include "agent/site/report.h"
 
 #include "agent/request.h"
+#include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/version.h"
+#include "lib/http/uri.h"
 #include "lib/json/json.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/kinds/site/site_status.h"
 #include "model/object/condition.h"
 
 enum {
     HEARTBEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
-    PODS_MS = 60000,
-    BODY_MAX = 4096,
+    FULL_MS = 60000,
+    PAGE_COUNT = 250,
+    PAGE_SIZE_MAX = 64 << 20,
+    PATH_SIZE_MAX = 2048,
+    MESSAGE_SIZE = 768,
+    VERSION_SIZE = 64,
+    BODY_MAX = 16 << 10,
     ARENA_CHUNK = 64 << 10,
-    ARENA_MAX = 64 << 20
+    ARENA_MAX = 1 << 30
 };
 
 static const struct tt_api_resource sites = {"site.tutti.dev", "v1", "sites"};
 static const char *const amounts[] = {"cpu", "memory", "pods"};
 enum { AMOUNTS = sizeof amounts / sizeof amounts[0], REQUESTED = 2 };
 
+enum step { STEP_NONE, STEP_VERSION, STEP_PODS, STEP_NODES };
+/* The totals of one list. */
+struct sums {
+    uint64_t nodes;                      /* ready nodes */
+    struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
+    uint64_t page_count;                 /* 0 = unknown totals */
+    char failure[MESSAGE_SIZE];          /* why the list failed; may be "" */
+};
 struct report {
-    struct report_config config;             /* copy; its pointers are borrowed */
-    struct tt_timer tick;                    /* every HEARTBEAT_MS */
-    bool is_busy;                            /* a request is in flight */
-    struct tt_quantity requested[REQUESTED]; /* pod requests, indexed like `amounts` */
-    bool has_requested;                      /* the last pod list succeeded */
-    uint64_t pods_ms;                        /* monotonic time of the next pod list */
-    uint64_t sent_ms;                        /* monotonic start of the last report */
-    uint64_t round_trip_ms;                  /* of the last report, rounded up; 0 = unknown */
-    struct tt_buf last_status;               /* last status sent; empty = send it in full */
+    struct report_config config;        /* copy; its pointers are borrowed */
+    struct tt_timer tick;               /* every HEARTBEAT_MS */
+    enum step step;                     /* the survey's request in flight */
+    bool is_sending;                    /* a report is in flight */
+    char version[VERSION_SIZE];         /* of the API server */
+    char failure[MESSAGE_SIZE];         /* why the API server did not respond; "" if it did */
+    struct sums partial;                /* of the list in progress */
+    struct sums allocatable, requested; /* of the last node list and pod list */
+    uint64_t full_ms;                   /* monotonic time of the next full survey */
+    uint64_t sent_ms;                   /* monotonic start of the last report */
+    uint64_t round_trip_ms;             /* of the last report, rounded up; 0 = unknown */
+    struct tt_buf last_status;          /* last status sent; empty = send it in full */
     bool is_timer_closed;
     void (*closed)(void *ctx); /* NULL until report_close */
     void *closed_ctx;
 };
-struct sums {
-    uint64_t nodes;                      /* ready nodes */
-    struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
-};
 
 static void free_when_done(struct report *report)
 {
-    if (report->is_timer_closed && !report->is_busy) {
+    if (report->is_timer_closed && report->step == STEP_NONE && !report->is_sending) {
         void (*closed)(void *) = report->closed;
         void *closed_ctx = report->closed_ctx;
         TT_ASSERT(closed != NULL); /* only report_close closes the timer */
@@ -57,127 +74,74 @@ static void free_when_done(struct report *report)
     }
 }
 
-static bool send_request(struct report *report, struct tt_api_client *client,
-                         const struct request *request)
+static bool send_request(struct tt_api_client *client, const struct request *request)
 {
     struct tt_err err;
     tt_err_init(&err);
-    report->is_busy = request_send(client, request, &err) == TT_OK;
-    if (!report->is_busy) {
+    if (request_send(client, request, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "site", "failed to send a request", TT_F_ERR(&err));
+        return false;
     }
-    return report->is_busy;
-}
-
-/* ---- collecting ---- */
-
-static void add_node(struct sums *sums, yyjson_val *node)
-{
-    yyjson_val *allocatable = tt_json_get(node, "status.allocatable");
-    sums->nodes++;
-    for (size_t i = 0; i < AMOUNTS; i++) {
-        struct tt_quantity amount;
-        if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
-            /* under-reports on 128-bit overflow. */
-            (void)tt_quantity_add(&sums->amounts[i], &amount);
-        }
-    }
-}
-
-static int sum_up(struct tt_str list, struct sums *ret_sums, struct tt_err *err)
-{
-    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    struct sums sums = {.nodes = 0};
-    yyjson_doc *doc = NULL;
-    yyjson_val *node;
-    size_t index, count;
-    int r = tt_json_read(arena, list, &doc, err);
-    if (r != TT_OK) {
-        return TT_WRAP(err, r, "parse the node list");
-    }
-    sums.amounts[1].format = TT_QUANTITY_BINARY; /* memory */
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, node)
-    {
-        if (tt_condition_is_true(node, "Ready")) {
-            add_node(&sums, node);
-        }
-    }
-    *ret_sums = sums;
-    return TT_OK;
-}
-
-static void add_pod(struct report *report, yyjson_val *pod)
-{
-    struct tt_str phase = tt_json_get_str(pod, "status.phase");
-    bool is_terminated = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
-        struct tt_quantity amount;
-        if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
-            tt_quota_add(&report->requested[i], &amount);
-        }
-    }
-}
-
-static void list_nodes(struct report *report);
-
-static void pods_listed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
-{
-    struct report *report = ctx;
-    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    yyjson_doc *doc = NULL;
-    yyjson_val *pod;
-    size_t index, count;
-    (void)status; /* err has more detail */
-    report->is_busy = false;
-    if (report->closed != NULL) {
-        free_when_done(report);
-        return;
-    }
-    memset(report->requested, 0, sizeof report->requested);
-    report->has_requested = err == NULL && tt_json_read(arena, response, &doc, NULL) == TT_OK;
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, pod)
-    {
-        add_pod(report, pod);
-    }
-    list_nodes(report);
+    return true;
 }
 
 /* ---- reporting ---- */
 
-static void write_free(const struct report *report, const struct sums *sums,
-                       struct tt_json_writer *json)
+static void write_quantity(struct tt_json_writer *json, const char *name,
+                           const struct tt_quantity *amount)
 {
+    char text[TT_QUANTITY_TEXT_SIZE];
+    size_t size = tt_quantity_format(amount, text);
+    tt_json_str(json, name, tt_str(text, size));
+}
+
+static void write_free(const struct report *report, struct tt_json_writer *json)
+{
+    if (report->allocatable.page_count == 0 || report->requested.page_count == 0) {
+        tt_json_raw(json, "free", TT_STR("null"));
+        return;
+    }
     tt_json_object(json, "free");
     for (size_t i = 0; i < REQUESTED; i++) {
-        struct tt_quantity left = sums->amounts[i];
-        char text[TT_QUANTITY_TEXT_SIZE];
-        if (tt_quantity_cmp(&left, &report->requested[i]) < 0) {
+        struct tt_quantity left = report->allocatable.amounts[i];
+        if (tt_quantity_cmp(&left, &report->requested.amounts[i]) < 0) {
             /* Requests exceed the ready nodes. */
             left = (struct tt_quantity){.format = left.format};
         } else {
-            (void)tt_quantity_sub(&left, &report->requested[i]); /* cannot underflow */
+            (void)tt_quantity_sub(&left, &report->requested.amounts[i]); /* cannot underflow */
         }
-        size_t size = tt_quantity_format(&left, text);
-        tt_json_str(json, amounts[i], tt_str(text, size));
+        write_quantity(json, amounts[i], &left);
     }
     tt_json_object_end(json);
 }
 
-static void write_state(const struct report *report, const struct sums *sums,
-                        struct tt_json_writer *json)
+/* Omits what is unknown, so that the hub keeps the last known values. */
+static void write_state(const struct report *report, struct tt_json_writer *json)
 {
+    const char *message = report->failure[0] != '\0'               ? report->failure
+                          : report->allocatable.failure[0] != '\0' ? report->allocatable.failure
+                                                                   : report->requested.failure;
     tt_json_c(json, "version", TT_VERSION_TEXT);
-    tt_json_u64(json, "nodes", sums->nodes);
-    if (report->has_requested) {
-        write_free(report, sums, json);
+    if (message[0] != '\0') {
+        tt_json_c(json, "message", message);
+    } else {
+        tt_json_raw(json, "message", TT_STR("null"));
     }
-    tt_json_object(json, "allocatable");
-    for (size_t i = 0; i < AMOUNTS; i++) {
-        char text[TT_QUANTITY_TEXT_SIZE];
-        size_t size = tt_quantity_format(&sums->amounts[i], text);
-        tt_json_str(json, amounts[i], tt_str(text, size));
+    if (report->failure[0] != '\0') {
+        return;
     }
-    tt_json_object_end(json);
+    tt_json_c(json, "kubernetesVersion", report->version);
+    if (report->requested.page_count > 0 || report->requested.failure[0] != '\0') {
+        write_free(report, json);
+    }
+    if (report->allocatable.page_count > 0) {
+        tt_json_u64(json, "nodes", report->allocatable.nodes);
+        tt_json_object(json, "allocatable");
+        for (size_t i = 0; i < AMOUNTS; i++) {
+            write_quantity(json, amounts[i], &report->allocatable.amounts[i]);
+        }
+        tt_json_object_end(json);
+    }
 }
 
 static void begin_status(struct tt_json_writer *json, struct tt_buf *buf)
@@ -188,31 +152,37 @@ static void begin_status(struct tt_json_writer *json, struct tt_buf *buf)
     tt_json_object(json, "status");
 }
 
-static void write_status(struct report *report, const struct sums *sums, struct tt_buf *buf)
+/* Writes the patch. Returns false if it has neither a change nor a heartbeat. */
+static bool write_status(struct report *report, struct tt_buf *buf)
 {
     struct tt_json_writer json;
+    bool has_heartbeat = report->failure[0] == '\0';
     begin_status(&json, buf);
-    write_state(report, sums, &json);
-    if (tt_str_eq(tt_buf_view(buf), tt_buf_view(&report->last_status))) {
+    write_state(report, &json);
+    bool is_same = tt_str_eq(tt_buf_view(buf), tt_buf_view(&report->last_status));
+    if (is_same) {
         begin_status(&json, buf);
     } else {
         tt_buf_reset(&report->last_status);
         tt_buf_str(&report->last_status, tt_buf_view(buf));
-        if (report->round_trip_ms > 0) {
-            tt_json_u64(&json, "roundTripMs", report->round_trip_ms);
-        }
     }
-    /* The former name of status.heartbeat, which a hub of the previous release accepts too. */
-    tt_json_u64(&json, "beat", tt_clock_wall_ms(report->config.clock));
+    if (has_heartbeat && !is_same && report->round_trip_ms > 0) {
+        tt_json_u64(&json, "roundTripMs", report->round_trip_ms);
+    }
+    if (has_heartbeat) {
+        /* The former name of status.heartbeat, which a hub of the previous release accepts too. */
+        tt_json_u64(&json, "beat", tt_clock_wall_ms(report->config.clock));
+    }
     tt_json_object_end(&json);
     tt_json_object_end(&json);
+    return has_heartbeat || !is_same;
 }
 
 static void heartbeat_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct report *report = ctx;
     (void)response; /* unused */
-    report->is_busy = false;
+    report->is_sending = false;
     if (err != NULL || report->round_trip_ms == 0) {
         tt_buf_reset(&report->last_status); /* it failed, or lacked roundTripMs */
     }
@@ -229,28 +199,13 @@ static void heartbeat_done(void *ctx, int status, struct tt_str response, const 
     free_when_done(report);
 }
 
-static void nodes_listed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+static void send_report(struct report *report)
 {
-    struct report *report = ctx;
-    struct sums sums;
-    struct tt_err local_err;
-    (void)status; /* err has more detail */
-    tt_err_init(&local_err);
-    report->is_busy = false;
-    if (err == NULL && sum_up(response, &sums, &local_err) != TT_OK) {
-        err = &local_err;
-    }
-    if (report->closed != NULL) {
-        free_when_done(report);
-        return;
-    }
-    if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to list the nodes of the local cluster", TT_F_ERR(err));
-        return;
-    }
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
-    write_status(report, &sums, &body);
+    if (report->is_sending || !write_status(report, &body)) {
+        return;
+    }
     const struct request request = {.method = "PATCH",
                                     .resource = &sites,
                                     .name = tt_str_c(report->config.name),
@@ -261,33 +216,161 @@ static void nodes_listed(void *ctx, int status, struct tt_str response, const st
                                     .done = heartbeat_done,
                                     .ctx = report};
     report->sent_ms = tt_clock_ms(report->config.clock);
-    (void)send_request(report, report->config.hub, &request); /* logged; the next tick retries */
+    report->is_sending = send_request(report->config.hub, &request);
 }
 
-static void list_nodes(struct report *report)
+/* ---- surveying ---- */
+
+static void add_node(struct sums *sums, yyjson_val *node)
 {
+    yyjson_val *allocatable = tt_json_get(node, "status.allocatable");
+    if (!tt_condition_is_true(node, "Ready")) {
+        return;
+    }
+    sums->nodes++;
+    for (size_t i = 0; i < AMOUNTS; i++) {
+        struct tt_quantity amount;
+        if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
+            /* under-reports on 128-bit overflow. */
+            (void)tt_quantity_add(&sums->amounts[i], &amount);
+        }
+    }
+}
+
+static void add_pod(struct sums *sums, yyjson_val *pod)
+{
+    struct tt_str phase = tt_json_get_str(pod, "status.phase");
+    bool is_terminated = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
+        struct tt_quantity amount;
+        if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
+            tt_quota_add(&sums->amounts[i], &amount);
+        }
+    }
+}
+
+/* Logs the failure and stores it for status.message. */
+static void record_failure(char out[MESSAGE_SIZE], const char *what, const struct tt_err *err)
+{
+    char cause[MESSAGE_SIZE];
+    TT_LOG(TT_LOG_WARN, "site", what, TT_F_ERR(err));
+    (void)tt_err_format(err, cause, sizeof cause);
+    TT_AUTO_FREE char *text = tt_xasprintf("%s: %s", what, cause);
+    (void)tt_elide(tt_str_c(text), out, MESSAGE_SIZE);
+}
+
+/* Ends the survey's request and returns its step, or STEP_NONE if the reporter is closing. */
+static enum step end_step(struct report *report)
+{
+    enum step step = report->step;
+    report->step = STEP_NONE;
+    if (report->closed != NULL) {
+        free_when_done(report);
+        return STEP_NONE;
+    }
+    return step;
+}
+
+static void page_received(void *ctx, int status, struct tt_str response, const struct tt_err *err);
+
+/* Requests a page of the nodes or pods. An empty `next` token starts the list. */
+static void request_page(struct report *report, enum step step, struct tt_str next)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    tt_buf_printf(&path, "/api/v1/%s?limit=%d", step == STEP_PODS ? "pods" : "nodes", PAGE_COUNT);
+    if (next.len > 0) {
+        tt_buf_c(&path, "&continue=");
+        tt_uri_encode(&path, next);
+    } else {
+        report->partial = (struct sums){.amounts[1].format = TT_QUANTITY_BINARY /* memory */};
+    }
     const struct request request = {
-        .method = "GET", .resource = &request_nodes, .done = nodes_listed, .ctx = report};
-    (void)send_request(report, report->config.local, &request); /* logged; the next tick retries */
+        .method = "GET", .path = tt_buf_view(&path), .done = page_received, .ctx = report};
+    report->step = send_request(report->config.local, &request) ? step : STEP_NONE;
+}
+
+static void page_received(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct report *report = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    size_t index, count;
+    struct tt_err parse_err;
+    (void)status; /* err has more detail */
+    enum step step = end_step(report);
+    if (step == STEP_NONE) {
+        return;
+    }
+    tt_err_init(&parse_err);
+    if (err != NULL ||
+        tt_json_read_large(arena, response, PAGE_SIZE_MAX, &doc, &parse_err) != TT_OK) {
+        report->partial.page_count = 0;
+        record_failure(report->partial.failure,
+                       step == STEP_PODS ? "cannot list the site's pods"
+                                         : "cannot list the site's nodes",
+                       err != NULL ? err : &parse_err);
+    } else {
+        report->partial.page_count++;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, item)
+    {
+        (step == STEP_PODS ? add_pod : add_node)(&report->partial, item);
+    }
+    struct tt_str next = tt_json_get_str(yyjson_doc_get_root(doc), "metadata.continue");
+    if (next.len > 0) {
+        request_page(report, step, next);
+    } else if (step == STEP_PODS) {
+        report->requested = report->partial;
+        request_page(report, STEP_NODES, TT_STR_NONE);
+    } else {
+        report->allocatable = report->partial;
+        send_report(report);
+    }
+}
+
+static void version_received(void *ctx, int status, struct tt_str response,
+                             const struct tt_err *err)
+{
+    struct report *report = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    if (end_step(report) == STEP_NONE) {
+        return;
+    }
+    report->failure[0] = '\0';
+    if (err != NULL && status != 403) { /* a cluster may hide its version */
+        record_failure(report->failure, TT_SITE_API_FAILED, err);
+        report->full_ms = 0;
+        send_report(report);
+        return;
+    }
+    if (tt_json_read(arena, response, &doc, NULL) == TT_OK) {
+        (void)tt_elide(tt_json_get_str(yyjson_doc_get_root(doc), "gitVersion"), report->version,
+                       sizeof report->version);
+    }
+    uint64_t now_ms = tt_clock_ms(report->config.clock);
+    if (now_ms >= report->full_ms) {
+        report->full_ms = now_ms + FULL_MS;
+        tt_buf_reset(&report->last_status);
+        request_page(report, STEP_PODS, TT_STR_NONE);
+    } else if (report->allocatable.page_count <= 1) {
+        request_page(report, STEP_NODES, TT_STR_NONE);
+    } else {
+        send_report(report);
+    }
 }
 
 static void tick_fired(struct tt_timer *timer)
 {
     struct report *report = TT_CONTAINER_OF(timer, struct report, tick);
-    uint64_t now_ms = tt_clock_ms(report->config.clock);
-    const struct request pods = {
-        .method = "GET", .resource = &request_pods, .done = pods_listed, .ctx = report};
-    if (report->is_busy) {
-        return;
-    }
-    if (now_ms < report->pods_ms) {
-        list_nodes(report);
-        return;
-    }
-    report->pods_ms = now_ms + PODS_MS;
-    tt_buf_reset(&report->last_status);
-    if (!send_request(report, report->config.local, &pods)) {
-        list_nodes(report);
+    const struct request request = {
+        .method = "GET", .path = TT_STR("/version"), .done = version_received, .ctx = report};
+    if (report->step == STEP_NONE) {
+        report->step = send_request(report->config.local, &request) ? STEP_VERSION : STEP_NONE;
+    } else if (report->step != STEP_VERSION) {
+        send_report(report);
     }
 }
 

@@ -1,10 +1,10 @@
-/* Sends the site's heartbeat to the hub every 12 s, with its ready nodes and their resources. The
- * hub times heartbeats by its own clock and so detects missed ones.
+/* Sends the site's heartbeat to the hub every 12 s, with its version, ready nodes and their
+ * resources. The hub times heartbeats by its own clock and so detects missed ones.
  *
  * Ownership: borrows everything in the config.
  * Thread: the loop thread.
- * Errors: logged and retried at the next interval. No heartbeat is sent while the local cluster is
- * unreachable. */
+ * Errors: logged, reported in the Site's status.message, and retried at the next interval. No
+ * heartbeat is sent while the local cluster is unreachable. */
 #ifndef AGENT_SITE_REPORT_H
 #define AGENT_SITE_REPORT_H
 

@@ -1,11 +1,13 @@
 /* Wires up the site agent's components, which all run on one loop.
  *
- * Startup order: certificates, TLS contexts, a client for each cluster, then the heartbeat,
- * deliveries and proxy. Shutdown closes those three and then the clients, which cancels all
- * requests. */
+ * Startup order: the kubeconfig, certificates, TLS contexts, a client for each cluster, then the
+ * heartbeat, deliveries and proxy. Shutdown closes those three and then the clients, which cancels
+ * all requests. */
 #include "agent/site/site_agent.h"
 
 #include "agent/site/deliver.h"
+#include "agent/site/hub_secret.h"
+#include "agent/site/local_config.h"
 #include "agent/site/proxy.h"
 #include "agent/site/report.h"
 #include "base/clock.h"
@@ -15,20 +17,24 @@
 #include "lib/tls/context.h"
 #include "lib/tls/pki.h"
 
-enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 1, TICK_MS = 1000, SIGNALS = 3, SIDES = 2 };
+enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 1, TICK_MS = 1000, RELOAD_TICKS = 10, SIGNALS = 3 };
 
 /* The connection to one of the two clusters. */
 struct side {
     const struct site_side *options; /* borrowed */
-    struct tt_tls_context *tls;      /* owned reference; reloads the files */
-    struct tt_api_client *client;    /* owned; NULL = not open */
-    struct identity identity;        /* same lifetime as the client */
+    struct tt_kubeconfig *config;    /* owned; has credentials only if tls is NULL */
+    struct tt_tls_context *tls;   /* owned reference; reloads the files; NULL with a kubeconfig */
+    struct tt_api_client *client; /* owned; NULL = not open */
+    struct identity identity;     /* same lifetime as the client; unused without tls */
 };
 struct site_agent {
-    const char *name; /* site name; borrowed */
+    const struct site_options *options; /* borrowed */
+    const char *name;                   /* site name; borrowed */
     struct side hub, local;
-    struct tt_registry *registry;        /* owned */
-    struct tt_loop *loop;                /* owned; run by the main thread */
+    struct tt_registry *registry;  /* owned */
+    struct tt_loop *loop;          /* owned; run by the main thread */
+    struct hub_secret *hub_secret; /* owned; NULL without --hub-secret */
+    uint64_t tick_count;
     struct report *report;               /* owned; NULL = not open */
     struct deliver *deliver;             /* owned; NULL = not open */
     struct proxy *proxy;                 /* owned; NULL = not open */
@@ -59,7 +65,7 @@ static void reload(struct side *side)
 static void tick_side(struct side *side)
 {
     const struct tt_clock *clock = tt_clock_real();
-    if (side->client != NULL) {
+    if (side->client != NULL && side->tls != NULL) {
         identity_tick(&side->identity, tt_clock_wall_ms(clock), tt_clock_ms(clock));
         reload(side);
     }
@@ -70,12 +76,20 @@ static void tick_fired(struct tt_timer *timer)
     struct site_agent *agent = TT_CONTAINER_OF(timer, struct site_agent, tick);
     tick_side(&agent->hub);
     tick_side(&agent->local);
+    if (agent->tick_count++ % RELOAD_TICKS == 0 && agent->local.tls == NULL) {
+        local_config_reload(agent->options, agent->local.config);
+    }
+    if (agent->hub_secret != NULL && agent->local.client != NULL &&
+        hub_secret_tick(agent->hub_secret, agent->local.client, &agent->failure) != TT_OK) {
+        tt_loop_stop(agent->loop);
+    }
 }
 
 static void on_signal(uv_signal_t *handle, int signum)
 {
     struct site_agent *agent = handle->data;
     if (signum == SIGHUP) {
+        agent->tick_count = 0;
         tick_fired(&agent->tick);
         return;
     }
@@ -92,22 +106,23 @@ static int open_tls(struct side *side, const struct site_side *options, struct t
                                          .ca_path = options->ca_path,
                                          .alpn = "h2"};
     side->options = options;
+    side->config = TT_NEW(struct tt_kubeconfig);
+    side->config->endpoint_count = options->endpoint_count;
+    memcpy(side->config->endpoint, options->endpoint, sizeof options->endpoint);
     int r = tt_tls_context_new(&config, &side->tls, err);
     return r == TT_OK ? r : TT_WRAP(err, r, "load the certificate of %s", options->name);
 }
 
 static int open_client(struct site_agent *agent, struct side *side, struct tt_err *err)
 {
-    struct tt_kubeconfig servers = {.endpoint_count = side->options->endpoint_count};
-    memcpy(servers.endpoint, side->options->endpoint, sizeof servers.endpoint);
     const struct tt_api_client_config config = {.loop = agent->loop,
-                                                .kubeconfig = &servers,
+                                                .kubeconfig = side->config,
                                                 .tls = side->tls,
                                                 .user_agent = "tuttid-site",
                                                 .connections_max = CONNECTIONS_MAX,
                                                 .keepalive_ms = SITE_KEEPALIVE_MS};
     int r = tt_api_client_new(&config, &side->client, err);
-    if (r == TT_OK) {
+    if (r == TT_OK && side->tls != NULL) {
         identity_init(&side->identity, &side->options->files, side->client);
     }
     return r;
@@ -140,7 +155,7 @@ static int open_components(struct site_agent *agent, struct tt_err *err)
                                        .hub = agent->hub.options,
                                        .hub_tls = agent->hub.tls,
                                        .local = agent->local.client,
-                                       .local_side = agent->local.options,
+                                       .local_config = agent->local.config,
                                        .local_tls = agent->local.tls,
                                        .hub_name = agent->hub_name};
     return r == TT_OK ? proxy_new(&proxy, &agent->proxy, err) : r;
@@ -245,6 +260,21 @@ static int read_owner(struct site_agent *agent, const struct site_side *hub, str
     return r;
 }
 
+/* Loads the credentials for the local cluster first, because the hub's may be stored there. */
+static int load_credentials(struct site_agent *agent, struct tt_err *err)
+{
+    const struct site_options *options = agent->options;
+    int r = options->local.servers != NULL ? open_tls(&agent->local, &options->local, err)
+                                           : local_config_load(options, &agent->local.config, err);
+    if (r == TT_OK && options->hub_secret != NULL) {
+        r = hub_secret_load(options, agent->local.config, &agent->hub_secret, err);
+    }
+    if (r == TT_OK) {
+        r = read_owner(agent, &options->hub, err);
+    }
+    return r != TT_OK ? r : open_tls(&agent->hub, &options->hub, err);
+}
+
 int site_agent_new(const struct site_options *options, struct site_agent **ret_agent,
                    struct tt_err *err)
 {
@@ -256,13 +286,8 @@ int site_agent_new(const struct site_options *options, struct site_agent **ret_a
                                           .ctx = agent};
     tt_err_init(&agent->failure);
     agent->name = options->hub.name;
-    int r = read_owner(agent, &options->hub, err);
-    if (r == TT_OK) {
-        r = open_tls(&agent->hub, &options->hub, err);
-    }
-    if (r == TT_OK) {
-        r = open_tls(&agent->local, &options->local, err);
-    }
+    agent->options = options;
+    int r = load_credentials(agent, err);
     if (r == TT_OK) {
         r = tt_registry_new(&agent->registry, err);
     }
@@ -296,5 +321,8 @@ void site_agent_free(struct site_agent *agent)
     tt_registry_free(agent->registry);
     tt_tls_context_unref(agent->hub.tls);
     tt_tls_context_unref(agent->local.tls);
+    tt_kubeconfig_free(agent->hub.config);
+    tt_kubeconfig_free(agent->local.config);
+    hub_secret_free(agent->hub_secret);
     tt_free(agent);
 }

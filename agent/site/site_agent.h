@@ -1,5 +1,5 @@
-/* The site agent (`tuttid site`). It connects the local cluster to a hub, which monitors the site
- * and sends it workloads.
+/* The site agent (`tuttid site`). It connects the local cluster, which runs tutti or Kubernetes, to
+ * a hub, which monitors the site and sends it workloads.
  *
  * The agent only makes outbound connections, so it works behind NAT. It authenticates to the hub as
  * the site, and to the local cluster as a user with that user's permissions. It is stateless: it

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-enum { OPTION_COUNT = 11, COMMAND_ONLY = 2 };
+enum { OPTION_COUNT = 15, COMMAND_ONLY = 2 };
 
 static void fill_table(struct site_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -14,16 +14,23 @@ static void fill_table(struct site_options *o, struct tt_option table[OPTION_COU
          "Comma-separated URLs of the hub's servers (required)"},
         TT_OPTION_ALIAS_OF("home", "hub"),
         {"hub-pki", 0, TT_OPTION_STRING, &o->hub.pki, "DIR",
-         "Output directory of \"tuttictl site join\", with NAME.crt, NAME.key and ca.crt "
-         "(required)"},
+         "Directory with the hub certificate: NAME.crt, NAME.key and ca.crt (required)"},
         TT_OPTION_ALIAS_OF("home-pki", "hub-pki"),
+        {"hub-secret", 0, TT_OPTION_STRING, &o->hub_secret, "NAMESPACE/NAME",
+         "Secret in this cluster that stores the files of --hub-pki, for an agent without a "
+         "persistent disk"},
+        {"kubeconfig", 0, TT_OPTION_STRING, &o->kubeconfig, "FILE",
+         "Kubeconfig of this cluster, which may be a tutti or a Kubernetes cluster"},
+        {"context", 0, TT_OPTION_STRING, &o->context, "NAME",
+         "Context of --kubeconfig (default: its current context)"},
+        {"in-cluster", 0, TT_OPTION_FLAG, &o->in_cluster, NULL,
+         "Access this cluster as the ServiceAccount of the agent's pod"},
         {"server", 's', TT_OPTION_STRING, &o->local.servers, "URL,…",
-         "Comma-separated URLs of this cluster's servers (required)"},
+         "Comma-separated URLs of the servers of this tutti cluster"},
         {"user", 'u', TT_OPTION_STRING, &o->local.name, "NAME",
-         "Local user of the site agent, whose permissions limit what the hub can do here (default: "
-         "site)"},
+         "User in the certificate for --server (default: site)"},
         {"pki", 0, TT_OPTION_STRING, &o->local.pki, "DIR",
-         "Directory with USER.crt, USER.key and this cluster's ca.crt (required)"},
+         "Directory with USER.crt, USER.key and ca.crt for --server"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
          "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
@@ -43,8 +50,13 @@ void site_options_help(struct tt_buf *buf)
                   "the objects that the hub places here. All connections are outbound.\n\n");
     const struct tt_option_set set = {table, OPTION_COUNT};
     tt_options_help(&set, buf);
-    tt_buf_c(buf, "\nBoth certificates are renewed before they expire.\n"
-                  "While the hub is unreachable, this cluster keeps running unchanged.\n");
+    tt_buf_c(
+        buf,
+        "\nExactly one of --kubeconfig, --in-cluster and --server is required. The permissions\n"
+        "of that identity limit what the hub can do here. \"tuttictl site join\" creates the\n"
+        "identity and writes a file for --config.\n"
+        "The certificates in --hub-pki and --pki are renewed before they expire.\n"
+        "While the hub is unreachable, this cluster keeps running unchanged.\n");
 }
 
 static int check_side(struct site_side *side, enum tt_role role, const char *option,
@@ -77,6 +89,28 @@ static int check_side(struct site_side *side, enum tt_role role, const char *opt
                : TT_FAIL(err, TT_EBADREQUEST, "the path of ca.crt is too long");
 }
 
+static int check_local(struct site_options *o, struct tt_err *err)
+{
+    bool has_server = o->local.servers != NULL;
+    if ((o->kubeconfig != NULL) + o->in_cluster + has_server != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "exactly one of --kubeconfig, --in-cluster and --server is required: see "
+                       "tuttid site --help");
+    }
+    if (o->context != NULL && o->kubeconfig == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--context requires --kubeconfig");
+    }
+    if (o->local.pki != NULL && !has_server) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--pki requires --server");
+    }
+    if (o->hub_secret != NULL && (has_server || strchr(o->hub_secret, '/') == NULL)) {
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "--hub-secret must be NAMESPACE/NAME, and requires --in-cluster or --kubeconfig");
+    }
+    return has_server ? check_side(&o->local, TT_IDENTITY_USER, "--server", err) : TT_OK;
+}
+
 int site_options_parse(int argc, char **argv, struct site_options *ret, struct tt_err *err)
 {
     struct site_options *o = ret;
@@ -95,7 +129,7 @@ int site_options_parse(int argc, char **argv, struct site_options *ret, struct t
         return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
     r = check_side(&o->hub, TT_IDENTITY_SITE, "--hub", err);
-    return r == TT_OK ? check_side(&o->local, TT_IDENTITY_USER, "--server", err) : r;
+    return r == TT_OK ? check_local(o, err) : r;
 }
 
 void site_options_free(struct site_options *options)

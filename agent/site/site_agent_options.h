@@ -18,13 +18,17 @@ struct site_side {
     const char *pki;                               /* directory of NAME.crt, NAME.key and ca.crt */
     const char *name;                              /* name in the certificate */
     struct tt_endpoint endpoint[TT_ENDPOINTS_MAX]; /* parsed servers */
-    uint32_t endpoint_count;                       /* at least 1 */
+    uint32_t endpoint_count;                       /* 0 with a kubeconfig */
     char cert_path[512], key_path[512], ca_path[512]; /* files in pki */
     struct identity_files files;                      /* points to the paths above */
 };
 struct site_options {
     struct site_side hub;   /* its name is the site's name */
     struct site_side local; /* its name is the local user's name */
+    /* Alternatives to the servers and certificate in `local`: */
+    const char *kubeconfig, *context; /* may be NULL */
+    bool in_cluster;
+    const char *hub_secret; /* NAMESPACE/NAME; may be NULL */
     const char *log_level;
     enum tt_log_level level;      /* parsed log_level */
     struct tt_option_file config; /* --config file */

@@ -6,6 +6,7 @@
  * it with status 502. The hub cancels a stream by responding with 404. */
 #include "agent/site/stream.h"
 
+#include "api/client/credentials.h"
 #include "api/client/site_request.h"
 #include "lib/http/tunnel.h"
 
@@ -288,35 +289,58 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     end_when_done(stream);
 }
 
-static int open_tunnel(struct stream *stream, struct tt_err *err)
+static int open_tunnel_as(struct stream *stream, const struct tt_credential *credential,
+                          struct tt_err *err)
 {
     const struct site_request *request = &stream->request;
+    const struct tt_kubeconfig *local = stream->config.local_config;
     const struct tt_endpoint *server =
-        &stream->config.local_side->endpoint[tt_api_client_endpoint(stream->config.local)];
-    struct tt_http_header own[TT_SITE_HANDSHAKE_MAX];
-    struct tt_http_repeated headers[TT_SITE_HANDSHAKE_MAX + 2];
+        &local->endpoint[tt_api_client_endpoint(stream->config.local)];
+    struct tt_http_header all[TT_SITE_HANDSHAKE_MAX + 3];
+    struct tt_http_repeated headers[TT_SITE_HANDSHAKE_MAX + 3];
     size_t count;
-    int r = tt_site_handshake_read(tt_str_c(request->header), own, &count, err);
+    int r = tt_site_handshake_read(tt_str_c(request->header), all, &count, err);
     if (r != TT_OK) {
         return r;
     }
-    for (size_t i = 0; i < count + 2; i++) {
-        headers[i].header = i < 2 ? stream->headers[i] : own[i - 2];
-        headers[i].next = i + 1 < count + 2 ? &headers[i + 1] : NULL;
+    all[count++] = stream->headers[0];
+    all[count++] = stream->headers[1];
+    if (credential->authorization != NULL) {
+        all[count++] =
+            (struct tt_http_header){TT_STR("authorization"), tt_str_c(credential->authorization)};
     }
+    for (size_t i = 0; i < count; i++) {
+        headers[i] = (struct tt_http_repeated){all[i], i + 1 < count ? &headers[i + 1] : NULL};
+    }
+    TT_AUTO_FREE char *path =
+        tt_xasprintf("%s%s", local->path != NULL ? local->path : "", request->path);
     const struct tt_http_tunnel_config config = {
         .loop = stream->config.loop,
-        .tls = stream->config.local_tls,
+        .tls = credential->tls,
         .host = server->host,
         .port = server->port,
-        .server_name = server->host,
+        .server_name = local->server_name != NULL ? local->server_name : server->host,
         .method = request->is_post ? "POST" : "GET",
-        .path = tt_str_c(request->path),
+        .path = tt_str_c(path),
         .upgrade = tt_str_c(request->upgrade),
         .handshake = headers,
         .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
         .ctx = stream};
     return tt_http_tunnel_open(&config, &stream->tunnel, err);
+}
+
+static int open_tunnel(struct stream *stream, struct tt_err *err)
+{
+    struct tt_credential credential = {.tls = stream->config.local_tls};
+    if (credential.tls != NULL) {
+        return open_tunnel_as(stream, &credential, err);
+    }
+    int r = tt_credentials_get(stream->config.local_config->credentials, &credential, err);
+    if (r == TT_OK) {
+        r = open_tunnel_as(stream, &credential, err);
+    }
+    tt_credential_fini(&credential);
+    return r;
 }
 
 /* ---- lifecycle ---- */

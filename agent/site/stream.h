@@ -15,12 +15,12 @@
 
 struct stream;
 struct stream_config {
-    struct tt_loop *loop;               /* borrowed, as are all fields */
-    struct tt_api_client *hub;          /* the connection that the request arrived on */
-    const char *path;                   /* path of the link subresource on the hub */
-    struct tt_api_client *local;        /* for watches and logs */
-    const struct site_side *local_side; /* endpoints for sessions */
-    struct tt_tls_context *local_tls;   /* for sessions */
+    struct tt_loop *loop;                     /* borrowed, as are all fields */
+    struct tt_api_client *hub;                /* the connection that the request arrived on */
+    const char *path;                         /* path of the link subresource on the hub */
+    struct tt_api_client *local;              /* for watches and logs */
+    const struct tt_kubeconfig *local_config; /* for sessions */
+    struct tt_tls_context *local_tls;         /* NULL = the credentials of local_config */
     void (*ended)(void *ctx, struct stream *stream); /* called last; never from within start */
     void *ctx;
 };

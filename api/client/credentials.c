@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "lib/tls/pki.h"
 
-enum { ARENA_SIZE_MAX = 8 << 20, TOKEN_SIZE_MAX = 64 << 10 };
+enum { ARENA_SIZE_MAX = 8 << 20, TOKEN_SIZE_MAX = 64 << 10, PLUGIN_RETRY_MS = 5000 };
 
 /* Wipes and frees *text, and replaces it with a copy of `value`, which may be NULL. */
 static void replace(char **text, const char *value)
@@ -102,15 +102,13 @@ static int set_certificate(struct tt_credentials *credentials, const char *cert_
     return TT_OK;
 }
 
-static int refresh_from_plugin(struct tt_credentials *credentials, struct tt_err *err)
+static int run_plugin(struct tt_credentials *credentials, struct tt_err *err)
 {
-    if (tt_clock_wall_ms(tt_clock_real()) < credentials->expires_ms) {
-        return TT_OK;
-    }
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
     struct tt_exec_credential result;
     tt_arena_hold_secret(arena);
-    int r = tt_exec_plugin_run(credentials->exec, arena, &result, err);
+    int r =
+        tt_exec_plugin_run(credentials->exec, credentials->plugin_timeout_ms, arena, &result, err);
     if (r == TT_OK) {
         r = set_certificate(credentials, result.cert_pem, result.key_pem, err);
     }
@@ -123,6 +121,27 @@ static int refresh_from_plugin(struct tt_credentials *credentials, struct tt_err
     credentials->expires_ms = result.expires_ms;
     credentials->current.generation++;
     return TT_OK;
+}
+
+static int refresh_from_plugin(struct tt_credentials *credentials, struct tt_err *err)
+{
+    const struct tt_clock *clock = tt_clock_real();
+    if (tt_clock_wall_ms(clock) < credentials->expires_ms) {
+        return TT_OK;
+    }
+    if (tt_clock_ms(clock) >= credentials->retry_ms) {
+        tt_err_init(&credentials->failure);
+        if (run_plugin(credentials, &credentials->failure) == TT_OK) {
+            return TT_OK;
+        }
+        if (credentials->plugin_timeout_ms > 0) {
+            credentials->retry_ms = tt_clock_ms(clock) + PLUGIN_RETRY_MS;
+        }
+    }
+    if (err != NULL) {
+        *err = credentials->failure;
+    }
+    return credentials->failure.code;
 }
 
 /* Reads the token file. While the file is being replaced, the previous token stays in use. */
@@ -189,6 +208,35 @@ bool tt_credentials_reject(struct tt_credentials *credentials,
     }
     uv_mutex_unlock(&credentials->lock);
     return credentials->exec != NULL || credentials->token_file != NULL;
+}
+
+static bool is_same(const char *a, const char *b)
+{
+    return tt_str_eq(tt_str_c(a), tt_str_c(b));
+}
+
+bool tt_credentials_update(struct tt_credentials *credentials, struct tt_credentials *newer)
+{
+    TT_ASSERT(credentials->impersonation_count == 0 && newer->impersonation_count == 0);
+    uv_mutex_lock(&credentials->lock);
+    bool is_new = !is_same(credentials->tls.ca_pem, newer->tls.ca_pem) ||
+                  !is_same(credentials->tls.cert_pem, newer->tls.cert_pem) ||
+                  !is_same(credentials->tls.key_pem, newer->tls.key_pem) ||
+                  !is_same(credentials->token, newer->token);
+    if (is_new) {
+        struct tt_arena *old = credentials->arena;
+        credentials->arena = newer->arena;
+        newer->arena = old;
+        credentials->tls = newer->tls;
+        credentials->token = newer->token;
+        credentials->token_file = newer->token_file;
+        credentials->basic = newer->basic;
+        credentials->exec = newer->exec;
+        credentials->expires_ms = 0;
+        tt_credential_fini(&credentials->current);
+    }
+    uv_mutex_unlock(&credentials->lock);
+    return is_new;
 }
 
 size_t tt_credentials_headers(const struct tt_credentials *credentials,

@@ -3,8 +3,9 @@
  * A token file is read before each request. An exec plugin runs before the first request, and again
  * once its credential has expired or a server has rejected it.
  *
- * Ownership: reference-counted. The kubeconfig loader fills in the sources; they are then constant.
- * Thread: any. tt_credentials_get blocks while a plugin runs, so daemons must not use plugins.
+ * Ownership: reference-counted. The kubeconfig loader fills in the sources; afterwards only
+ * tt_credentials_update changes them.
+ * Thread: any. tt_credentials_get blocks while a plugin runs; a daemon sets plugin_timeout_ms.
  * Errors: TT_EUNAUTHORIZED if a source yields no credential; messages never contain a secret. */
 #ifndef API_CLIENT_CREDENTIALS_H
 #define API_CLIENT_CREDENTIALS_H
@@ -36,11 +37,16 @@ struct tt_credentials {
     const struct tt_exec_plugin *exec;
     struct tt_http_header impersonation[TT_IMPERSONATION_HEADERS_MAX];
     size_t impersonation_count;
+    /* If not 0, the plugin is killed after this time, and is not run for a few seconds after a
+     * failure. */
+    uint64_t plugin_timeout_ms;
     /* Internal state, guarded by the lock. */
     uv_mutex_t lock;
     uint32_t ref_count;
     struct tt_credential current;
-    uint64_t expires_ms; /* Unix time at which to run the plugin again */
+    uint64_t expires_ms;   /* Unix time at which to run the plugin again */
+    uint64_t retry_ms;     /* monotonic time until which `failure` is returned */
+    struct tt_err failure; /* of the last run of the plugin */
 };
 struct tt_credentials *tt_credentials_new(void);
 struct tt_credentials *tt_credentials_ref(struct tt_credentials *credentials);
@@ -52,6 +58,10 @@ int tt_credentials_get(struct tt_credentials *credentials, struct tt_credential 
 /* Records that a server rejected `credential`. Returns true if the source may have a new one. */
 bool tt_credentials_reject(struct tt_credentials *credentials,
                            const struct tt_credential *credential);
+/* Takes over the sources of `newer`, a later load of the same kubeconfig, if its CA, certificate or
+ * token differs. Returns whether it did. Neither argument may use impersonation, and `newer` must
+ * only be released afterwards. */
+bool tt_credentials_update(struct tt_credentials *credentials, struct tt_credentials *newer);
 /* Writes the Authorization and Impersonate-* headers, which borrow from both arguments, and returns
  * their number. */
 size_t tt_credentials_headers(const struct tt_credentials *credentials,

@@ -5,6 +5,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -20,7 +22,7 @@
 extern char **environ;
 #endif
 
-enum { OUTPUT_SIZE_MAX = 1 << 20 };
+enum { OUTPUT_SIZE_MAX = 1 << 20, EXIT_POLL_MS = 2 };
 
 static size_t count_of(char *const *list)
 {
@@ -84,20 +86,57 @@ static int spawn(const struct tt_exec_plugin *plugin, bool is_interactive, int o
     return r;
 }
 
-/* Reads `fd` to its end, closes it, and waits for the process. */
-static int collect(pid_t pid, int fd, struct tt_buf *output, struct tt_err *err)
+/* Returns the milliseconds until the monotonic `deadline_ms`, or -1 if that is 0. */
+static int time_left_ms(uint64_t deadline_ms)
 {
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    return deadline_ms == 0 ? -1 : deadline_ms > now_ms ? (int)(deadline_ms - now_ms) : 0;
+}
+
+static bool wait_readable(int fd, uint64_t deadline_ms)
+{
+    struct pollfd input = {.fd = fd, .events = POLLIN};
+    int count;
+    while ((count = poll(&input, 1, time_left_ms(deadline_ms))) < 0 && errno == EINTR) {
+    }
+    return count > 0;
+}
+
+/* Waits for the process to exit. Returns false if it had to be killed at the deadline. */
+static bool wait_exit(pid_t pid, uint64_t deadline_ms, int *ret_status)
+{
+    while (time_left_ms(deadline_ms) > 0) {
+        if (waitpid(pid, ret_status, WNOHANG) != 0) {
+            return true;
+        }
+        uv_sleep(EXIT_POLL_MS);
+    }
+    if (deadline_ms != 0) {
+        (void)kill(pid, SIGKILL); /* it may have exited */
+    }
+    while (waitpid(pid, ret_status, 0) < 0 && errno == EINTR) {
+    }
+    return deadline_ms == 0;
+}
+
+/* Reads `fd` to its end, closes it, and waits for the process. */
+static int collect(pid_t pid, int fd, uint64_t timeout_ms, struct tt_buf *output,
+                   struct tt_err *err)
+{
+    uint64_t deadline_ms = timeout_ms > 0 ? tt_clock_ms(tt_clock_real()) + timeout_ms : 0;
     char chunk[4096];
     ssize_t size;
     int status = 0;
-    while (tt_buf_ok(output) && (size = read(fd, chunk, sizeof chunk)) != 0) {
+    while (tt_buf_ok(output) && wait_readable(fd, deadline_ms) &&
+           (size = read(fd, chunk, sizeof chunk)) != 0) {
         if (size < 0 && errno != EINTR) {
             break;
         }
         tt_buf_append(output, chunk, size > 0 ? (size_t)size : 0);
     }
     (void)close(fd);
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    if (!wait_exit(pid, deadline_ms, &status)) {
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "did not finish within %" PRIu64 " ms", timeout_ms);
     }
     if (!tt_buf_ok(output)) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the output exceeds %d bytes", OUTPUT_SIZE_MAX);
@@ -111,7 +150,8 @@ static int collect(pid_t pid, int fd, struct tt_buf *output, struct tt_err *err)
     return TT_OK;
 }
 
-static int execute(const struct tt_exec_plugin *plugin, struct tt_buf *output, struct tt_err *err)
+static int execute(const struct tt_exec_plugin *plugin, uint64_t timeout_ms, struct tt_buf *output,
+                   struct tt_err *err)
 {
     bool is_interactive = plugin->interactive != TT_EXEC_NEVER && isatty(STDIN_FILENO);
     int ends[2];
@@ -128,7 +168,7 @@ static int execute(const struct tt_exec_plugin *plugin, struct tt_buf *output, s
     int cause = spawn(plugin, is_interactive, ends[1], &pid);
     (void)close(ends[1]);
     if (cause == 0) {
-        return collect(pid, ends[0], output, err);
+        return collect(pid, ends[0], timeout_ms, output, err);
     }
     (void)close(ends[0]);
     if (cause == ENOENT && plugin->install_hint != NULL) {
@@ -171,12 +211,12 @@ static int parse(const struct tt_exec_plugin *plugin, struct tt_arena *arena, st
     return TT_OK;
 }
 
-int tt_exec_plugin_run(const struct tt_exec_plugin *plugin, struct tt_arena *arena,
-                       struct tt_exec_credential *ret, struct tt_err *err)
+int tt_exec_plugin_run(const struct tt_exec_plugin *plugin, uint64_t timeout_ms,
+                       struct tt_arena *arena, struct tt_exec_credential *ret, struct tt_err *err)
 {
     struct tt_buf output;
     tt_buf_init(&output, OUTPUT_SIZE_MAX);
-    int r = execute(plugin, &output, err);
+    int r = execute(plugin, timeout_ms, &output, err);
     if (r == TT_OK) {
         r = parse(plugin, arena, tt_buf_view(&output), ret, err);
     }

@@ -11,6 +11,33 @@ static bool is_printable(struct tt_str text, char min_char)
     return true;
 }
 
+/* Consumes `c` or its percent-encoding `escape` at the start of *text. Returns whether it did. */
+static bool take_char(struct tt_str *text, char c, const char *escape)
+{
+    size_t size = text->len > 0 && text->ptr[0] == c                          ? 1
+                  : tt_str_eq_nocase(tt_str_head(*text, 3), tt_str_c(escape)) ? 3
+                                                                              : 0;
+    *text = tt_str_skip(*text, size);
+    return size > 0;
+}
+
+/* Reports whether the path has a ".." segment, with which it could leave the path prefix under
+ * which a gateway serves the site. */
+static bool has_parent_segment(struct tt_str target)
+{
+    struct tt_str path = target;
+    (void)tt_str_cut(&target, '?', &path); /* the query is optional */
+    for (size_t i = 0; i < path.len; i++) {
+        struct tt_str rest = tt_str_skip(path, i);
+        bool has_dot = take_char(&rest, '/', "%2f") && take_char(&rest, '.', "%2e");
+        if (has_dot && take_char(&rest, '.', "%2e") &&
+            (rest.len == 0 || take_char(&rest, '/', "%2f"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
                           struct tt_err *err)
 {
@@ -25,7 +52,10 @@ int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str 
                        "a path sent to a site must begin with /, and the path and Accept must be "
                        "printable ASCII");
     }
-    return TT_OK;
+    return has_parent_segment(path)
+               ? TT_FAIL(err, TT_EBADREQUEST,
+                         "a path sent to a site must not contain the segment \"..\"")
+               : TT_OK;
 }
 
 int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str key,

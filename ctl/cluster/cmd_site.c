@@ -2,12 +2,14 @@
  * site confirm approves a change that would replace or delete many of a site's workloads.
  *
  * `site invite` creates the Site if it does not exist, and a token that is valid for one
- * certificate with that name. The site uses the token with `tuttictl site join` (cmd_join.c). */
+ * certificate with that name. The site uses the token with `tuttictl site join` (ctl/site/). */
 #include <stdio.h>
 
 #include "base/json.h"
 #include "ctl/common/output.h"
+#include "ctl/common/program.h"
 #include "ctl/common/session.h"
+#include "ctl/site/site_join.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -91,10 +93,11 @@ static int create_token(struct ctl_session *session, const char *name, uint64_t 
     if (r == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(response.doc);
         ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
-        (void)fprintf(
-            stderr,
-            "single-use token, expires at %.*s; use it with \"tuttictl site join --name %s\"\n",
-            TT_STR_ARG(tt_json_get_str(root, "expires")), name);
+        TT_AUTO_FREE char *hub = site_server_urls(ctl_session_kubeconfig(session), ",");
+        ctl_program_print(stderr,
+                          "single-use token, expires at %.*s\nnext: at the site, run \"tuttictl "
+                          "site join --hub %s --name %s --namespaces NAME,…\" and paste it\n",
+                          TT_STR_ARG(tt_json_get_str(root, "expires")), hub, name);
     }
     return r;
 }

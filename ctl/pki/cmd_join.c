@@ -1,5 +1,5 @@
-/* tuttictl pki join, site join and user join: exchange a token for the first certificate of a
- * server, agent, site or user.
+/* tuttictl pki join and user join, and the part of site join that they share: exchange a token for
+ * the first certificate of a server, agent, site or user.
  *
  * The command reads the token, generates a key locally, and connects to a server whose CA matches
  * the fingerprint in the token; nothing else is trusted yet. It sends the token, the name and a
@@ -19,6 +19,7 @@
 #include "base/version.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
+#include "ctl/pki/joining.h"
 #include "ctl/pki/kubeconfig_out.h"
 #include "ctl/pki/pki_files.h"
 #include "lib/json/json.h"
@@ -28,15 +29,6 @@
 
 enum { BODY_SIZE_MAX = 128 << 10, KEY_MODE = 0600, CERT_MODE = 0644, PATH_SIZE = 4096 };
 enum { TOKEN_SIZE_MAX = 4096 };
-
-struct joining {
-    /* Options. token_file "-" is standard input, hosts may be NULL, and out is a directory. */
-    const char *server, *token_file, *name, *hosts, *out;
-    const char *group;              /* the command's first word: "pki", "site" or "user" */
-    struct tt_buf token_text;       /* file contents; wiped after use */
-    struct tt_join_token token;     /* parsed from token_text; wiped after use */
-    struct tt_buf csr_pem, key_pem; /* the new pair; key_pem is wiped after use */
-};
 
 /* Reads one line from the terminal, so that the user need not send end-of-file. */
 static int prompt_for_token(struct tt_buf *text)
@@ -49,7 +41,7 @@ static int prompt_for_token(struct tt_buf *text)
     return TT_OK;
 }
 
-static int read_token(struct joining *joining, struct tt_err *err)
+int ctl_join_read_token(struct ctl_joining *joining, struct tt_err *err)
 {
     bool is_stdin = strcmp(joining->token_file, "-") == 0;
     int r = is_stdin && isatty(STDIN_FILENO)
@@ -70,7 +62,7 @@ static int read_token(struct joining *joining, struct tt_err *err)
     return r;
 }
 
-static void write_body(const struct joining *joining, struct tt_buf *buf)
+static void write_body(const struct ctl_joining *joining, struct tt_buf *buf)
 {
     struct tt_json_writer w;
     tt_json_begin(&w, buf);
@@ -84,10 +76,24 @@ static void write_body(const struct joining *joining, struct tt_buf *buf)
     tt_json_object_end(&w);
 }
 
-static int send_request(const struct joining *joining, struct tt_api_result *ret,
+static int parse_servers(const char *servers, struct tt_kubeconfig *config, struct tt_err *err)
+{
+    struct tt_str rest = tt_str_c(servers), url;
+    int r = TT_OK;
+    while (r == TT_OK && tt_str_cut(&rest, ',', &url)) {
+        r = config->endpoint_count < TT_ENDPOINTS_MAX
+                ? tt_endpoint_parse(url, &config->endpoint[config->endpoint_count++], err)
+                : TT_FAIL(err, TT_EBADREQUEST, "more than %d servers", TT_ENDPOINTS_MAX);
+    }
+    return r == TT_OK && config->endpoint_count == 0
+               ? TT_FAIL(err, TT_EBADREQUEST, "the server URL is empty")
+               : r;
+}
+
+static int send_request(const struct ctl_joining *joining, struct tt_api_result *ret,
                         struct tt_err *err)
 {
-    struct tt_kubeconfig config = {.endpoint_count = 1};
+    struct tt_kubeconfig config = {.endpoint_count = 0};
     const struct tt_tls_config tls_config = {.alpn = "h2",
                                              .pinned_ca_sha256 = joining->token.ca_sha256};
     struct tt_tls_context *tls = NULL;
@@ -95,7 +101,7 @@ static int send_request(const struct joining *joining, struct tt_api_result *ret
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_SIZE_MAX);
     write_body(joining, &body);
-    int r = tt_endpoint_parse(tt_str_c(joining->server), &config.endpoint[0], err);
+    int r = parse_servers(joining->server, &config, err);
     if (r == TT_OK) {
         r = tt_tls_context_new(&tls_config, &tls, err);
     }
@@ -113,7 +119,13 @@ static int send_request(const struct joining *joining, struct tt_api_result *ret
     return r;
 }
 
-static int write_file(const struct joining *joining, const char *name, const char *suffix,
+int ctl_join_exchange(struct ctl_joining *joining, struct tt_api_result *ret, struct tt_err *err)
+{
+    int r = tt_pki_csr_new(&joining->csr_pem, &joining->key_pem, err);
+    return r != TT_OK ? r : send_request(joining, ret, err);
+}
+
+static int write_file(const struct ctl_joining *joining, const char *name, const char *suffix,
                       struct tt_str bytes, struct tt_err *err)
 {
     char path[PATH_SIZE];
@@ -127,8 +139,8 @@ static int write_file(const struct joining *joining, const char *name, const cha
 
 /* Writes a cluster key that the response included. A different existing key is never overwritten,
  * because it may be the only copy. */
-static int write_cluster_key(const struct joining *joining, const char *name, struct tt_str text,
-                             struct tt_err *err)
+static int write_cluster_key(const struct ctl_joining *joining, const char *name,
+                             struct tt_str text, struct tt_err *err)
 {
     TT_AUTO_FREE char *path = tt_xasprintf("%s/%s.key", joining->out, name);
     struct tt_buf old = {.ptr = NULL};
@@ -148,7 +160,7 @@ static int write_cluster_key(const struct joining *joining, const char *name, st
     return r;
 }
 
-static int save_credentials(const struct joining *joining, struct tt_str response,
+static int save_credentials(const struct ctl_joining *joining, struct tt_str response,
                             struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
@@ -181,28 +193,19 @@ static int save_credentials(const struct joining *joining, struct tt_str respons
     return r;
 }
 
-static int join(struct joining *joining, struct tt_err *err)
+int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err)
 {
     struct tt_api_result result = {.status = 0};
-    int r = read_token(joining, err);
-    if (r == TT_OK && (strcmp(joining->name, "ca") == 0 || strcmp(joining->name, "seal") == 0)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is reserved for a file of the cluster",
-                    joining->name);
+    if (strcmp(joining->name, "ca") == 0 || strcmp(joining->name, "seal") == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is reserved for a file of the cluster",
+                       joining->name);
     }
-    if (r == TT_OK) {
-        r = ctl_pki_may_write(joining->out, joining->token.role, joining->name, err);
-    }
+    int r = ctl_pki_may_write(joining->out, joining->token.role, joining->name, err);
     if (r == TT_OK) {
         r = ctl_pki_may_trust(joining->out, joining->token.ca_sha256, err);
     }
     if (r == TT_OK) {
-        r = tt_pki_csr_new(&joining->csr_pem, &joining->key_pem, err);
-    }
-    if (r == TT_OK) {
-        r = send_request(joining, &result, err);
-    }
-    if (r == TT_OK && result.status / 100 != 2) {
-        r = tt_api_status_error(result.status, tt_buf_view(&result.body), err);
+        r = ctl_join_exchange(joining, &result, err);
     }
     if (r == TT_OK) {
         r = save_credentials(joining, tt_buf_view(&result.body), err);
@@ -215,8 +218,8 @@ static int join(struct joining *joining, struct tt_err *err)
     return r;
 }
 
-static int save_kubeconfig(const struct joining *joining, const char *path, struct tt_str response,
-                           struct tt_err *err)
+static int save_kubeconfig(const struct ctl_joining *joining, const char *path,
+                           struct tt_str response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
     yyjson_doc *doc = NULL;
@@ -253,21 +256,18 @@ static int reserve_kubeconfig(const char *out, char **ret_path, struct tt_err *e
     return TT_OK;
 }
 
-static int join_as_user(struct joining *joining, struct tt_err *err)
+static int join_as_user(struct ctl_joining *joining, struct tt_err *err)
 {
     struct tt_api_result result = {.status = 0};
     TT_AUTO_FREE char *path = NULL;
-    int r = read_token(joining, err);
+    int r = ctl_join_read_token(joining, err);
     if (r == TT_OK) {
         r = reserve_kubeconfig(joining->out, &path, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    r = tt_pki_csr_new(&joining->csr_pem, &joining->key_pem, err);
-    if (r == TT_OK) {
-        r = send_request(joining, &result, err);
-    }
+    r = ctl_join_exchange(joining, &result, err);
     if (r == TT_OK) {
         r = save_kubeconfig(joining, path, tt_buf_view(&result.body), err);
     }
@@ -280,7 +280,21 @@ static int join_as_user(struct joining *joining, struct tt_err *err)
     return TT_OK;
 }
 
-static int run_joining(struct joining *joining, struct tt_err *err)
+static int join(struct ctl_joining *joining, struct tt_err *err)
+{
+    int r = ctl_join_read_token(joining, err);
+    return r != TT_OK ? r : ctl_join_to_directory(joining, err);
+}
+
+void ctl_join_fini(struct ctl_joining *joining)
+{
+    tt_join_token_wipe(&joining->token);
+    tt_pki_buf_wipe(&joining->token_text);
+    tt_pki_buf_wipe(&joining->key_pem);
+    tt_buf_fini(&joining->csr_pem);
+}
+
+static int run_joining(struct ctl_joining *joining, struct tt_err *err)
 {
     bool is_user = strcmp(joining->group, "user") == 0;
     if (joining->server == NULL || joining->name == NULL) {
@@ -288,10 +302,7 @@ static int run_joining(struct joining *joining, struct tt_err *err)
                        is_user ? "is" : "and --name are");
     }
     int r = is_user ? join_as_user(joining, err) : join(joining, err);
-    tt_join_token_wipe(&joining->token);
-    tt_pki_buf_wipe(&joining->token_text);
-    tt_pki_buf_wipe(&joining->key_pem);
-    tt_buf_fini(&joining->csr_pem);
+    ctl_join_fini(joining);
     return r;
 }
 
@@ -301,15 +312,15 @@ static int run_join(const struct ctl_args *args, struct tt_err *err)
 }
 
 static const struct ctl_option join_options[] = {
-    CTL_OPTION(struct joining, server, "server", 's', "URL",
+    CTL_OPTION(struct ctl_joining, server, "server", 's', "URL",
                "URL of a server, as https://HOST:PORT (required)"),
-    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
+    CTL_OPTION(struct ctl_joining, token_file, "token-file", 0, "FILE",
                "File with the output of \"pki token\" (default: - for standard input)"),
-    CTL_OPTION(struct joining, name, "name", 0, "NAME",
+    CTL_OPTION(struct ctl_joining, name, "name", 0, "NAME",
                "Name of the new server or agent (required)"),
-    CTL_OPTION(struct joining, hosts, "hosts", 0, "LIST",
+    CTL_OPTION(struct ctl_joining, hosts, "hosts", 0, "LIST",
                "Comma-separated DNS names and IP addresses for a server certificate"),
-    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: pki)"),
+    CTL_OPTION(struct ctl_joining, out, "out", 'o', "DIR", "Output directory (default: pki)"),
     {.name = NULL},
 };
 
@@ -322,45 +333,18 @@ const struct ctl_command ctl_join_commands[] = {
                 "  tuttictl pki token agent | ssh node-7 tuttictl pki join \\\n"
                 "    -s https://10.0.0.1:6443 --name node-7 --out /etc/tutti/pki",
         .options = join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .out = "pki", .group = "pki"),
-        .run = run_join,
-    },
-    {.name = NULL},
-};
-static const struct ctl_option site_join_options[] = {
-    CTL_OPTION(struct joining, server, "server", 's', "URL",
-               "URL of a hub server, as https://HOST:PORT (required)"),
-    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
-               "File with the output of \"site invite\" (default: - for standard input)"),
-    CTL_OPTION(struct joining, name, "name", 0, "NAME",
-               "Name of this site, as given to \"site invite\" (required)"),
-    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: hub)"),
-    {.name = NULL},
-};
-
-const struct ctl_command ctl_site_join_commands[] = {
-    {
-        .name = "site join",
-        .usage = "--server URL --name NAME [--token-file FILE]",
-        .summary = "Exchange a join token for a site certificate from the hub.",
-        .help = "The private key is generated locally and is never sent. Pass the output\n"
-                "directory to \"tuttid site --hub-pki\".\n\n"
-                "Examples:\n"
-                "  tuttictl site join -s https://hq.example.com:6443 --name shop-7 \\\n"
-                "    --token-file token --out /etc/tutti/hub",
-        .options = site_join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .out = "hub", .group = "site"),
+        .state = CTL_STATE(struct ctl_joining, .token_file = "-", .out = "pki", .group = "pki"),
         .run = run_join,
     },
     {.name = NULL},
 };
 
 static const struct ctl_option user_join_options[] = {
-    CTL_OPTION(struct joining, server, "server", 's', "URL",
+    CTL_OPTION(struct ctl_joining, server, "server", 's', "URL",
                "URL of a server, as https://HOST:PORT (required)"),
-    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
+    CTL_OPTION(struct ctl_joining, token_file, "token-file", 0, "FILE",
                "File with the output of \"user invite\" (default: - for standard input)"),
-    CTL_OPTION(struct joining, out, "output", 'o', "FILE",
+    CTL_OPTION(struct ctl_joining, out, "output", 'o', "FILE",
                "Kubeconfig to create, which must not exist (default: ~/.kube/config)"),
     {.name = NULL},
 };
@@ -376,7 +360,7 @@ const struct ctl_command ctl_user_join_commands[] = {
             "Examples:\n"
             "  tuttictl user join --server https://10.0.0.1:6443 -o ann.kubeconfig",
         .options = user_join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .name = "", .group = "user"),
+        .state = CTL_STATE(struct ctl_joining, .token_file = "-", .name = "", .group = "user"),
         .run = run_join,
     },
     {.name = NULL},

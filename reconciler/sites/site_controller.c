@@ -6,11 +6,12 @@
  * A missed heartbeat has no other consequence here: a disconnected site keeps its workloads. */
 #include "base/clock.h"
 #include "lib/json/build.h"
+#include "model/kinds/site/site_status.h"
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/sites/sites.h"
 
-enum { HEARTBEAT_TIMEOUT_MS = 30000 };
+enum { HEARTBEAT_TIMEOUT_MS = 30000, MESSAGE_SIZE_MAX = 1024 };
 #define GROUP "site.tutti.dev"
 
 /* Records a heartbeat. Returns false if the size limit is exceeded. */
@@ -38,12 +39,18 @@ static bool check_timeout(struct tt_pass *pass, const struct tt_view *site,
                "state is unknown")};
     const struct tt_condition not_joined = {"Ready", "Unknown", "NotJoined",
                                             TT_STR("the site has not sent a heartbeat yet")};
+    const struct tt_condition failing = {
+        "Ready", "Unknown", "APIServerUnavailable",
+        tt_utf8_head(tt_view_str(site, "status.message"), MESSAGE_SIZE_MAX)};
     uint64_t heartbeat_ms = 0;
     bool has_heartbeat =
         tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
     if (has_heartbeat && heartbeat_ms + HEARTBEAT_TIMEOUT_MS > pass->now_ms) {
         pass->requeue_after_ms = heartbeat_ms + HEARTBEAT_TIMEOUT_MS - pass->now_ms;
         return true;
+    }
+    if (tt_str_starts(failing.message, TT_STR(TT_SITE_API_FAILED))) {
+        return tt_pass_set_condition(pass, site, object, &failing);
     }
     return has_heartbeat ? tt_pass_set_condition(pass, site, object, &missed)
                          : tt_object_set_condition(object, &not_joined, pass->now_ms, false);

@@ -40,8 +40,8 @@ class SiteAgent:
     def start(self, hub):
         directory, server = self.cluster.dir, f"https://{hub.endpoints['s1']}"
         token = self.tool(hub, "site", "invite", self.name)
-        self.tool(hub, "site", "join", "--server", server, "--name", self.name, "--out",
-                  f"{directory}/hub", text=token)  # fmt: skip
+        self.tool(hub, "site", "join", "--hub", server, "--name", self.name, "--out",
+                  f"{directory}/hub", "--certificate-only", text=token)  # fmt: skip
         self.tool(hub, "pki", "issue", "--dir", f"{directory}/pki", "user", "site")
         self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rbac.yaml")
         with open(f"{directory}/link.log", "wb") as log:

@@ -232,7 +232,7 @@ class Pages(ConsoleTest):
         browser.check_page("sites-invited")
         self.cluster.ctl("site", "join", "--name", "lisbon", "--token-file", file.name, "--server",
                          f"https://127.0.0.1:{self.cluster.first[0].api_port}",
-                         "--out", f"{self.cluster.dir}/lisbon")  # fmt: skip
+                         "--out", f"{self.cluster.dir}/lisbon", "--certificate-only")  # fmt: skip
 
     @full
     def test_f_pages_of_a_site_until_it_is_unreachable(self):

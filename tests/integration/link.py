@@ -36,8 +36,9 @@ class Link:
         token = self.hub.ctl("site", "invite", self.name)
         with open(f"{self.here.dir}/token", "w", encoding="ascii") as file:
             file.write(token)
-        self.here.ctl("site", "join", "--server", self.hub_url or url(self.hub), "--name",
-                      self.name, "--token-file", file.name, "--out", self.pki)  # fmt: skip
+        self.here.ctl("site", "join", "--hub", self.hub_url or url(self.hub), "--name", self.name,
+                      "--token-file", file.name, "--out", self.pki,
+                      "--certificate-only")  # fmt: skip
 
     def start(self):
         with open(self.log_path, "ab") as log:

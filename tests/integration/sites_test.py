@@ -90,7 +90,8 @@ class Sites(unittest.TestCase):
         for name in ("shop-7", "shop-8"):
             with self.assertRaisesRegex(RuntimeError, "invalid token: unknown, expired"):
                 self.shop.ctl("site", "join", "--server", url(self.hub), "--name", name,
-                              "--token-file", token, "--out", out)  # fmt: skip
+                              "--token-file", token, "--out", out,
+                              "--certificate-only")  # fmt: skip
 
     def test_a_site_sees_nothing_but_itself(self):
         self.hub.call("POST", SITES, {"metadata": {"name": "other"}}, codes=(201,))

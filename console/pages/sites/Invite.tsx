@@ -16,8 +16,8 @@ export function Invite() {
     const token = { role: 'site', name, ttlSeconds: 3600 };
     setCreated(await request('POST', '/tutti/v1/tokens', { body: token }));
   };
-  const join = `tuttictl site join -s HUB_URL --name ${shellQuote(name)} --token-file token` +
-    ' --out /etc/tutti/hub';
+  const join = `tuttictl site join --hub HUB_URL --name ${shellQuote(name)} --token-file token` +
+    ' --namespaces NAMESPACES';
   return (
     <>
       <ActionButton variant="primary" icon="plus" needs={['create', 'sites.site.tutti.dev', '']}

@@ -1,4 +1,5 @@
-# Permissions that a site grants its hub: list nodes and pods, and run workloads in one namespace.
+# Permissions for a site agent that is set up without `tuttictl site join` creating them: list nodes
+# and pods, and run workloads in one namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: site-report}

@@ -1,0 +1,31 @@
+/* The steps of exchanging a join token for a first certificate (cmd_join.c).
+ *
+ * Ownership: options are borrowed; ctl_join_fini wipes and releases the rest.
+ * Thread: one at a time.
+ * Errors: a rejected request does not consume the token. */
+#ifndef CTL_PKI_JOINING_H
+#define CTL_PKI_JOINING_H
+
+#include "api/client/api_client.h"
+#include "lib/tls/join_token.h"
+
+struct ctl_joining {
+    /* Options. server is comma-separated, token_file "-" is standard input, hosts may be NULL, and
+     * out is a directory. */
+    const char *server, *token_file, *name, *hosts, *out;
+    const char *group;              /* the command's first word: "pki", "site" or "user" */
+    struct tt_buf token_text;       /* file contents */
+    struct tt_join_token token;     /* parsed from token_text */
+    struct tt_buf csr_pem, key_pem; /* the new pair */
+};
+/* Reads and parses the token, and checks that its role belongs to the command. */
+int ctl_join_read_token(struct ctl_joining *joining, struct tt_err *err) TT_MUST_USE;
+/* Generates key_pem and obtains its certificate. The response has the members "certificate" and
+ * "ca"; the caller releases ret->body, even on failure. */
+int ctl_join_exchange(struct ctl_joining *joining, struct tt_api_result *ret,
+                      struct tt_err *err) TT_MUST_USE;
+/* Calls ctl_join_exchange and writes NAME.key, NAME.crt and ca.crt to the directory `out`. */
+int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err) TT_MUST_USE;
+void ctl_join_fini(struct ctl_joining *joining);
+
+#endif

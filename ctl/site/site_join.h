@@ -1,0 +1,49 @@
+/* The state of `tuttictl site join`, and the steps that its files share.
+ *
+ * Ownership: options are borrowed from argv; the command releases the rest.
+ * Thread: the main thread.
+ * Errors: name the object that could not be created. Every step can be repeated. */
+#ifndef CTL_SITE_SITE_JOIN_H
+#define CTL_SITE_SITE_JOIN_H
+
+#include "ctl/common/session.h"
+#include "ctl/pki/joining.h"
+
+/* The name of the agent's namespace, ServiceAccount and Deployment, and the prefix of its roles. */
+#define SITE_AGENT "tutti-site"
+/* The annotation of that namespace with the name under which the cluster has joined. */
+#define SITE_NAME_ANNOTATION "site.tutti.dev/name"
+/* The user in the agent's certificate for a tutti cluster. */
+#define SITE_USER "site"
+
+struct site_join {
+    struct ctl_joining hub;
+    /* Options. They are validated, so that they can be written to YAML between double quotes. */
+    const char *kubeconfig, *context, *namespaces, *role, *image, *out, *manifest;
+    bool all_namespaces, certificate_only;
+    struct ctl_session *session; /* of the site's administrator; NULL with `manifest` */
+    struct tt_buf objects;       /* the YAML for `manifest` */
+    bool has_user;               /* the agent authenticates as SITE_USER */
+};
+
+/* Each function applies its objects to the site, or appends them to join->objects (objects.c). */
+/* Creates the agent's namespace, ServiceAccount and permissions. */
+int site_apply_permissions(struct site_join *join, struct tt_err *err) TT_MUST_USE;
+/* Creates the Secret SITE_AGENT "-token", which the site fills with a ServiceAccount token. */
+int site_apply_token_secret(struct site_join *join, struct tt_err *err) TT_MUST_USE;
+/* Creates the agent's Deployment and its Secret, from the response of ctl_join_exchange. */
+int site_apply_agent(struct site_join *join, yyjson_val *response, struct tt_err *err) TT_MUST_USE;
+/* Sets SITE_NAME_ANNOTATION. */
+int site_apply_name(struct site_join *join, struct tt_err *err) TT_MUST_USE;
+/* Appends `bytes` in base64. */
+void site_write_base64(struct tt_buf *buf, struct tt_str bytes);
+
+/* Checks that the agent can be installed as a service of this machine (host.c). */
+int site_host_check_service(struct tt_err *err) TT_MUST_USE;
+/* Obtains the credentials for both clusters and writes the agent's configuration. Without
+ * join->out, also starts the service. */
+int site_host_install(struct site_join *join, struct tt_err *err) TT_MUST_USE;
+/* Returns the URLs of the kubeconfig's servers, joined by `separator`. The caller frees them. */
+char *site_server_urls(const struct tt_kubeconfig *config, const char *separator);
+
+#endif

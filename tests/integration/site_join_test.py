@@ -1,0 +1,282 @@
+#!/usr/bin/env python3
+"""Tests `tuttictl site join` and the site agent's credentials, with a tutti site. The cases that
+need a real Kubernetes cluster are in kubernetes_site_test.py.
+
+Usage: site_join_test.py [unittest arguments]
+"""
+import base64
+import json
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+from cluster import HANG_S, Cluster, run_tests, wait_for
+from link import url
+from rotation_test import shorten
+
+SITES = "/apis/site.tutti.dev/v1/sites"
+AGENT = "/namespaces/tutti-site"
+ACCOUNT = "system:serviceaccount:tutti-site:tutti-site"
+ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+DAY_S = 86400
+PLUGIN = """import json, sys
+with open(sys.argv[1], encoding="ascii") as file:
+    print(json.dumps({"apiVersion": "client.authentication.k8s.io/v1beta1",
+                      "kind": "ExecCredential", "status": {"token": file.read()}}))
+"""
+
+
+def write(path, text):
+    with open(f"{path}.new", "w", encoding="utf-8") as file:
+        file.write(text)
+    os.rename(file.name, path)
+
+
+def read(path):
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+def can_unshare():
+    return subprocess.run(["unshare", "-rm", "mount", "-t", "tmpfs", "none", "/run"],
+                          capture_output=True, check=False).returncode == 0  # fmt: skip
+
+
+class SiteCase(unittest.TestCase):
+    """Subclasses set `hub`, `site`, `name`, and the site's `kubeconfig`, `ca` and `port`."""
+
+    def join(self, *words, token=None, name=None, enter=()):
+        """Returns the finished `site join`."""
+        token = token or self.hub.ctl("site", "invite", self.name)
+        done = subprocess.run(
+            [*enter, f"{self.hub.build}/tuttictl", "site", "join", "--hub", url(self.hub), "--name",
+             name or self.name, "--kubeconfig", self.kubeconfig, *words],
+            input=token, text=True, capture_output=True, timeout=HANG_S, check=False)  # fmt: skip
+        self.assertNotIn(token.split(".")[3], done.stdout + done.stderr)
+        return done
+
+    def must_join(self, *words, **options):
+        done = self.join(*words, **options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def start_agent(self, *words, enter=()):
+        """Starts `tuttid WORDS` until the end of the test, and waits for its first heartbeat."""
+        self.log_path = f"{self.hub.dir}/agent.log"
+        self.hub.call("PATCH", f"{SITES}/{self.name}/status",
+                      {"status": {"kubernetesVersion": None}}, MERGE)  # fmt: skip
+        with open(self.log_path, "wb") as log:
+            self.agent = subprocess.Popen(
+                [*enter, "setpriv", "--pdeathsig", "KILL", f"{self.hub.build}/tuttid", *words,
+                 "--log-level=debug"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(self.stop_agent, self.agent)
+        wait_for("a heartbeat", lambda: self.assertIsNone(self.agent.poll(), read(self.log_path))
+                 or self.status().get("kubernetesVersion"))  # fmt: skip
+
+    def stop_agent(self, agent):
+        if agent.poll() is None:
+            agent.terminate()
+        self.assertEqual(agent.wait(HANG_S), 0, read(self.log_path))
+        self.assertNotRegex(read(self.log_path), "eyJ|PRIVATE KEY")
+
+    def status(self):
+        return self.hub.call("GET", f"{SITES}/{self.name}").get("status", {})
+
+    def is_allowed(self, user, verb, resource, namespace=""):
+        attributes = {"verb": verb, "resource": resource, "namespace": namespace}
+        return self.site.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews",
+                              {"spec": {"user": user, "resourceAttributes": attributes}},
+                              codes=(201,))["status"]["allowed"]  # fmt: skip
+
+    def assert_least_privilege(self, user):
+        wait_for("the permissions", lambda: self.is_allowed(user, "create", "secrets", "shop"))
+        for request in (("get", "secrets", "default"), ("list", "secrets"), ("create", "pods"),
+                        ("create", "namespaces"), ("delete", "resourcequotas", "shop"),
+                        ("impersonate", "users"), ("create", "pods", "tutti-site")):  # fmt: skip
+            self.assertFalse(self.is_allowed(user, *request), request)
+
+    def place(self, name, namespace="shop", replicas=0, **pod):
+        """Creates or updates a Deployment and its Placement on the hub."""
+        labels = {"app": name}
+        pod.setdefault("containers", [{"name": "web", "image": "web:1"}])
+        self.hub.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}},
+                      codes=(201, 409))  # fmt: skip
+        for group, kind, spec in (
+            ("apps/v1", "Deployment", {"replicas": 0, "selector": {"matchLabels": labels},
+                                       "template": {"metadata": {"labels": labels}, "spec": pod}}),
+            ("site.tutti.dev/v1", "Placement", {"selector": {"matchLabels": labels}, "sites": {},
+                                                "replicas": replicas}),
+        ):  # fmt: skip
+            self.apply(f"/apis/{group}/namespaces/{namespace}/{kind.lower()}s/{name}",
+                       {"apiVersion": group, "kind": kind, "spec": spec,
+                        "metadata": {"name": name, "labels": labels}})  # fmt: skip
+
+    def apply(self, path, body):
+        self.hub.call("PATCH", f"{path}?fieldManager=test", body,
+                      {"Content-Type": "application/apply-patch+yaml"}, codes=(200, 201))
+
+    def at_site(self, name, namespace="shop"):
+        found = self.site.call("GET", f"/apis/apps/v1/namespaces/{namespace}/deployments/{name}",
+                               codes=(200, 404))  # fmt: skip
+        return found if found["kind"] == "Deployment" else None
+
+    def assert_delivers(self, name):
+        self.place(name)
+        wait_for(f"{name} arrives", lambda: self.at_site(name))
+
+    def new_token(self, name):
+        """Returns a token of the agent's ServiceAccount that `revoke(name)` invalidates."""
+        self.site.call("POST", f"/api/v1{AGENT}/secrets", {"metadata": {"name": name}},
+                       codes=(201,))  # fmt: skip
+        bound = {"boundObjectRef": {"apiVersion": "v1", "kind": "Secret", "name": name}}
+        return self.site.call("POST", f"/api/v1{AGENT}/serviceaccounts/tutti-site/token",
+                              {"spec": bound}, codes=(201,))["status"]["token"]  # fmt: skip
+
+    def revoke(self, name, token):
+        self.site.call("DELETE", f"/api/v1{AGENT}/secrets/{name}")
+        wait_for("the token is rejected", lambda: not self.site.call(
+            "POST", "/apis/authentication.k8s.io/v1/tokenreviews", {"spec": {"token": token}},
+            codes=(201,))["status"].get("authenticated"), step_s=0.2)  # fmt: skip
+
+    def write_kubeconfig(self, user, server=None):
+        path = f"{self.hub.dir}/agent.kubeconfig"
+        cluster = {"server": server or f"https://127.0.0.1:{self.port}",
+                   "certificate-authority": self.ca}  # fmt: skip
+        write(path, json.dumps({
+            "current-context": "c", "clusters": [{"name": "c", "cluster": cluster}],
+            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+            "users": [{"name": "u", "user": user}]}))  # fmt: skip
+        return path
+
+    def start_with(self, user, server=None):
+        self.start_agent("site", "--name", self.name, "--hub", url(self.hub), "--hub-pki",
+                         f"{self.out}/hub", "--kubeconfig", self.write_kubeconfig(user, server))
+
+    def check_plugin(self):
+        """The plugin reports no expiry, so only a 401 makes the agent run it again."""
+        path, first = f"{self.hub.dir}/plugin-token", self.new_token("plugin-1")
+        write(path, first)
+        self.start_with({"exec": {"apiVersion": "client.authentication.k8s.io/v1beta1",
+                                  "command": sys.executable, "args": ["-c", PLUGIN, path]}})
+        write(path, self.new_token("plugin-2"))
+        self.revoke("plugin-1", first)
+        self.assert_delivers("after-plugin")
+
+    def start_pod(self, token):
+        """Runs the command of the agent's Deployment with the files and variables of a pod."""
+        account = f"{self.hub.dir}/account"
+        os.makedirs(account, exist_ok=True)
+        write(f"{account}/ca.crt", read(self.ca))
+        write(f"{account}/token", token)
+        pod = self.at_site("tutti-site", "tutti-site")["spec"]["template"]["spec"]
+        script = (f'mount -t tmpfs none /run && mkdir -p {ACCOUNT_DIR} && '
+                  f'mount --bind {account} {ACCOUNT_DIR} && exec "$@"')  # fmt: skip
+        self.start_agent(*pod["containers"][0]["args"], enter=[
+            "env", "KUBERNETES_SERVICE_HOST=127.0.0.1", f"KUBERNETES_SERVICE_PORT={self.port}",
+            "KUBECONFIG=/nonexistent", "unshare", "-rm", "sh", "-c", script, "sh"])  # fmt: skip
+        return f"{account}/token"
+
+    def check_in_cluster(self):
+        """The agent follows its rotating token, and stores a renewed hub certificate."""
+        path, pki = f"/api/v1{AGENT}/secrets/tutti-site-hub", f"{self.hub.dir}/pod-pki"
+        wait_for("the pod is admitted",
+                 lambda: self.site.call("GET", f"/api/v1{AGENT}/pods")["items"])  # fmt: skip
+        os.makedirs(pki)
+        key = self.site.call("GET", path)["data"]["tls.key"]
+        write(f"{pki}/{self.name}.key", base64.b64decode(key).decode())
+        shorten(self.hub, "site", self.name, "clientAuth", begins=-88 * DAY_S, life=2 * DAY_S,
+                pki=pki)  # fmt: skip
+        old = base64.b64encode(read(f"{pki}/{self.name}.crt").encode()).decode()
+        self.site.call("PATCH", path, {"data": {"tls.crt": old}}, MERGE)
+        first, second = self.new_token("pod-1"), self.new_token("pod-2")
+        token_path = self.start_pod(first)
+        wait_for("the renewal is stored",
+                 lambda: self.site.call("GET", path)["data"]["tls.key"] != key)  # fmt: skip
+        write(token_path, second)
+        self.revoke("pod-1", first)
+        self.assert_delivers("after-rotation")
+        self.stop_agent(self.agent)
+        self.start_pod(second)
+
+
+class TuttiSite(SiteCase):
+    name = "shop-7"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.hub = cls.enterClassContext(Cluster(count=1))
+        cls.site = cls.enterClassContext(Cluster(count=1))
+        cls.kubeconfig, cls.ca = f"{cls.site.dir}/admin.kubeconfig", f"{cls.site.pki}/ca.crt"
+        cls.port, cls.out = cls.site.first[0].api_port, f"{cls.site.dir}/agent"
+
+    def setUp(self):
+        self.must_join("--namespaces", "shop", "--out", self.out)
+
+    def test_one_command_on_each_side(self):
+        self.start_agent("site", "--config", f"{self.out}/site.conf")
+        self.assert_delivers("web")
+        self.assert_least_privilege("site")
+        self.assertNotIn("message", self.status())
+
+    def test_failed_checks_leave_the_token_valid(self):
+        token = self.hub.ctl("site", "invite", self.name)
+        out = ("--out", self.out)
+        other_ca = token.strip()[:-64] + "0" * 64
+        for done, text in (
+            (self.join(*out, token=other_ca), "TLS|certificate"),
+            (self.join(*out, token=token, name="other"), 'already joined as "shop-7"'),
+            (self.join(*out, "--role", "editor", token=token), "--role.*not found"),
+            (self.join(*out, "--namespaces", "tutti-site", token=token), "agent's credentials"),
+            (self.join("--image", 'a"\nb', token=token), "invalid character"),
+            (self.join(*out, "--kubeconfig", f"{self.hub.dir}/admin.kubeconfig", token=token),
+             "is for the hub"),
+        ):  # fmt: skip
+            self.assertNotEqual(done.returncode, 0, text)
+            self.assertRegex(done.stderr, text)
+        self.must_join(*out, "--namespaces", "more", token=token)
+        for namespace in ("shop", "more"):
+            wait_for(namespace, lambda: self.is_allowed("site", "create", "secrets", namespace))
+
+    def test_credential_plugin(self):
+        self.check_plugin()
+
+    def test_replaced_kubeconfig(self):
+        first = self.new_token("inline-1")
+        self.start_with({"token": first})
+        self.write_kubeconfig({"token": self.new_token("inline-2")})
+        self.agent.send_signal(signal.SIGHUP)
+        wait_for("the reload", lambda: "kubeconfig was reloaded" in read(self.log_path))
+        self.revoke("inline-1", first)
+        self.assert_delivers("after-reload")
+
+    def test_hub_shows_why_the_agent_has_no_access(self):
+        self.site.issue("user", "nobody")
+        self.start_with({"client-certificate": f"{self.site.pki}/nobody.crt",
+                         "client-key": f"{self.site.pki}/nobody.key"})  # fmt: skip
+        self.assertRegex(self.status()["message"], 'cannot list the site.s nodes.*"nobody"')
+
+    @unittest.skipUnless(can_unshare(), "needs a mount namespace")
+    def test_in_cluster(self):
+        self.must_join("--image", "tutti.local/tutti:1")
+        self.check_in_cluster()
+
+    @unittest.skipUnless(can_unshare(), "needs a mount namespace")
+    def test_service(self):
+        """Replaces systemctl with a script that records its arguments."""
+        root = f"{self.site.dir}/root"
+        for part in ("bin", "etc", "var"):
+            os.makedirs(f"{root}/{part}")
+        write(f"{root}/bin/systemctl", f'#!/bin/sh\necho "$*" >>{root}/calls\n')
+        os.chmod(f"{root}/bin/systemctl", 0o755)
+        script = (f"mount -t tmpfs none /run && mkdir -p /run/systemd/system && "
+                  f"mount --bind {root}/var /var/lib && mount --bind {root}/etc /etc && "
+                  f'PATH={root}/bin exec "$@"')  # fmt: skip
+        self.must_join(enter=["unshare", "-rm", "sh", "-c", script, "sh"])
+        self.assertEqual(read(f"{root}/calls"), "enable tuttid-site\nrestart tuttid-site\n")
+        self.assertIn("hub-pki = /var/lib/tutti-site/hub\n", read(f"{root}/etc/tutti/site.conf"))
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
