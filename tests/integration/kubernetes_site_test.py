@@ -13,7 +13,7 @@ import unittest
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
 from kube_peer import find_programs
 from kube_site import MISSING, KubernetesSite, node
-from link import Link
+from link import Link, url
 from site_join_test import ACCOUNT, MERGE, SITES, SiteCase, can_unshare, read, write
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -95,7 +95,7 @@ class Kubernetes(SiteCase):
             return {item["metadata"]["name"]: item["metadata"]["resourceVersion"]
                     for item in items if item["metadata"]["name"].endswith(".web")}  # fmt: skip
 
-        self.stop_agent(self.agent)
+        self.stop_agent(self.agent, self.log_path)
         before, count = versions(), len(self.requests())
         self.start()  # a new agent compares every object
         self.assertEqual(self.status()["free"]["cpu"], "3")
@@ -139,7 +139,7 @@ class Kubernetes(SiteCase):
         self.check_in_cluster()
         self.must_join("--image", "tutti.local/tutti:2")
 
-    def test_proxy(self):
+    def test_proxy_and_path_prefix(self):
         self.create(f"{RBAC}/clusterroles", {"metadata": {"name": "visit"}, "rules": [
             {"apiGroups": [""], "resources": ["users", "groups"], "verbs": ["impersonate"],
              "resourceNames": ["site:tutti-test/admin", "site:tutti-test"]}]})  # fmt: skip
@@ -156,6 +156,14 @@ class Kubernetes(SiteCase):
         session = link.proxy("POST", f"{base}/namespaces/shop/pods/absent/exec?command=id",
                              headers={"Connection": "Upgrade", "Upgrade": "SPDY/3.1"})  # fmt: skip
         self.assertIn('pods "absent" not found', session.json["message"])
+
+        self.assert_delivers("prefixed")
+        self.ca = f"{self.hub.pki}/ca.crt"  # a second agent reaches the site through the proxy
+        self.start_with({"client-certificate": f"{self.hub.pki}/admin.crt",
+                         "client-key": f"{self.hub.pki}/admin.key"},
+                        f"{url(self.hub)}{SITES}/{self.name}/proxy")  # fmt: skip
+        wait_for("it watches", lambda: any(e["verb"] == "watch" and "impersonatedUser" in e
+                                           for e in self.requests()))  # fmt: skip
 
     def test_rejections_are_reported_and_block_nothing(self):
         self.create(f"{ADMISSION}/validatingwebhookconfigurations", {

@@ -5,6 +5,7 @@ need a real Kubernetes cluster are in kubernetes_site_test.py.
 Usage: site_join_test.py [unittest arguments]
 """
 import base64
+import itertools
 import json
 import os
 import signal
@@ -22,6 +23,7 @@ ACCOUNT = "system:serviceaccount:tutti-site:tutti-site"
 ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 DAY_S = 86400
+NUMBERS = itertools.count()
 PLUGIN = """import json, sys
 with open(sys.argv[1], encoding="ascii") as file:
     print(json.dumps({"apiVersion": "client.authentication.k8s.io/v1beta1",
@@ -64,22 +66,22 @@ class SiteCase(unittest.TestCase):
 
     def start_agent(self, *words, enter=()):
         """Starts `tuttid WORDS` until the end of the test, and waits for its first heartbeat."""
-        self.log_path = f"{self.hub.dir}/agent.log"
+        self.log_path = f"{self.hub.dir}/agent-{next(NUMBERS)}.log"
         self.hub.call("PATCH", f"{SITES}/{self.name}/status",
                       {"status": {"kubernetesVersion": None}}, MERGE)  # fmt: skip
         with open(self.log_path, "wb") as log:
             self.agent = subprocess.Popen(
                 [*enter, "setpriv", "--pdeathsig", "KILL", f"{self.hub.build}/tuttid", *words,
                  "--log-level=debug"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.addCleanup(self.stop_agent, self.agent)
+        self.addCleanup(self.stop_agent, self.agent, self.log_path)
         wait_for("a heartbeat", lambda: self.assertIsNone(self.agent.poll(), read(self.log_path))
                  or self.status().get("kubernetesVersion"))  # fmt: skip
 
-    def stop_agent(self, agent):
+    def stop_agent(self, agent, log_path):
         if agent.poll() is None:
             agent.terminate()
-        self.assertEqual(agent.wait(HANG_S), 0, read(self.log_path))
-        self.assertNotRegex(read(self.log_path), "eyJ|PRIVATE KEY")
+        self.assertEqual(agent.wait(HANG_S), 0, read(log_path))
+        self.assertNotRegex(read(log_path), "eyJ|PRIVATE KEY")
 
     def status(self):
         return self.hub.call("GET", f"{SITES}/{self.name}").get("status", {})
@@ -197,7 +199,7 @@ class SiteCase(unittest.TestCase):
         write(token_path, second)
         self.revoke("pod-1", first)
         self.assert_delivers("after-rotation")
-        self.stop_agent(self.agent)
+        self.stop_agent(self.agent, self.log_path)
         self.start_pod(second)
 
 
