@@ -17,7 +17,8 @@
 #include "lib/tls/context.h"
 #include "lib/tls/pki.h"
 
-enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 1, TICK_MS = 1000, RELOAD_TICKS = 10, SIGNALS = 3 };
+/* Further connections are opened only if the watches use all streams of the first. */
+enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 4, TICK_MS = 1000, RELOAD_TICKS = 10, SIGNALS = 3 };
 
 /* The connection to one of the two clusters. */
 struct side {
@@ -119,7 +120,8 @@ static int open_client(struct site_agent *agent, struct side *side, struct tt_er
                                                 .kubeconfig = side->config,
                                                 .tls = side->tls,
                                                 .user_agent = "tuttid-site",
-                                                .connections_max = CONNECTIONS_MAX,
+                                                .connections_max =
+                                                    side == &agent->local ? CONNECTIONS_MAX : 1,
                                                 .keepalive_ms = SITE_KEEPALIVE_MS};
     int r = tt_api_client_new(&config, &side->client, err);
     if (r == TT_OK && side->tls != NULL) {

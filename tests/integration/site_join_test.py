@@ -8,9 +8,9 @@ import base64
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
-import sys
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
@@ -24,11 +24,9 @@ ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 DAY_S = 86400
 NUMBERS = itertools.count()
-PLUGIN = """import json, sys
-with open(sys.argv[1], encoding="ascii") as file:
-    print(json.dumps({"apiVersion": "client.authentication.k8s.io/v1beta1",
-                      "kind": "ExecCredential", "status": {"token": file.read()}}))
-"""
+PLUGIN = ('printf \'{"apiVersion": "client.authentication.k8s.io/v1beta1", '
+          '"kind": "ExecCredential", "status": {"token": "%s"}}\' "$(cat "$0")"')  # fmt: skip
+UNSHARE = ["unshare", "-m" if os.geteuid() == 0 else "-rm"]
 
 
 def write(path, text):
@@ -43,7 +41,7 @@ def read(path):
 
 
 def can_unshare():
-    return subprocess.run(["unshare", "-rm", "mount", "-t", "tmpfs", "none", "/run"],
+    return subprocess.run([*UNSHARE, "mount", "-t", "tmpfs", "none", "/run"],
                           capture_output=True, check=False).returncode == 0  # fmt: skip
 
 
@@ -161,7 +159,7 @@ class SiteCase(unittest.TestCase):
         path, first = f"{self.hub.dir}/plugin-token", self.new_token("plugin-1")
         write(path, first)
         self.start_with({"exec": {"apiVersion": "client.authentication.k8s.io/v1beta1",
-                                  "command": sys.executable, "args": ["-c", PLUGIN, path]}})
+                                  "command": "sh", "args": ["-c", PLUGIN, path]}})
         write(path, self.new_token("plugin-2"))
         self.revoke("plugin-1", first)
         self.assert_delivers("after-plugin")
@@ -177,7 +175,7 @@ class SiteCase(unittest.TestCase):
                   f'mount --bind {account} {ACCOUNT_DIR} && exec "$@"')  # fmt: skip
         self.start_agent(*pod["containers"][0]["args"], enter=[
             "env", "KUBERNETES_SERVICE_HOST=127.0.0.1", f"KUBERNETES_SERVICE_PORT={self.port}",
-            "KUBECONFIG=/nonexistent", "unshare", "-rm", "sh", "-c", script, "sh"])  # fmt: skip
+            "KUBECONFIG=/nonexistent", *UNSHARE, "sh", "-c", script, "sh"])  # fmt: skip
         return f"{account}/token"
 
     def check_in_cluster(self):
@@ -220,7 +218,7 @@ class TuttiSite(SiteCase):
         self.start_agent("site", "--config", f"{self.out}/site.conf")
         self.assert_delivers("web")
         self.assert_least_privilege("site")
-        self.assertNotIn("message", self.status())
+        wait_for("a report without errors", lambda: "message" not in self.status())
 
     def test_failed_checks_leave_the_token_valid(self):
         token = self.hub.ctl("site", "invite", self.name)
@@ -257,13 +255,15 @@ class TuttiSite(SiteCase):
         self.site.issue("user", "nobody")
         self.start_with({"client-certificate": f"{self.site.pki}/nobody.crt",
                          "client-key": f"{self.site.pki}/nobody.key"})  # fmt: skip
-        self.assertRegex(self.status()["message"], 'cannot list the site.s nodes.*"nobody"')
+        wait_for("the message", lambda: re.search('cannot list the site.s nodes.*"nobody"',
+                                                  self.status().get("message", "")))  # fmt: skip
 
     @unittest.skipUnless(can_unshare(), "needs a mount namespace")
     def test_in_cluster(self):
         self.must_join("--image", "tutti.local/tutti:1")
         self.check_in_cluster()
 
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     @unittest.skipUnless(can_unshare(), "needs a mount namespace")
     def test_service(self):
         """Replaces systemctl with a script that records its arguments."""
@@ -275,7 +275,7 @@ class TuttiSite(SiteCase):
         script = (f"mount -t tmpfs none /run && mkdir -p /run/systemd/system && "
                   f"mount --bind {root}/var /var/lib && mount --bind {root}/etc /etc && "
                   f'PATH={root}/bin exec "$@"')  # fmt: skip
-        self.must_join(enter=["unshare", "-rm", "sh", "-c", script, "sh"])
+        self.must_join(enter=[*UNSHARE, "sh", "-c", script, "sh"])
         self.assertEqual(read(f"{root}/calls"), "enable tuttid-site\nrestart tuttid-site\n")
         self.assertIn("hub-pki = /var/lib/tutti-site/hub\n", read(f"{root}/etc/tutti/site.conf"))
 
