@@ -305,10 +305,13 @@ char *tt_arena_printf(struct tt_arena *arena, const char *fmt, ...)
     va_start(args, fmt);
     va_list args_copy;
     va_copy(args_copy, args);
-    int len = vsnprintf(NULL, 0, fmt, args);
+    char first[256] __attribute__((uninitialized)); /* most texts fit, and are formatted once */
+    int len = vsnprintf(first, sizeof first, fmt, args);
     va_end(args);
     char *text = len < 0 ? NULL : tt_arena_alloc(arena, (size_t)len + 1);
-    if (text) {
+    if (text && (size_t)len < sizeof first) {
+        memcpy(text, first, (size_t)len + 1);
+    } else if (text) {
         (void)vsnprintf(text, (size_t)len + 1, fmt, args_copy); /* measured above */
     }
     va_end(args_copy);

@@ -1,6 +1,8 @@
 #include "base/queue.h"
 
 #include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
 
 #include "base/mem.h"
 
@@ -8,13 +10,14 @@
  * detaches the whole list under the lock and runs it unlocked.
  * Wakeups: only the first post after a drain wakes the consumer. A consumer that rechecks before
  * sleeping is woken only while it is asleep, because a wakeup costs a system call on both sides and
- * a loaded consumer rarely sleeps. `wake` is called under the lock, so no wakeup is in progress
- * after tt_mailbox_close and the consumer may tear down its waker. `wake` must therefore not call
- * into the mailbox.
+ * a loaded consumer rarely sleeps. `wake` is called outside the lock, because the consumer often
+ * preempts the producer and would block on the lock at once. tt_mailbox_close waits for the wakeups
+ * in progress, so that the consumer may then tear down its waker.
  * Failure modes: the mailbox is full (for requests only; responses are bounded by the requests in
  * flight) or closed. In both cases the producer keeps the message. */
 
 struct tt_mailbox {
+    atomic_uint waking;      /* calls of wake in progress; incremented under the lock */
     pthread_mutex_t lock;    /* guards all members below */
     struct tt_msg *first;    /* oldest, NULL when empty */
     struct tt_msg *last;     /* newest; undefined when empty */
@@ -53,6 +56,7 @@ static int post_chain(struct tt_mailbox *box, struct tt_msg *first, struct tt_ms
                       size_t counted)
 {
     int r = TT_OK;
+    bool wakes = false;
     last->next = NULL;
     pthread_mutex_lock(&box->lock);
     if (box->closed) {
@@ -67,14 +71,17 @@ static int post_chain(struct tt_mailbox *box, struct tt_msg *first, struct tt_ms
         }
         box->last = last;
         box->counted += counted;
-        if (!box->woken) {
-            box->woken = true;
-            if (box->wake) {
-                box->wake(box->ctx);
-            }
-        }
+        wakes = !box->woken && box->wake != NULL;
+        box->woken = true;
+    }
+    if (wakes) {
+        atomic_fetch_add(&box->waking, 1);
     }
     pthread_mutex_unlock(&box->lock);
+    if (wakes) {
+        box->wake(box->ctx);
+        atomic_fetch_sub(&box->waking, 1); /* the mailbox may be freed from here on */
+    }
     return r;
 }
 
@@ -138,6 +145,9 @@ void tt_mailbox_close(struct tt_mailbox *box)
     pthread_mutex_lock(&box->lock);
     box->closed = true;
     pthread_mutex_unlock(&box->lock);
+    while (atomic_load(&box->waking) > 0) {
+        (void)sched_yield(); /* a wakeup is one system call that does not block */
+    }
 }
 
 size_t tt_mailbox_count(struct tt_mailbox *box)

@@ -64,8 +64,8 @@ struct tt_msg {
 struct tt_mailbox;
 /* Creates a mailbox, a cross-thread queue of at most `count_max` messages, not counting responses.
  * The first post after tt_mailbox_drain or a successful tt_mailbox_sleep, and the first post ever,
- * calls wake(ctx) on the posting thread, under the mailbox's lock, so `wake` (may be NULL) must not
- * use the mailbox. */
+ * calls wake(ctx) on the posting thread. `wake` may be NULL, and must not block. It can
+ * arrive after the message has run, but not after tt_mailbox_close has returned. */
 struct tt_mailbox *tt_mailbox_new(size_t count_max, void (*wake)(void *ctx), void *ctx);
 /* Frees a mailbox, which must be drained and closed. */
 void tt_mailbox_free(struct tt_mailbox *box);

@@ -63,6 +63,11 @@ static void arena_text_is_copied_and_terminated(void **state)
     TT_AUTO(tt_arena) arena = tt_arena_new(64, 4096);
     assert_string_equal(tt_arena_strndup(arena, "abcdef", 3), "abc");
     assert_string_equal(tt_arena_printf(arena, "%d-%s", 42, "x"), "42-x");
+    for (int width = 254; width <= 258; width++) { /* around the size of its stack buffer */
+        const char *text = tt_arena_printf(arena, "%*d", width, 7);
+        assert_int_equal(strlen(text), width);
+        assert_int_equal(text[width - 1], '7');
+    }
 }
 
 static void bounded_allocation_enforces_its_bound(void **state)

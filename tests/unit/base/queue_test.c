@@ -5,6 +5,7 @@
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 
 #include <cmocka.h>
 
@@ -177,12 +178,61 @@ static void a_list_keeps_order_and_unlinked_nodes_are_empty(void **state)
     assert_null(tt_list_pop_front(&head));
 }
 
+struct slow_waker {
+    struct tt_mailbox *box;
+    struct item item;
+    atomic_bool has_begun;
+    atomic_bool has_ended;
+};
+
+static void run_nothing(struct tt_msg *msg)
+{
+    (void)msg;
+}
+
+/* Returns only some time after the mailbox has been closed. */
+static void wake_until_closed(void *ctx)
+{
+    struct slow_waker *waker = ctx;
+    atomic_store(&waker->has_begun, true);
+    for (int r = TT_OK; r != TT_ECLOSED; (void)sched_yield()) {
+        r = tt_mailbox_post(waker->box, &(struct tt_msg){.run = run_nothing}); /* it is full */
+    }
+    for (int i = 0; i < 100; i++) {
+        (void)sched_yield();
+    }
+    atomic_store(&waker->has_ended, true);
+}
+
+static void *post_one(void *ctx)
+{
+    struct slow_waker *waker = ctx;
+    return tt_mailbox_post(waker->box, &waker->item.msg) == TT_OK ? waker : NULL;
+}
+
+static void close_waits_for_a_wakeup_in_progress(void **state)
+{
+    (void)state; /* no fixture */
+    struct slow_waker waker = {.item.msg.run = run_nothing};
+    pthread_t thread;
+    waker.box = tt_mailbox_new(1, wake_until_closed, &waker);
+    assert_int_equal(pthread_create(&thread, NULL, post_one, &waker), 0);
+    while (!atomic_load(&waker.has_begun)) {
+        (void)sched_yield();
+    }
+    tt_mailbox_close(waker.box);
+    assert_true(atomic_load(&waker.has_ended));
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    box_end(waker.box);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_post_after_a_drain_wakes),
         cmocka_unit_test(full_mailbox_rejects_requests_but_not_responses),
         cmocka_unit_test(closed_mailbox_rejects_everything),
+        cmocka_unit_test(close_waits_for_a_wakeup_in_progress),
         cmocka_unit_test(drain_defers_messages_posted_during_it),
         cmocka_unit_test(each_producers_messages_stay_in_order),
         cmocka_unit_test(a_list_keeps_order_and_unlinked_nodes_are_empty),
