@@ -44,6 +44,10 @@ enum {
      * takes little CPU time here, but every later write waits for it in the log. */
     APPENDING_SIZE_MAX = 256 << 10,
     APPENDING_WAIT_MS = 100, /* the end of a commit ends the wait earlier */
+    /* After this many consecutive versions that caused no write, the engine assumes that the
+     * traffic belongs to other engines, and reads new versions only once per interval. */
+    IDLE_SYNCS_MIN = 64,
+    IDLE_SYNC_INTERVAL_MS = 10,
 };
 
 /* Notifies the loop of a leadership change. */
@@ -234,6 +238,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         run_free(run);
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
+    engine->idle_sync_count = 0;
     begin_appends(run, pass);
     if (pass->event_count > 0) {
         run->event_pass = TT_TAKE(*pass_ref); /* done runs later, on this loop */
@@ -507,10 +512,10 @@ static void arm_timer(struct tt_engine *engine)
 }
 
 /* Runs one pass of the lane if it has a ready key and capacity. Returns whether it ran one. */
-static bool step(struct tt_engine *engine, struct lane *lane)
+static bool step(struct tt_engine *engine, struct lane *lane, uint64_t now)
 {
     struct tt_str key;
-    if (!can_run(engine, lane) || !tt_key_queue_take(lane->queue, now_ms(engine), &key)) {
+    if (!can_run(engine, lane) || !tt_key_queue_take(lane->queue, now, &key)) {
         return false;
     }
     run_key(engine, lane, key, NULL);
@@ -538,14 +543,15 @@ static bool step_fanout(struct tt_engine *engine)
 static void dispatch(struct tt_engine *engine)
 {
     size_t count = engine->config.controller_count + 1;
-    uint64_t until_ms = now_ms(engine) + TIME_SLICE_MS;
+    uint64_t now = now_ms(engine), until_ms = now + TIME_SLICE_MS;
     size_t idle = 0; /* consecutive lanes without work */
     follow_wall_clock(engine);
-    while (engine->term != 0 && idle < count && now_ms(engine) < until_ms) {
+    while (engine->term != 0 && idle < count && now < until_ms) {
         bool has_run = engine->next_lane + 1 < count
-                           ? step(engine, &engine->lanes[engine->next_lane])
+                           ? step(engine, &engine->lanes[engine->next_lane], now)
                            : step_fanout(engine);
         idle = has_run ? 0 : idle + 1;
+        now = has_run ? now_ms(engine) : now;
         engine->next_lane = (engine->next_lane + 1) % count;
     }
     arm_timer(engine);
@@ -573,10 +579,15 @@ static void sync_store(struct tt_engine *engine)
 {
     engine_follow(engine);
     atomic_store(&engine->unobserved_since_ms, 0);
+    engine->idle_sync_count++;
     dispatch(engine);
-    if (engine->term != 0 && engine->config.sync_interval_ms > 0) {
+    uint64_t interval_ms = engine->config.sync_interval_ms;
+    if (engine->idle_sync_count >= IDLE_SYNCS_MIN) {
+        interval_ms = tt_u64_max(interval_ms, IDLE_SYNC_INTERVAL_MS);
+    }
+    if (engine->term != 0 && interval_ms > 0) {
         atomic_store(&engine->is_throttled, true);
-        tt_timer_start(&engine->sync_timer, engine->config.sync_interval_ms, 0);
+        tt_timer_start(&engine->sync_timer, interval_ms, 0);
     }
 }
 
@@ -598,6 +609,8 @@ static void on_sync_timer(struct tt_timer *timer)
     TT_AUTO(tt_version) newest = tt_store_version(engine->config.store);
     if (tt_version_index(newest) != tt_version_index(engine->seen)) {
         sync_store(engine);
+    } else {
+        engine->idle_sync_count = 0; /* the traffic has paused */
     }
 }
 

@@ -45,6 +45,7 @@ struct tt_engine {
     bool is_leader;                           /* core thread only */
     struct tt_poke published;                 /* fired by the store on the core thread */
     struct tt_timer sync_timer;               /* runs for sync_interval_ms after a sync */
+    uint64_t idle_sync_count;                 /* syncs since the last proposal of a pass */
     atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
     /* When the core thread published the oldest version that is not observed yet; 0: none. */
     _Atomic uint64_t unobserved_since_ms;

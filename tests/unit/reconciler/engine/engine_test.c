@@ -76,7 +76,7 @@ struct fixture {
     uint32_t sync_interval_ms; /* as in the engine's config */
     struct tt_engine *engine;
     struct tt_loop *loop; /* for the test's proposals; never run */
-    struct tt_propose_op ops[64];
+    struct tt_propose_op ops[128];
     size_t op_count;
     _Atomic size_t effects_observed; /* effects of uid "u" that were observed */
 };
@@ -289,6 +289,17 @@ static bool wait_for_effect(struct fixture *f, const char *key, size_t count)
         (void)sched_yield();
     }
     return f->effects_observed == count;
+}
+
+static void change_after_unrelated_traffic_is_observed(void **state)
+{
+    struct fixture *f = *state;
+    f->controller.observe_effect = count_effect;
+    for (size_t i = 1; i <= 100; i++) { /* enough versions without work to throttle the engine */
+        assert_true(wait_for_effect(f, "t/effects/u.early", i));
+    }
+    put(f, "a", "1");
+    assert_true(wait_for_copy(f, "a", "1"));
 }
 
 static void listed_and_new_effects_are_observed(void **state)
@@ -513,6 +524,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_are_followed, setup, teardown),
         cmocka_unit_test_setup_teardown(changes_during_the_sync_interval_are_observed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(change_after_unrelated_traffic_is_observed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(listed_and_new_effects_are_observed, setup, teardown),
         cmocka_unit_test_setup_teardown(work_resumes_in_a_new_term, setup, teardown),
