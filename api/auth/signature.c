@@ -3,9 +3,9 @@
  * because one value could be signed and the other used. */
 #include "api/auth/signature.h"
 
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -18,6 +18,40 @@ enum {
     TIME_SIZE = 16, /* "20260102T030405Z" */
 };
 #define ALGORITHM "AWS4-HMAC-SHA256"
+
+struct tt_signature_hasher {
+    EVP_MD_CTX *sha256; /* owned */
+    EVP_MAC_CTX *hmac;  /* owned */
+};
+
+struct tt_signature_hasher *tt_signature_hasher_new(void)
+{
+    char name[] = "SHA256";
+    const OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name, 0),
+                                 OSSL_PARAM_construct_end()};
+    struct tt_signature_hasher *hasher = TT_NEW(struct tt_signature_hasher);
+    EVP_MD *sha256 = EVP_MD_fetch(NULL, name, NULL);
+    EVP_MAC *hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    TT_ASSERT(sha256 != NULL && hmac != NULL); /* TLS needs both */
+    hasher->sha256 = EVP_MD_CTX_new();
+    hasher->hmac = EVP_MAC_CTX_new(hmac);
+    bool ok = hasher->sha256 != NULL && hasher->hmac != NULL &&
+              EVP_DigestInit_ex2(hasher->sha256, sha256, NULL) == 1 &&
+              EVP_MAC_CTX_set_params(hasher->hmac, params) == 1;
+    TT_ASSERT(ok);
+    EVP_MD_free(sha256); /* the contexts have their own references */
+    EVP_MAC_free(hmac);
+    return hasher;
+}
+
+void tt_signature_hasher_free(struct tt_signature_hasher *hasher)
+{
+    if (hasher != NULL) {
+        EVP_MD_CTX_free(hasher->sha256);
+        EVP_MAC_CTX_free(hasher->hmac);
+        tt_free(hasher);
+    }
+}
 
 /* ---- Authorization header ---- */
 
@@ -93,16 +127,20 @@ static void write_value(struct tt_buf *buf, struct tt_str value)
     }
 }
 
-static void digest_of(struct tt_str text, char out[DIGEST_SIZE * 2 + 1])
+static void digest_of(struct tt_signature_hasher *hasher, struct tt_str text,
+                      char out[DIGEST_SIZE * 2 + 1])
 {
     uint8_t digest[DIGEST_SIZE];
     unsigned size = 0;
-    int ok = EVP_Digest(text.ptr, text.len, digest, &size, EVP_sha256(), NULL);
-    TT_ASSERT(ok == 1 && size == DIGEST_SIZE); /* SHA-256 over memory cannot fail */
+    bool ok = EVP_DigestInit_ex2(hasher->sha256, NULL, NULL) == 1 &&
+              EVP_DigestUpdate(hasher->sha256, text.ptr, text.len) == 1 &&
+              EVP_DigestFinal_ex(hasher->sha256, digest, &size) == 1;
+    TT_ASSERT(ok && size == DIGEST_SIZE); /* SHA-256 over memory cannot fail */
     (void)tt_hex_encode(digest, DIGEST_SIZE, out);
 }
 
-static int write_canonical(struct tt_buf *buf, const struct tt_signature *signature,
+static int write_canonical(struct tt_signature_hasher *hasher, struct tt_buf *buf,
+                           const struct tt_signature *signature,
                            const struct tt_http_request *request, struct tt_err *err)
 {
     static const char *const needed[] = {"host", "x-amz-date", "x-amz-target"};
@@ -125,7 +163,7 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
     if (found < 3) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "%s must be signed", needed[found]);
     }
-    digest_of(request->body, body);
+    digest_of(hasher, request->body, body);
     tt_buf_char(buf, '\n');
     tt_buf_str(buf, signature->headers);
     tt_buf_printf(buf, "\n%s", body);
@@ -136,17 +174,20 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
 
 /* ---- verification ---- */
 
-static void sign(const uint8_t *key, size_t key_size, struct tt_str text, uint8_t out[DIGEST_SIZE])
+static void sign(struct tt_signature_hasher *hasher, const uint8_t *key, size_t key_size,
+                 struct tt_str text, uint8_t out[DIGEST_SIZE])
 {
-    unsigned size = 0;
-    TT_ASSERT(key_size <= SECRET_SIZE_MAX + 4);
-    const uint8_t *done =
-        HMAC(EVP_sha256(), key, (int)key_size, (const uint8_t *)text.ptr, text.len, out, &size);
-    TT_ASSERT(done != NULL && size == DIGEST_SIZE);
+    size_t size = 0;
+    TT_ASSERT(key != NULL && key_size > 0); /* without a key, OpenSSL would reuse the last one */
+    bool ok = EVP_MAC_init(hasher->hmac, key, key_size, NULL) == 1 &&
+              EVP_MAC_update(hasher->hmac, (const uint8_t *)text.ptr, text.len) == 1 &&
+              EVP_MAC_final(hasher->hmac, out, &size, DIGEST_SIZE) == 1;
+    TT_ASSERT(ok && size == DIGEST_SIZE);
 }
 
 /* Chains an HMAC over each part of the scope. */
-int tt_signature_derive_key(const struct tt_signature *signature, struct tt_str secret,
+int tt_signature_derive_key(struct tt_signature_hasher *hasher,
+                            const struct tt_signature *signature, struct tt_str secret,
                             struct tt_signing_key *ret_key, struct tt_err *err)
 {
     if (secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
@@ -158,7 +199,7 @@ int tt_signature_derive_key(const struct tt_signature *signature, struct tt_str 
     size_t size = secret.len + 4;
     memcpy(key + 4, secret.ptr, secret.len);
     while (rest.len > 0 && tt_str_cut(&rest, '/', &part)) {
-        sign(key, size, part, ret_key->bytes);
+        sign(hasher, key, size, part, ret_key->bytes);
         memcpy(key, ret_key->bytes, DIGEST_SIZE);
         size = DIGEST_SIZE;
     }
@@ -198,8 +239,9 @@ static int check_time(const struct tt_signature *signature, struct tt_str time, 
     return TT_OK;
 }
 
-int tt_signature_check(const struct tt_signature *signature, const struct tt_http_request *request,
-                       const struct tt_signing_key *key, uint64_t wall_ms, struct tt_err *err)
+int tt_signature_check(struct tt_signature_hasher *hasher, const struct tt_signature *signature,
+                       const struct tt_http_request *request, const struct tt_signing_key *key,
+                       uint64_t wall_ms, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     char digest[DIGEST_SIZE * 2 + 1];
@@ -211,15 +253,15 @@ int tt_signature_check(const struct tt_signature *signature, const struct tt_htt
     }
     tt_buf_init(&text, CANONICAL_SIZE_MAX);
     int r = check_time(signature, time, wall_ms, err);
-    r = r ? r : write_canonical(&text, signature, request, err);
+    r = r ? r : write_canonical(hasher, &text, signature, request, err);
     if (r) {
         return r;
     }
-    digest_of(tt_buf_view(&text), digest);
+    digest_of(hasher, tt_buf_view(&text), digest);
     tt_buf_reset(&text);
     tt_buf_printf(&text, ALGORITHM "\n%.*s\n%.*s\n%s", TT_STR_ARG(time),
                   TT_STR_ARG(signature->scope), digest);
-    sign(key->bytes, sizeof key->bytes, tt_buf_view(&text), mac);
+    sign(hasher, key->bytes, sizeof key->bytes, tt_buf_view(&text), mac);
     (void)tt_hex_encode(mac, sizeof mac, digest);
     return CRYPTO_memcmp(digest, signature->digest.ptr, signature->digest.len) == 0
                ? TT_OK

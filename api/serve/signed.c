@@ -26,12 +26,13 @@ struct cached_key {
 
 /* A direct-mapped cache. A collision costs only the work that the cache saves. */
 struct api_signing_keys {
+    struct tt_signature_hasher *hasher; /* owned */
     struct cached_key slots[SLOT_COUNT];
 };
 
 /* The inputs of one check. */
 struct lookup {
-    struct tt_api_worker *worker;
+    struct api_signing_keys *keys; /* the worker's */
     struct tt_token_source source;
     struct tt_signature signature;
 };
@@ -39,6 +40,7 @@ struct lookup {
 void api_signing_keys_free(struct api_signing_keys *keys)
 {
     if (keys != NULL) {
+        tt_signature_hasher_free(keys->hasher);
         OPENSSL_cleanse(keys, sizeof *keys);
         tt_free(keys);
     }
@@ -47,21 +49,22 @@ void api_signing_keys_free(struct api_signing_keys *keys)
 static int lookup_init(struct lookup *lookup, struct api_request *rq, struct tt_version *version,
                        struct tt_err *err)
 {
-    const struct tt_api_config *config = &rq->worker->api->config;
+    struct tt_api_worker *worker = rq->worker;
+    const struct tt_api_config *config = &worker->api->config;
+    if (worker->signing_keys == NULL) {
+        worker->signing_keys = TT_NEW(struct api_signing_keys);
+        worker->signing_keys->hasher = tt_signature_hasher_new();
+    }
     *lookup = (struct lookup){
-        .worker = rq->worker,
+        .keys = worker->signing_keys,
         .source = {version, config->sealer, rq->arena, tt_clock_wall_ms(config->clock)}};
     return tt_signature_parse(tt_http_request(rq->ex)->authorization, &lookup->signature, err);
 }
 
 static struct cached_key *slot_of(const struct lookup *lookup)
 {
-    struct tt_api_worker *worker = lookup->worker;
-    if (worker->signing_keys == NULL) {
-        worker->signing_keys = TT_NEW(struct api_signing_keys);
-    }
     uint64_t hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, lookup->signature.key_id);
-    return &worker->signing_keys->slots[hash % SLOT_COUNT];
+    return &lookup->keys->slots[hash % SLOT_COUNT];
 }
 
 /* Returns a token for `account` that is bound to the access key's Secret. */
@@ -121,11 +124,12 @@ static int verify_stored(const struct lookup *lookup, const struct tt_http_reque
     if (r != TT_OK) {
         return r;
     }
-    r = tt_signature_derive_key(&lookup->signature, stored.secret, &key, err);
+    r = tt_signature_derive_key(lookup->keys->hasher, &lookup->signature, stored.secret, &key, err);
     if (r != TT_OK) {
         return r;
     }
-    r = tt_signature_check(&lookup->signature, http, &key, lookup->source.wall_ms, err);
+    r = tt_signature_check(lookup->keys->hasher, &lookup->signature, http, &key,
+                           lookup->source.wall_ms, err);
     if (r == TT_OK) {
         cache_key(lookup, stored.token.account, &key);
     }
@@ -143,7 +147,8 @@ static int verify(const struct lookup *lookup, const struct tt_http_request *htt
         return verify_stored(lookup, http, ret_account, err);
     }
     *ret_account = cached->account;
-    return tt_signature_check(&lookup->signature, http, &cached->key, lookup->source.wall_ms, err);
+    return tt_signature_check(lookup->keys->hasher, &lookup->signature, http, &cached->key,
+                              lookup->source.wall_ms, err);
 }
 
 static int identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)

@@ -62,7 +62,7 @@ static void on_describe(struct states_call *call)
     }
 }
 
-void states_send_activity(struct states_call *call, enum tt_http_method method,
+void states_send_activity(struct states_call *call, enum tt_http_method method, const char *query,
                           void (*next)(struct states_call *call))
 {
     if (states_parse_arn(call, "activityArn", "activity", MISSING)) {
@@ -70,6 +70,7 @@ void states_send_activity(struct states_call *call, enum tt_http_method method,
             .method = method,
             .plural = "activities",
             .name = states_object_name(call, call->title, "activities"),
+            .suffix = query,
             .next = next};
         states_send(call, &request);
     }
@@ -77,12 +78,12 @@ void states_send_activity(struct states_call *call, enum tt_http_method method,
 
 static void describe(struct states_call *call)
 {
-    states_send_activity(call, TT_HTTP_GET, on_describe);
+    states_send_activity(call, TT_HTTP_GET, NULL, on_describe);
 }
 
 static void delete (struct states_call *call)
 {
-    states_send_activity(call, TT_HTTP_DELETE, states_respond_deleted);
+    states_send_activity(call, TT_HTTP_DELETE, NULL, states_respond_deleted);
 }
 
 static bool add_listed(const struct states_call *call, yyjson_val *activity, yyjson_mut_val *list)

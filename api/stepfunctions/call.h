@@ -196,8 +196,9 @@ yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machi
  * It is empty if there are none. Returns NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
 /* Sends an internal API request for the Activity named by activityArn and calls `next` with the
- * response. If the ARN is invalid, responds with an error and never calls `next`. */
-void states_send_activity(struct states_call *call, enum tt_http_method method,
+ * response. If the ARN is invalid, responds with an error and never calls `next`. `query` is
+ * NULL or STATES_LOCAL_READ. */
+void states_send_activity(struct states_call *call, enum tt_http_method method, const char *query,
                           void (*next)(struct states_call *call));
 /* Implements the Step Functions operation GetExecutionHistory: responds with an execution's
  * events. */

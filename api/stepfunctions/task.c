@@ -2,8 +2,8 @@
  * A worker claims a Task by writing its status against the revision that it read, so only one
  * worker gets it. A token starts with the name of its Task and is compared in full with the Task's
  * token, so knowing the name is not enough.
- * Tasks are read from the local version, because a write that is based on a stale Task conflicts.
- * A conflict or a rejected token is followed by a linearizable read. */
+ * Activities and Tasks are read from the local version, because a write that is based on a stale
+ * Task conflicts. A conflict or a rejection is followed by a linearizable read. */
 #include "api/stepfunctions/call.h"
 #include "api/stepfunctions/work.h"
 
@@ -106,12 +106,17 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     return TT_OK;
 }
 
+static void get_task(struct states_call *call);
+
 static void on_activity(struct states_call *call)
 {
     if (call->http_status == 200) {
         call->deadline_ms = api_now_ms(call->rq->worker) + POLL_MS;
-        call->rq->is_up_to_date = true; /* the read of the Activity was linearizable */
+        call->rq->is_up_to_date = true; /* a Task that this version lacks ends the wait */
         api_read_version(call->rq, search);
+    } else if (!call->is_retry) {
+        call->is_retry = true;
+        get_task(call);
     } else if (call->http_status == 404) {
         states_fail_missing(call, "ActivityDoesNotExist");
     } else {
@@ -119,9 +124,10 @@ static void on_activity(struct states_call *call)
     }
 }
 
+/* Reads the Activity, linearizably if call->is_retry is set. */
 static void get_task(struct states_call *call)
 {
-    states_send_activity(call, TT_HTTP_GET, on_activity);
+    states_send_activity(call, TT_HTTP_GET, call->is_retry ? NULL : STATES_LOCAL_READ, on_activity);
 }
 
 /* ---- task token callbacks ---- */

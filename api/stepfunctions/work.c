@@ -4,6 +4,7 @@
 #include "api/stepfunctions/work.h"
 
 #include "base/map.h"
+#include "lib/json/find.h"
 #include "lib/json/json.h"
 
 enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
@@ -127,6 +128,11 @@ static void list_step(struct states_work *work, struct tt_version *version,
     }
 }
 
+static bool is_claimed(const struct tt_item *task)
+{
+    return tt_json_find_str(task->value.bytes, TT_STR("status"), TT_STR("phase")).len > 0;
+}
+
 /* Applies up to FOLLOW_STEP changes. Returns false if there may be more. */
 static bool follow_step(struct states_work *work, struct tt_version *version,
                         struct tt_history_cursor *cursor, struct tt_arena *scratch)
@@ -138,7 +144,9 @@ static bool follow_step(struct states_work *work, struct tt_version *version,
             return true;
         }
         const struct tt_item *item = change.item != NULL ? change.item : change.prev;
-        if (tt_str_starts(item->key, TT_STR(TASKS))) {
+        /* A Task that was claimed before and after the change is not in the index. */
+        if (tt_str_starts(item->key, TT_STR(TASKS)) &&
+            !(change.prev != NULL && is_claimed(change.prev) && is_claimed(item))) {
             index_task(work, item, change.item == NULL, scratch);
         }
         work->revision = change.revision;

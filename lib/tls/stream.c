@@ -228,6 +228,15 @@ static void fail(struct tt_tls_stream *stream, bool deliver_alert)
     tt_stream_finish(stream);
 }
 
+/* Empties the thread's error queue, which SSL_get_error requires. ERR_clear_error alone visits every
+ * slot even if the queue is empty. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *what)
 {
     int errno_value = errno;
@@ -317,7 +326,7 @@ static void write_queue(struct tt_tls_stream *stream)
     while (stream->ring.size > 0 && !stream->write_blocked) {
         struct tt_str front = tt_str_head(tt_ring_front(&stream->ring), RECORD_SIZE);
         size_t written = 0;
-        ERR_clear_error();
+        clear_errors();
         /* The records of one flush share packets, which also wakes the peer less often. */
         BIO *bio = SSL_get_wbio(stream->ssl);
         tt_socket_bio_set_more(bio, front.len < stream->ring.size);
@@ -473,7 +482,7 @@ static bool read_once(struct tt_tls_stream *stream)
         }
         return false; /* the kernel signals what remains */
     }
-    ERR_clear_error();
+    clear_errors();
     errno = 0;
     int r = SSL_read_ex(stream->ssl, bytes, sizeof bytes, &size);
     if (r != 1) {

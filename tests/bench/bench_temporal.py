@@ -69,6 +69,7 @@ class Workers:
             definition=json.dumps({"StartAt": "T0", "States": steps}),
         )["stateMachineArn"]  # fmt: skip
         self.ends = {}  # client number -> Event
+        self.clients = {}  # client number -> its connection, which the warm-up round opens
         for _ in range(count):
             threading.Thread(target=self.work, args=(connect(cluster, 1),), daemon=True).start()
 
@@ -90,7 +91,9 @@ class Workers:
 
 def tutti_round(cluster, workers, arguments, count):
     def client(number):
-        states, end = connect(cluster, 1), workers.ends.setdefault(number, threading.Event())
+        if number not in workers.clients or arguments.reconnect:
+            workers.clients[number] = connect(cluster, 1)
+        states, end = workers.clients[number], workers.ends.setdefault(number, threading.Event())
         for _ in range(number, count, arguments.outstanding):
             end.clear()
             given = json.dumps({"client": number, "n": 0})
@@ -126,6 +129,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--workflows", type=int, default=300, help="per round")
     parser.add_argument("--outstanding", type=int, default=32, help="workflows at a time")
+    parser.add_argument("--reconnect", action="store_true", help="new TLS connections per round")
     parser.add_argument("--temporal", default="temporal", help="the Temporal CLI")
     parser.add_argument("--python", default=sys.executable, help="a Python that has temporalio")
     arguments = parser.parse_args()

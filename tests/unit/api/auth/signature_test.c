@@ -48,10 +48,11 @@ static int check(const struct signed_request *request, struct tt_str secret, uin
     struct tt_err err;
     tt_err_init(&err);
     int r = tt_signature_parse(request->http.authorization, &signature, &err);
-    if (r == TT_OK) {
-        r = tt_signature_derive_key(&signature, secret, &key, &err);
-    }
-    return r ? r : tt_signature_check(&signature, &request->http, &key, wall_ms, &err);
+    struct tt_signature_hasher *hasher = tt_signature_hasher_new();
+    r = r ? r : tt_signature_derive_key(hasher, &signature, secret, &key, &err);
+    r = r ? r : tt_signature_check(hasher, &signature, &request->http, &key, wall_ms, &err);
+    tt_signature_hasher_free(hasher);
+    return r;
 }
 
 static void botocore_signature_is_accepted(void **state)
