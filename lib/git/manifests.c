@@ -12,8 +12,10 @@ enum {
     CHUNK_SIZE = 64 << 10,
     SCRATCH_SIZE_MAX = 64 << 20,
     TEXT_SIZE_MAX = 1024, /* of a stored path or message */
-    /* Keeps the parser's memory near 100 MiB. It builds a tree before any other limit applies. */
+    /* Keeps the parser's memory below 200 MiB. It builds a tree before any other limit applies. */
     PUNCTUATION_MAX = 250000,
+    /* Lines and punctuation characters in all files. Bounds the time for parsing. */
+    COST_MAX = 2000000,
 };
 
 struct file {
@@ -171,16 +173,24 @@ static bool check_text(const struct file *file, struct tt_str text)
                                          "the file contains a NUL byte; save it as UTF-8");
             return false;
         }
+        size_t punctuation_count = 0;
         for (size_t i = 0; i < line.len; i++) {
-            count += strchr(",:-?[{", line.ptr[i]) != NULL;
+            punctuation_count += strchr(",:-?[{", line.ptr[i]) != NULL;
         }
+        count += punctuation_count;
+        file->manifests->cost += punctuation_count + 1;
         if (count > PUNCTUATION_MAX) {
             tt_git_manifests_add_problem(file->manifests, file->name, first,
                                          "the document is too large; split it");
             return false;
         }
     }
-    return true;
+    if (file->manifests->cost > COST_MAX) {
+        tt_git_manifests_add_problem(file->manifests, file->name, 0,
+                                     "the directory has too many lines and values; split it");
+        file->manifests->is_full = true;
+    }
+    return !file->manifests->is_full;
 }
 
 /* Records a parser's error, whose message starts with the line number. */

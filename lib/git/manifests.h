@@ -43,7 +43,7 @@ struct tt_git_manifests {
     size_t problem_count;
     /* Private. */
     struct tt_arena *arena;
-    size_t json_size;
+    size_t json_size, cost;
     bool is_full; /* a limit was exceeded */
 };
 

@@ -1,5 +1,5 @@
-/* Every part of a URL is checked against a list of allowed characters, so that Git, libcurl, OpenSSH
- * and the egress allowlist all read the same host from it. */
+/* Every part of a URL is checked against a list of allowed characters, so that Git, libcurl,
+ * OpenSSH and the egress allowlist all read the same host from it. */
 #include "lib/git/source.h"
 
 enum {

@@ -190,7 +190,7 @@ class Hostile(Case):
         self.assertEqual(self.server.requests, [])
 
     def test_times_out_and_can_be_cancelled(self):
-        for turns in (0, 2, 5):
+        for turns in (0, 2, 4):
             self.fetch("TT_ETIMEOUT", "cancelled", cancel_after_turns=turns)
         self.server.intercept = lambda handler: handler.rfile.read()
         self.fetch("TT_ETIMEOUT", "timed out", timeout_ms=300)
@@ -237,8 +237,7 @@ class Credentials(Case):
         with GitServer(self.server.directory, password=PASSWORD) as private:
             self.start(private.egress)
             self.assertEqual(self.names(url=f"{private.url}/shop.git", password=PASSWORD), ["a"])
-        self.stop()
-        self.fetch("TT_EFORBIDDEN", url=private.url + "/shop.git")
+            self.fetch("TT_EUNAUTHORIZED", url=f"{private.url}/shop.git", password="wrong")
 
     def test_stay_out_of_redirects_processes_and_errors(self):
         token, exposed = "token-" + noise(8, None).hex(), []
@@ -275,7 +274,9 @@ class Ssh(Case):
         """Runs sshd for each connection, as inetd does, and returns the port."""
         pam = "yes" if os.geteuid() == 0 else "no"  # PAM admits root without a password entry
         options = [f"HostKey={self.dir}/host", f"AuthorizedKeysFile={self.dir}/user.pub",
-                   "StrictModes=no", f"UsePAM={pam}", "KexAlgorithms=curve25519-sha256"]  # fmt: skip
+                   "StrictModes=no", f"UsePAM={pam}",
+                   "KexAlgorithms=curve25519-sha256"]  # fmt: skip
+        command = [SSHD, "-i", "-e", "-f", "/dev/null", *(f"-o{option}" for option in options)]
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         if os.geteuid() == 0:
             os.makedirs("/run/sshd", mode=0o755, exist_ok=True)
@@ -287,9 +288,8 @@ class Ssh(Case):
                 except OSError:
                     return
                 with connection:
-                    subprocess.run([SSHD, "-i", "-e", "-f", "/dev/null", *(f"-o{o}" for o in options)],
-                                   stdin=connection, stdout=connection, stderr=subprocess.DEVNULL,
-                                   check=False, env={})  # fmt: skip
+                    subprocess.run(command, stdin=connection, stdout=connection, check=False,
+                                   stderr=subprocess.DEVNULL, env={})  # fmt: skip
 
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()

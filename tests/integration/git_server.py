@@ -133,7 +133,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class GitServer(http.server.ThreadingHTTPServer):
-    """Serves `directory` from a thread. With `password`, it requires that password for the user git.
+    """Serves `directory` from a thread. With `password`, it requires it of the user git.
 
     url, egress    the base URL, and the value for tuttid's --egress
     ca             with `tls`, the certificate in PEM format

@@ -12,7 +12,13 @@
 #include "reconciler/provider/guard.h"
 #include "reconciler/provider/sandbox.h"
 
-enum { ARGUMENT_COUNT = 5, CHUNK_SIZE = 4096, SIZE_LIMIT = 64 << 20, TIMEOUT_MS = 600000 };
+enum {
+    ARGUMENT_COUNT = 5,
+    CHUNK_SIZE = 4096,
+    REQUEST_SIZE_MAX = 64 << 10,
+    SIZE_LIMIT = 64 << 20,
+    TIMEOUT_MS = 600000,
+};
 
 struct driver {
     struct tt_loop *loop;
@@ -135,18 +141,16 @@ int main(int argc, char **argv)
             &(struct tt_loop_config){.name = "test", .mailbox_max = 1, .stall_ms_max = TIMEOUT_MS},
             NULL),
         .arena = tt_arena_new(CHUNK_SIZE, SIZE_LIMIT)};
-    char *line = NULL;
-    size_t capacity = 0;
+    TT_AUTO_FREE char *line = tt_xmalloc(REQUEST_SIZE_MAX);
     (void)signal(SIGPIPE, SIG_IGN);
     driver.fetcher = tt_git_fetcher_new(driver.loop, &config);
-    while (getline(&line, &capacity, stdin) > 0) {
+    while (fgets(line, REQUEST_SIZE_MAX, stdin) != NULL) {
         yyjson_doc *doc = NULL;
         int r = tt_json_read(driver.arena, tt_str_c(line), &doc, NULL);
         TT_ASSERT(r == TT_OK);
         handle(&driver, yyjson_doc_get_root(doc));
         tt_arena_reset(driver.arena);
     }
-    free(line);
     tt_git_fetcher_close(driver.fetcher);
     tt_loop_free(driver.loop);
     tt_arena_free(driver.arena);

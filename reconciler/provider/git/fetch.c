@@ -4,9 +4,9 @@
  *                                                                             │
  *          DONE ◀─ PARSING ◀─ READING ◀─ LISTING ◀─ TRACING ◀─ DEEPENING ◀────┘
  *
- * CHECKING_GIT is skipped once it has succeeded, and COMPARING without a known commit. DEEPENING and
- * TRACING search the history, and are skipped if the ancestor is a parent. An error, a cancellation,
- * an unchanged ref or a problem in the listing leads directly to DONE.
+ * CHECKING_GIT is skipped once it has succeeded, and COMPARING without a known commit. DEEPENING
+ * and TRACING search the history, and are skipped if the ancestor is a parent. An error, a
+ * cancellation, an unchanged ref or a problem in the listing leads directly to DONE.
  *
  * Nothing is checked out, so hooks, attributes, filters, links and submodules have no effect. Only
  * the commands that connect receive the remote's URL and credentials. */
@@ -278,8 +278,8 @@ static void set_unchanged(struct tt_git_fetch *fetch)
     (void)snprintf(fetch->outcome.commit.hash, TT_GIT_HASH_SIZE, "%s", fetch->known_commit);
 }
 
-/* Looks for "HASH\tREF", or "HASH\tREF^{}" for an annotated tag. The output may also have other refs
- * whose names end in REF. */
+/* Looks for "HASH\tREF", or "HASH\tREF^{}" for an annotated tag. The output may also have other
+ * refs whose names end in REF. */
 static int parse_refs(struct tt_git_fetch *fetch)
 {
     struct tt_str rest = tt_buf_view(&fetch->output), ref = tt_str_c(fetch->ref), hash;
@@ -307,7 +307,7 @@ static bool has_ancestor(const struct tt_git_fetch *fetch, struct tt_str hashes)
            tt_str_find_str(hashes, tt_str_c(fetch->ancestor)) >= 0;
 }
 
-/* Parses the hash, the time, the author, the parents and the subject, one per line. */
+/* Parses the hash, the time, the parents, the author and the subject, one per line. */
 static int parse_commit(struct tt_git_fetch *fetch)
 {
     struct tt_git_commit *commit = &fetch->outcome.commit;
@@ -323,10 +323,10 @@ static int parse_commit(struct tt_git_fetch *fetch)
     memcpy(commit->hash, lines[0].ptr, lines[0].len);
     (void)tt_str_to_u64(lines[1], &time_s);
     commit->time_s = (int64_t)tt_u64_min(time_s, TIME_S_MAX);
-    copy_printable(lines[2], commit->author);
+    copy_printable(lines[3], commit->author);
     copy_printable(lines[4], commit->subject);
     fetch->outcome.is_rewritten = fetch->ancestor[0] != '\0' && !has_ancestor(fetch, lines[0]) &&
-                                  !has_ancestor(fetch, lines[3]);
+                                  !has_ancestor(fetch, lines[2]);
     return TT_OK;
 }
 
@@ -494,7 +494,7 @@ static int start_describe(struct tt_git_fetch *fetch)
                                 "rev-list",
                                 "--no-walk",
                                 "--no-commit-header",
-                                "--format=%H%n%ct%n%an <%ae>%n%P%n%s",
+                                "--format=%H%n%ct%n%P%n%an <%ae>%n%s",
                                 FETCHED_REF,
                                 "--",
                                 NULL};
