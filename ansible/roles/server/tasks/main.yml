@@ -14,6 +14,16 @@
     DEBIAN_FRONTEND: noninteractive
   when: (tutti_provider_allow + tutti_provider_mirrors) | length > 0
 
+- name: Install the tools that fetch Git repositories
+  ansible.builtin.shell: # noqa command-instead-of-module
+    cmd: |
+      apt-get -q update
+      apt-get -o DPkg::Lock::Timeout=300 install --yes --no-install-recommends ca-certificates git openssh-client
+    creates: /usr/bin/git
+  environment:
+    DEBIAN_FRONTEND: noninteractive
+  when: "'egress' in tutti_server_options"
+
 - name: Discard the data of a replaced server
   ansible.builtin.include_tasks: replace.yml
   when: inventory_hostname in tutti_replaced
