@@ -1,8 +1,8 @@
-/* On each tick, the reporter starts a survey of the local cluster: its version, the pods and the
- * nodes, in pages. It then patches the Site's status on the hub. Pods are listed once a minute, and
- * so are nodes that do not fit in one page. A survey that outlasts a tick does not delay the
- * heartbeat. A list that fails is reported in status.message, without the values that depend on it.
- * If the API server does not respond at all, only the message is sent, and no heartbeat.
+/* On each tick, the reporter starts a survey of the local cluster: its version, then the nodes and
+ * the pods, in pages. It then patches the Site's status on the hub. Pods are listed once a minute,
+ * and so are nodes that do not fit in one page. A survey that outlasts a tick does not delay the
+ * heartbeat. A list that fails is reported in status.message. If the API server cannot serve the
+ * agent at all, only the message is sent, and no heartbeat.
  *
  * Because a site may have a metered connection, a report contains only the heartbeat unless
  * something changed. A full report is sent once a minute, in case the hub lost state. */
@@ -12,6 +12,7 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/version.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
@@ -23,6 +24,7 @@ enum {
     HEARTBEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
     FULL_MS = 60000,
     PAGE_COUNT = 250,
+    NODES_MAX = 100000,
     PAGE_SIZE_MAX = 64 << 20,
     PATH_SIZE_MAX = 2048,
     MESSAGE_SIZE = 768,
@@ -36,7 +38,7 @@ static const struct tt_api_resource sites = {"site.tutti.dev", "v1", "sites"};
 static const char *const amounts[] = {"cpu", "memory", "pods"};
 enum { AMOUNTS = sizeof amounts / sizeof amounts[0], REQUESTED = 2 };
 
-enum step { STEP_NONE, STEP_VERSION, STEP_PODS, STEP_NODES };
+enum step { STEP_NONE, STEP_VERSION, STEP_NODES, STEP_PODS };
 /* The totals of one list. */
 struct sums {
     uint64_t nodes;                      /* ready nodes */
@@ -48,6 +50,8 @@ struct report {
     struct report_config config;        /* copy; its pointers are borrowed */
     struct tt_timer tick;               /* every HEARTBEAT_MS */
     enum step step;                     /* the survey's request in flight */
+    bool is_full;                       /* the survey also lists the pods */
+    struct tt_map *excluded;            /* owned; names of the nodes that accept no pods */
     bool is_sending;                    /* a report is in flight */
     char version[VERSION_SIZE];         /* of the API server */
     char failure[MESSAGE_SIZE];         /* why the API server did not respond; "" if it did */
@@ -69,6 +73,7 @@ static void free_when_done(struct report *report)
         void *closed_ctx = report->closed_ctx;
         TT_ASSERT(closed != NULL); /* only report_close closes the timer */
         tt_buf_fini(&report->last_status);
+        tt_map_free(report->excluded);
         tt_free(report);
         closed(closed_ctx);
     }
@@ -105,7 +110,7 @@ static void write_free(const struct report *report, struct tt_json_writer *json)
     for (size_t i = 0; i < REQUESTED; i++) {
         struct tt_quantity left = report->allocatable.amounts[i];
         if (tt_quantity_cmp(&left, &report->requested.amounts[i]) < 0) {
-            /* Requests exceed the ready nodes. */
+            /* Requests exceed the capacity. */
             left = (struct tt_quantity){.format = left.format};
         } else {
             (void)tt_quantity_sub(&left, &report->requested.amounts[i]); /* cannot underflow */
@@ -221,13 +226,19 @@ static void send_report(struct report *report)
 
 /* ---- surveying ---- */
 
-static void add_node(struct sums *sums, yyjson_val *node)
+/* Adds the capacity of a node, unless it is not ready or is cordoned. */
+static void add_node(struct report *report, yyjson_val *node)
 {
+    struct sums *sums = &report->partial;
     yyjson_val *allocatable = tt_json_get(node, "status.allocatable");
-    if (!tt_condition_is_true(node, "Ready")) {
+    bool is_ready = tt_condition_is_true(node, "Ready");
+    sums->nodes += is_ready;
+    if (!is_ready || yyjson_is_true(tt_json_get(node, "spec.unschedulable"))) {
+        /* A full map under-reports the free resources. */
+        TT_IGNORE(
+            tt_map_set(report->excluded, tt_json_get_str(node, "metadata.name"), report, NULL));
         return;
     }
-    sums->nodes++;
     for (size_t i = 0; i < AMOUNTS; i++) {
         struct tt_quantity amount;
         if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
@@ -237,14 +248,18 @@ static void add_node(struct sums *sums, yyjson_val *node)
     }
 }
 
-static void add_pod(struct sums *sums, yyjson_val *pod)
+static void add_pod(struct report *report, yyjson_val *pod)
 {
+    struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
+    if (node.len > 0 && tt_map_get(report->excluded, node) != NULL) {
+        return;
+    }
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
     bool is_terminated = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
     for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
         struct tt_quantity amount;
         if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
-            tt_quota_add(&sums->amounts[i], &amount);
+            tt_quota_add(&report->partial.amounts[i], &amount);
         }
     }
 }
@@ -290,43 +305,74 @@ static void request_page(struct report *report, enum step step, struct tt_str ne
     report->step = send_request(report->config.local, &request) ? step : STEP_NONE;
 }
 
-static void page_received(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+/* Ends a survey that found the API server unusable. */
+static void survey_failed(struct report *report, const struct tt_err *err)
 {
-    struct report *report = ctx;
+    record_failure(report->failure, TT_SITE_API_FAILED, err);
+    report->full_ms = 0;
+    send_report(report);
+}
+
+static void list_ended(struct report *report, enum step step)
+{
+    *(step == STEP_PODS ? &report->requested : &report->allocatable) = report->partial;
+    if (step == STEP_NODES && report->is_full) {
+        request_page(report, STEP_PODS, TT_STR_NONE);
+    } else {
+        send_report(report);
+    }
+}
+
+/* Adds the items of a page to the totals, and continues the survey. */
+static int add_page(struct report *report, enum step step, struct tt_str text, struct tt_err *err)
+{
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_doc *doc = NULL;
     yyjson_val *item;
     size_t index, count;
+    int r = tt_json_read_large(arena, text, PAGE_SIZE_MAX, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (report->partial.page_count++ == 0 && step == STEP_NODES) {
+        tt_map_free(report->excluded);
+        report->excluded = tt_map_new(NODES_MAX, NULL);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, item)
+    {
+        (step == STEP_PODS ? add_pod : add_node)(report, item);
+    }
+    struct tt_str next = tt_json_get_str(yyjson_doc_get_root(doc), "metadata.continue");
+    if (next.len > 0) {
+        request_page(report, step, next);
+    } else {
+        list_ended(report, step);
+    }
+    return TT_OK;
+}
+
+static void page_received(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct report *report = ctx;
     struct tt_err parse_err;
-    (void)status; /* err has more detail */
     enum step step = end_step(report);
     if (step == STEP_NONE) {
         return;
     }
+    /* A server that has lost its storage or its quorum still serves its version. */
+    if (err != NULL && step == STEP_NODES && (status == 0 || status == 401 || status >= 500)) {
+        survey_failed(report, err);
+        return;
+    }
+    report->failure[0] = '\0';
     tt_err_init(&parse_err);
-    if (err != NULL ||
-        tt_json_read_large(arena, response, PAGE_SIZE_MAX, &doc, &parse_err) != TT_OK) {
+    if (err != NULL || add_page(report, step, response, &parse_err) != TT_OK) {
         report->partial.page_count = 0;
         record_failure(report->partial.failure,
                        step == STEP_PODS ? "cannot list the site's pods"
                                          : "cannot list the site's nodes",
                        err != NULL ? err : &parse_err);
-    } else {
-        report->partial.page_count++;
-    }
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, item)
-    {
-        (step == STEP_PODS ? add_pod : add_node)(&report->partial, item);
-    }
-    struct tt_str next = tt_json_get_str(yyjson_doc_get_root(doc), "metadata.continue");
-    if (next.len > 0) {
-        request_page(report, step, next);
-    } else if (step == STEP_PODS) {
-        report->requested = report->partial;
-        request_page(report, STEP_NODES, TT_STR_NONE);
-    } else {
-        report->allocatable = report->partial;
-        send_report(report);
+        list_ended(report, step);
     }
 }
 
@@ -339,23 +385,23 @@ static void version_received(void *ctx, int status, struct tt_str response,
     if (end_step(report) == STEP_NONE) {
         return;
     }
-    report->failure[0] = '\0';
-    if (err != NULL && status != 403) { /* a cluster may hide its version */
-        record_failure(report->failure, TT_SITE_API_FAILED, err);
-        report->full_ms = 0;
-        send_report(report);
+    if (err != NULL && status != 403 && status != 429) { /* a cluster may hide its version */
+        survey_failed(report, err);
         return;
     }
-    if (tt_json_read(arena, response, &doc, NULL) == TT_OK) {
+    if (err == NULL && tt_json_read(arena, response, &doc, NULL) == TT_OK) {
         (void)tt_elide(tt_json_get_str(yyjson_doc_get_root(doc), "gitVersion"), report->version,
                        sizeof report->version);
     }
     uint64_t now_ms = tt_clock_ms(report->config.clock);
-    if (now_ms >= report->full_ms) {
+    report->is_full = now_ms >= report->full_ms;
+    if (report->is_full) {
         report->full_ms = now_ms + FULL_MS;
+    }
+    if (report->is_full && report->failure[0] == '\0') {
         tt_buf_reset(&report->last_status);
-        request_page(report, STEP_PODS, TT_STR_NONE);
-    } else if (report->allocatable.page_count <= 1) {
+    }
+    if (report->is_full || report->allocatable.page_count <= 1) {
         request_page(report, STEP_NODES, TT_STR_NONE);
     } else {
         send_report(report);
@@ -380,6 +426,7 @@ struct report *report_new(const struct report_config *config)
 {
     struct report *report = TT_NEW(struct report);
     report->config = *config;
+    report->excluded = tt_map_new(NODES_MAX, NULL);
     tt_buf_init(&report->last_status, BODY_MAX);
     tt_timer_init(&report->tick, config->loop, tick_fired);
     tt_timer_start(&report->tick, 1, HEARTBEAT_MS);

@@ -66,6 +66,10 @@ static int create_site(struct ctl_session *session, const char *name, const char
                                         .body = tt_buf_view(&body)};
     r = ctl_send_json(session, &request, &response, &cause);
     if (response.status == 409 && labels == NULL) {
+        (void)fprintf(stderr,
+                      "the Site %s exists; a certificate that it already has stays valid until it "
+                      "is revoked\n",
+                      name);
         return TT_OK;
     }
     if (r != TT_OK && err != NULL) {

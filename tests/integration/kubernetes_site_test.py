@@ -109,16 +109,17 @@ class Kubernetes(SiteCase):
         self.assertNotIn("/tutti/", " ".join(e["requestURI"] for e in self.requests()))
 
     def test_capacity_of_several_pages(self):
-        """The node list exceeds 3 MiB, as in a cluster of a few hundred nodes."""
+        """The node list exceeds 3 MiB, as in a cluster of a few hundred nodes. Ten are cordoned."""
         with self.site.client() as client:
             for index in range(260):
                 body = node(f"n{index}", cpu="1")
                 body["metadata"].update(labels={"extra": ""}, annotations={"a": "a" * 14000})
+                body["spec"] = {"unschedulable": index < 10}
                 self.assertEqual(client.call("POST", "/api/v1/nodes", body).code, 201)
         self.addCleanup(self.site.call, "DELETE", "/api/v1/nodes?labelSelector=extra")
         self.start()
         self.assertEqual((self.status()["nodes"], self.status()["allocatable"]["cpu"]),
-                         (261, "264"))  # fmt: skip
+                         (261, "254"))  # fmt: skip
 
     def test_client_certificate(self):
         self.start_with({"client-certificate": f"{self.site.dir}/admin.crt",

@@ -26,6 +26,9 @@ static void user_path_and_accept_are_validated(void **state)
     assert_int_equal(check("", "/api", ""), TT_EBADREQUEST);
     assert_int_equal(check("Zo\xc3\xab", "/api", ""), TT_EBADREQUEST);
     assert_int_equal(check("alice", "api", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "/a/..b/c..?d=/../", ""), TT_OK);
+    assert_int_equal(check("alice", "/a/../b", ""), TT_EBADREQUEST);
+    assert_int_equal(check("alice", "/a%2F.%2e?b", ""), TT_EBADREQUEST);
     assert_int_equal(check("alice", "/a b", ""), TT_EBADREQUEST);
     assert_int_equal(check("alice", "/caf\xc3\xa9", ""), TT_EBADREQUEST);
     assert_int_equal(check("alice", "/api", "text/html;\tq=1"), TT_EBADREQUEST);
