@@ -1,6 +1,7 @@
 /* Each Delivery has a task. Tasks run concurrently, but each has at most one run at a time. A task
  * is due immediately when its Delivery has a new generation, shortly after its local object
- * changes, RESYNC_MS after a successful run, and sooner after a failed one.
+ * changes, RESYNC_MS after a successful run, and sooner after a failed one or while the object is
+ * not ready.
  *
  * The informer caches the Deliveries, so reconciliation continues while the hub is unreachable. A
  * task is removed with its Delivery, without touching the local object. */
@@ -21,15 +22,17 @@ enum {
     DEBOUNCE_MS = 1000, /* between runs of a task; batches pod status changes */
     RETRY_MS = 2000,
     REJECTED_MS = 30000,
+    PROGRESSING_MS = 30000, /* in case the object is not watched */
+    WATCHES_MAX = 256,
     RESYNC_MS = 300000,
     LIVE_SIZE_MAX = 4096, /* limit for a cached object */
     LIVE_COUNT_MAX = 1024,
-    NAME_SIZE_MAX = 512,
 };
 
 struct task {
     struct deliver *deliver;         /* borrowed */
     char *name;                      /* Delivery name; owned */
+    struct kind_watch *watch;        /* referenced; NULL = none */
     int64_t generation;              /* latest observed */
     uint64_t uid_hash;               /* detects a recreated Delivery */
     uint64_t due_ms;                 /* monotonic time of the next run */
@@ -42,23 +45,26 @@ struct task {
     bool is_urgent;  /* the desired state changed */
     bool is_deleted; /* Delivery deleted; freed when the run ends */
 };
-/* The watch on the delivered objects of one kind, whose status changes over time. */
+/* The watch on the delivered objects of one kind in one namespace, which is all that the site may
+ * have granted. It lasts as long as a task refers to it. */
 struct kind_watch {
-    struct deliver *deliver; /* borrowed */
-    const struct tt_placed *placed;
-    struct tt_informer *informer; /* owned; NULL until the first such Delivery */
+    struct deliver *deliver;        /* borrowed */
+    char *key;                      /* owned; in deliver->watches */
+    char *group, *version, *plural; /* owned */
+    size_t task_count;
+    struct tt_informer *informer; /* owned */
 };
 struct deliver {
-    struct deliver_config config;               /* copy; its pointers are borrowed */
-    struct tt_kinds *kinds;                     /* owned reference; for merging */
-    struct tt_informer *deliveries;             /* owned; the Deliveries on the hub */
-    struct kind_watch watches[TT_PLACED_COUNT]; /* indexed like tt_placed */
-    struct tt_map *tasks;                       /* owned; by Delivery name */
-    size_t running;                             /* running tasks, including deleted ones */
-    struct tt_timer timer;                      /* fires when the next task is due */
-    uint64_t timer_ms;                          /* monotonic deadline; UINT64_MAX = not armed */
-    unsigned open;                              /* timer and informers not yet closed */
-    void (*closed)(void *ctx);                  /* NULL until deliver_close */
+    struct deliver_config config;   /* copy; its pointers are borrowed */
+    struct tt_kinds *kinds;         /* owned reference; for merging */
+    struct tt_informer *deliveries; /* owned; the Deliveries on the hub */
+    struct tt_map *watches;         /* owned; at most WATCHES_MAX */
+    struct tt_map *tasks;           /* owned; by Delivery name */
+    size_t running;                 /* running tasks, including deleted ones */
+    struct tt_timer timer;          /* fires when the next task is due */
+    uint64_t timer_ms;              /* monotonic deadline; UINT64_MAX = not armed */
+    unsigned open;                  /* timer and informers not yet closed */
+    void (*closed)(void *ctx);      /* NULL until deliver_close */
     void *closed_ctx;
 };
 
@@ -99,6 +105,7 @@ static void free_when_done(struct deliver *deliver)
         task_free(task);
     }
     tt_map_free(deliver->tasks);
+    tt_map_free(deliver->watches);
     tt_kinds_unref(deliver->kinds);
     tt_free(deliver);
     closed(closed_ctx);
@@ -106,8 +113,10 @@ static void free_when_done(struct deliver *deliver)
 
 static void run_done(void *ctx, enum deliver_result result)
 {
-    static const uint64_t delays_ms[] = {
-        [DELIVER_DONE] = RESYNC_MS, [DELIVER_REJECTED] = REJECTED_MS, [DELIVER_RETRY] = RETRY_MS};
+    static const uint64_t delays_ms[] = {[DELIVER_DONE] = RESYNC_MS,
+                                         [DELIVER_PROGRESSING] = PROGRESSING_MS,
+                                         [DELIVER_REJECTED] = REJECTED_MS,
+                                         [DELIVER_RETRY] = RETRY_MS};
     struct task *task = ctx;
     struct deliver *deliver = task->deliver;
     task->is_running = false;
@@ -128,6 +137,8 @@ static void run_done(void *ctx, enum deliver_result result)
     free_when_done(deliver);
 }
 
+static void watch_kind(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);
+
 static void run(struct deliver *deliver, struct task *task)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
@@ -146,6 +157,7 @@ static void run(struct deliver *deliver, struct task *task)
                                         .live = &task->live,
                                         .report_done = &task->reported,
                                         .contention = &task->contention,
+                                        .watch = watch_kind,
                                         .done = run_done,
                                         .ctx = task};
     task->is_running = true;
@@ -206,8 +218,37 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     return task;
 }
 
+static void watch_free(struct kind_watch *watch)
+{
+    tt_free(watch->key);
+    tt_free(watch->group);
+    tt_free(watch->version);
+    tt_free(watch->plural);
+    tt_free(watch);
+}
+
+static void watch_closed(void *ctx)
+{
+    struct deliver *deliver = ((struct kind_watch *)ctx)->deliver;
+    watch_free(ctx);
+    deliver->open--;
+    free_when_done(deliver);
+}
+
+static void release_watch(struct task *task)
+{
+    struct kind_watch *watch = task->watch;
+    task->watch = NULL;
+    if (watch != NULL && --watch->task_count == 0) {
+        (void)tt_map_remove(task->deliver->watches, tt_str_c(watch->key)); /* always present */
+        task->deliver->open++;
+        tt_informer_close(watch->informer, watch_closed, watch);
+    }
+}
+
 static void remove_task(struct deliver *deliver, struct task *task)
 {
+    release_watch(task);
     (void)tt_map_remove(deliver->tasks, tt_str_c(task->name)); /* always present */
     if (task->is_running) {
         task->is_deleted = true;
@@ -215,8 +256,6 @@ static void remove_task(struct deliver *deliver, struct task *task)
         task_free(task);
     }
 }
-
-static void watch_kind(struct deliver *deliver, struct tt_str delivery);
 
 /* Handles a Delivery event. Status-only changes are this agent's own and do not trigger a run. */
 static void delivery_changed(void *ctx, enum tt_informer_change change,
@@ -238,7 +277,6 @@ static void delivery_changed(void *ctx, enum tt_informer_change change,
     if (task != NULL && (task->generation != object->generation || task->uid_hash != uid_hash)) {
         task->generation = object->generation;
         task->uid_hash = uid_hash;
-        watch_kind(deliver, object->name);
         wake(task, true);
     }
 }
@@ -260,11 +298,10 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
                              const struct tt_informer_object *object)
 {
     const struct kind_watch *watch = ctx;
-    char name[NAME_SIZE_MAX];
+    char type[TT_PLACED_NAME_SIZE], name[TT_PLACED_NAME_SIZE];
     (void)change; /* any change triggers a run */
-    /* Object names always fit. */
-    (void)snprintf(name, sizeof name, "%.*s.%s.%.*s", TT_STR_ARG(object->namespace),
-                   watch->placed->plural, TT_STR_ARG(object->name));
+    tt_placed_type(tt_str_c(watch->group), tt_str_c(watch->plural), type);
+    tt_delivery_name(object->namespace, type, object->name, name);
     struct task *task = tt_map_get(watch->deliver->tasks, tt_str_c(name));
     if (task != NULL) {
         wake(task, false);
@@ -285,30 +322,52 @@ static void local_watch_failed(void *ctx, const struct tt_err *err)
            TT_F_ERR(err));
 }
 
-/* Starts watching the Delivery's kind on first use, so that the site agent needs no permissions for
- * other kinds. */
-static void watch_kind(struct deliver *deliver, struct tt_str delivery)
+/* Starts a watch, or returns NULL if that fails. */
+static struct kind_watch *watch_new(struct deliver *deliver, const char *key,
+                                    const struct tt_api_resource *resource, struct tt_str ns)
 {
-    struct tt_str ns, plural;
-    bool is_named = tt_str_cut(&delivery, '.', &ns) && tt_str_cut(&delivery, '.', &plural);
-    const struct tt_placed *placed = is_named ? tt_placed_plural(plural) : NULL;
-    struct kind_watch *watch = placed != NULL ? &deliver->watches[placed - tt_placed] : NULL;
-    if (watch == NULL || watch->informer != NULL || placed->readiness == TT_PLACED_APPLIED) {
-        return;
-    }
     struct tt_err err;
+    struct kind_watch *watch = TT_NEW(struct kind_watch);
     tt_err_init(&err);
-    *watch = (struct kind_watch){.deliver = deliver, .placed = placed};
+    *watch = (struct kind_watch){.deliver = deliver,
+                                 .key = tt_str_xdup(tt_str_c(key)),
+                                 .group = tt_str_xdup(tt_str_c(resource->group)),
+                                 .version = tt_str_xdup(tt_str_c(resource->version)),
+                                 .plural = tt_str_xdup(tt_str_c(resource->resource))};
     const struct tt_informer_config config = {
         .loop = deliver->config.loop,
         .client = deliver->config.local,
-        .resource = {placed->group, placed->version, placed->plural},
+        .resource = {watch->group, watch->version, watch->plural},
+        .namespace = ns,
         .label_selector = TT_STR(DELIVER_LABEL),
         .changed = workload_changed,
         .on_error = local_watch_failed,
         .ctx = watch};
-    if (tt_informer_new(&config, &watch->informer, &err) != TT_OK) {
+    if (tt_map_set(deliver->watches, tt_str_c(key), watch, &err) != TT_OK ||
+        tt_informer_new(&config, &watch->informer, &err) != TT_OK) {
+        (void)tt_map_remove(deliver->watches, tt_str_c(key)); /* may be absent */
         local_watch_failed(watch, &err);
+        watch_free(watch);
+        return NULL;
+    }
+    return watch;
+}
+
+/* Watches the kind of a task's object once it exists, so that the site agent needs no permissions
+ * for other kinds or namespaces. */
+static void watch_kind(void *ctx, const struct tt_api_resource *resource, struct tt_str ns)
+{
+    struct task *task = ctx;
+    struct deliver *deliver = task->deliver;
+    if (task->watch != NULL || task->is_deleted || deliver->closed != NULL) {
+        return;
+    }
+    TT_AUTO_FREE char *key = tt_xasprintf("%.*s/%s/%s/%s", TT_STR_ARG(ns), resource->group,
+                                          resource->version, resource->resource);
+    struct kind_watch *watch = tt_map_get(deliver->watches, tt_str_c(key));
+    task->watch = watch != NULL ? watch : watch_new(deliver, key, resource, ns);
+    if (task->watch != NULL) {
+        task->watch->task_count++;
     }
 }
 
@@ -337,6 +396,7 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
     struct deliver *deliver = TT_NEW(struct deliver);
     deliver->config = *config;
     deliver->tasks = tt_map_new(TASKS_MAX, NULL);
+    deliver->watches = tt_map_new(WATCHES_MAX, NULL);
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);
@@ -361,13 +421,12 @@ void deliver_close(struct deliver *deliver, void (*closed)(void *ctx), void *ctx
     TT_ASSERT(deliver->closed == NULL);
     deliver->closed = closed;
     deliver->closed_ctx = ctx;
-    deliver->open = 1U + (deliver->deliveries != NULL);
+    deliver->open += 1U + (deliver->deliveries != NULL);
     tt_timer_close(&deliver->timer, timer_closed);
-    for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
-        if (deliver->watches[i].informer != NULL) {
-            deliver->open++;
-            tt_informer_close(deliver->watches[i].informer, part_closed, deliver);
-        }
+    struct tt_str name;
+    void *task;
+    for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &task);) {
+        release_watch(task);
     }
     if (deliver->deliveries != NULL) {
         tt_informer_close(deliver->deliveries, part_closed, deliver);

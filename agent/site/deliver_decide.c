@@ -9,9 +9,12 @@
  * annotation, which would duplicate all of the data. */
 #include "agent/site/deliver_decide.h"
 
+#include <stdio.h>
+
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
+#include "model/object/condition.h"
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 
@@ -20,7 +23,7 @@ enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };
 
 static bool is_data(const struct tt_kind *kind)
 {
-    return tt_type_field(kind->type, tt_str_c(data_fields[0])) != NULL;
+    return kind != NULL && tt_type_field(kind->type, tt_str_c(data_fields[0])) != NULL;
 }
 
 static bool mark(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *field, const char *name,
@@ -42,7 +45,8 @@ static void strip_local_fields(const struct deliver_input *input, yyjson_mut_val
     size_t index, count;
     yyjson_arr_foreach(input->local_fields, index, count, field)
     {
-        if (tt_placed_may_be_local(input->kind->kind, tt_json_str_of(field))) {
+        if (tt_placed_may_be_local(tt_json_get_str(input->desired, "kind"),
+                                   tt_json_str_of(field))) {
             (void)tt_json_remove_path(object, yyjson_get_str(field)); /* may be absent */
         }
     }
@@ -91,7 +95,7 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                            yyjson_mut_val *merged, struct tt_err *err)
 {
     yyjson_doc *live = NULL;
-    if (tt_str_find_str(input->live, TT_STR(TT_AUTOSCALER_ANNOTATION)) < 0 ||
+    if (input->kind == NULL || tt_str_find_str(input->live, TT_STR(TT_AUTOSCALER_ANNOTATION)) < 0 ||
         tt_json_get_i64(input->desired, "spec.replicas", 1) == 0) {
         return TT_OK;
     }
@@ -110,9 +114,9 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     yyjson_mut_val *last = NULL;
     tt_applied_get(input->arena, live, &last);
     strip_local_fields(input, last);
-    bool ok = tt_object_normalize(input->kind, live_doc, live) &&
-              tt_object_normalize(input->kind, live_doc, last) &&
-              tt_object_normalize(input->kind, desired_doc, desired);
+    bool ok = input->kind == NULL || (tt_object_normalize(input->kind, live_doc, live) &&
+                                      tt_object_normalize(input->kind, live_doc, last) &&
+                                      tt_object_normalize(input->kind, desired_doc, desired));
     yyjson_mut_doc *doc = tt_json_new(input->arena);
     yyjson_mut_val *merged = doc != NULL && ok ? tt_json_copy(doc, live) : NULL;
     if (merged == NULL) {
@@ -122,8 +126,27 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
     }
     *ret_merged = merged;
-    int r = tt_applied_merge(input->kind->type, doc, merged, last, desired, err);
+    int r = tt_applied_merge(input->kind != NULL ? input->kind->type : NULL, doc, merged, last,
+                             desired, err);
     return r == TT_OK ? keep_autoscaled(input, doc, merged, err) : r;
+}
+
+static bool has_deletion_policy(const struct deliver_input *input, yyjson_mut_val *live,
+                                const char *policy)
+{
+    yyjson_val *desired = tt_json_get(input->desired, "metadata.annotations");
+    yyjson_mut_val *actual = tt_json_mut_get(live, "metadata.annotations");
+    return yyjson_equals_str(yyjson_obj_get(desired, TT_PLACED_DELETION_POLICY), policy) ||
+           yyjson_mut_equals_str(yyjson_mut_obj_get(actual, TT_PLACED_DELETION_POLICY), policy);
+}
+
+/* Reports whether a withdrawn object stays at the site. A claim does by default, because the hub
+ * has no copy of its data. */
+static bool is_retained(const struct deliver_input *input, yyjson_mut_val *live)
+{
+    return has_deletion_policy(input, live, "Retain") ||
+           (tt_str_eq_c(tt_json_get_str(input->desired, "kind"), "PersistentVolumeClaim") &&
+            !has_deletion_policy(input, live, "Delete"));
 }
 
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
@@ -152,15 +175,52 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
         return TT_OK;
     }
     if (input->is_removal) {
-        *ret_action = DELIVER_DELETE;
+        *ret_action = is_retained(input, object) ? DELIVER_REMOVED : DELIVER_DELETE;
         return TT_OK;
     }
     r = prepare(input, &desired, err);
     r = r == TT_OK ? merge(input, live, desired, &merged, err) : r;
     if (r == TT_OK) {
-        bool is_same = tt_object_equivalent(input->kind, input->arena, merged, object);
+        bool is_same = input->kind != NULL
+                           ? tt_object_equivalent(input->kind, input->arena, merged, object)
+                           : tt_json_equal(merged, object);
         *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
         *ret_body = merged;
     }
     return r;
+}
+
+/* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or
+ * NULL. */
+static const char *find_lag(yyjson_val *object)
+{
+    int64_t generation = tt_json_get_i64(object, "metadata.generation", 0);
+    yyjson_val *ready = tt_condition_find(object, "Ready");
+    if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
+        return "is being deleted";
+    }
+    if (tt_json_get_i64(object, "status.observedGeneration", generation) < generation ||
+        tt_json_get_i64(ready, "observedGeneration", generation) < generation) {
+        return "the latest change has not been observed yet";
+    }
+    return tt_condition_is_true(object, "Stalled")       ? "is stalled"
+           : tt_condition_is_true(object, "Reconciling") ? "is being reconciled"
+                                                         : NULL;
+}
+
+bool deliver_is_ready(yyjson_val *object, char ret_missing[TT_MISSING_SIZE])
+{
+    struct tt_str group = tt_placed_group(tt_json_get_str(object, "apiVersion"));
+    struct tt_str kind = tt_json_get_str(object, "kind");
+    if (group.len == 0 && tt_str_eq_c(kind, "Pod")) {
+        bool is_done = tt_str_eq_c(tt_json_get_str(object, "status.phase"), "Succeeded");
+        ret_missing[0] = '\0';
+        return is_done || ready_by_condition(true, object, ret_missing);
+    }
+    if (!tt_object_is_ready(group, kind, object, ret_missing)) {
+        return false;
+    }
+    const char *lag = find_lag(object);
+    (void)snprintf(ret_missing, TT_MISSING_SIZE, "%s", lag != NULL ? lag : ""); /* fits */
+    return lag == NULL;
 }

@@ -7,6 +7,7 @@
 #define AGENT_SITE_DELIVER_DECIDE_H
 
 #include "lib/json/json.h"
+#include "model/object/ready.h"
 #include "model/schema/registry.h"
 
 /* The label for selecting delivered objects. They also have the annotation TT_PLACED_BY; removing
@@ -18,17 +19,17 @@ enum deliver_action {
     DELIVER_CREATE,
     DELIVER_REPLACE,
     DELIVER_DELETE,
-    DELIVER_REMOVED,   /* removal: no hub-owned object exists */
+    DELIVER_REMOVED,   /* removal: no hub-owned object exists, or it is retained */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
 struct deliver_input {
-    struct tt_arena *arena; /* borrowed */
-    const struct tt_kind *kind;
-    struct tt_str owner;      /* value of the ownership annotation */
-    yyjson_val *desired;      /* the manifest */
-    yyjson_val *local_fields; /* paths of site-owned fields; NULL = none */
-    struct tt_str live;       /* the local object; empty if absent */
-    bool is_removal;          /* the object is to be deleted */
+    struct tt_arena *arena;     /* borrowed */
+    const struct tt_kind *kind; /* NULL: a custom resource */
+    struct tt_str owner;        /* value of the ownership annotation */
+    yyjson_val *desired;        /* the manifest */
+    yyjson_val *local_fields;   /* paths of site-owned fields; NULL = none */
+    struct tt_str live;         /* the local object; empty if absent */
+    bool is_removal;            /* the object is to be deleted */
 };
 /* Decides whether an object that the hub delivers must be created, replaced, deleted or left
  * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the
@@ -36,5 +37,8 @@ struct deliver_input {
  * equals input->owner. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
+/* Reports whether an object at the site is ready in its current generation. Sets ret_missing to the
+ * reason if it is not, and to "" otherwise. */
+bool deliver_is_ready(yyjson_val *object, char ret_missing[TT_MISSING_SIZE]);
 
 #endif

@@ -3,7 +3,8 @@
  *
  * A write carries the resourceVersion that it was based on, and a deletion also the UID, so a
  * concurrent change causes a retry. A rejection (missing permission, invalid object) is reported to
- * the hub with its reason. */
+ * the hub with its reason. A missing namespace is created if the site allows it, and never
+ * deleted. A Job whose immutable template has changed is deleted, and created by the next run. */
 #include "agent/site/deliver_run.h"
 
 #include "agent/request.h"
@@ -11,32 +12,38 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "lib/json/build.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
 #include "model/object/placeholder.h"
 #include "model/object/renames.h"
+#include "model/patch/three_way.h"
+#include "model/schema/format.h"
 
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 4096 };
 
 const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
 
 struct run {
-    struct deliver_order order;     /* its json is valid only during deliver_run */
-    struct tt_arena *arena;         /* owned; wiped when freed */
-    yyjson_val *delivery;           /* parsed */
-    const struct tt_placed *placed; /* the object's type */
+    struct deliver_order order;         /* its json is valid only during deliver_run */
+    struct tt_arena *arena;             /* owned; wiped when freed */
+    yyjson_val *delivery;               /* parsed */
+    enum tt_placed_readiness readiness; /* of the object's kind */
     struct tt_api_resource resource;
-    const struct tt_kind *kind;
-    struct tt_str ns, name;    /* of the object */
-    const char *state;         /* status.state to report; static */
-    uint64_t report_hash;      /* hash of the whole report */
-    char message[MESSAGE_MAX]; /* reason for a rejection or ReplicaFailure */
-    int64_t replicas, ready;   /* pod counts, for workloads */
-    bool is_autoscaled;        /* an autoscaler at the site owns the count */
-    bool is_new;               /* the object is being created */
-    bool is_cached;            /* using the cached object */
-    bool is_settled;           /* the object has reached its desired state */
+    const struct tt_kind *kind;   /* NULL: a custom resource */
+    struct tt_str live;           /* the object that a write replaces; in the arena */
+    struct tt_str ns, name;       /* of the object */
+    const char *state;            /* status.state to report; static */
+    uint64_t report_hash;         /* hash of the whole report */
+    char message[MESSAGE_MAX];    /* reason for a rejection or ReplicaFailure */
+    char health[TT_MISSING_SIZE]; /* why the object is not ready */
+    int64_t replicas, ready;      /* pod counts, for workloads */
+    bool is_autoscaled;           /* an autoscaler at the site owns the count */
+    bool is_new;                  /* the object is being created */
+    bool has_new_namespace;       /* the run has created the namespace */
+    bool is_cached;               /* using the cached object */
+    bool is_settled;              /* the object has reached its desired state */
 };
 
 static void end(struct run *run, enum deliver_result result)
@@ -69,7 +76,9 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
 
 static enum deliver_result result_of(const struct run *run)
 {
-    return strcmp(run->state, "Refused") == 0 ? DELIVER_REJECTED : DELIVER_DONE;
+    return strcmp(run->state, "Refused") == 0 ? DELIVER_REJECTED
+           : run->health[0] != '\0'           ? DELIVER_PROGRESSING
+                                              : DELIVER_DONE;
 }
 
 /* Records the report. After a failure the hub's state is unknown, so the next report is always
@@ -99,6 +108,7 @@ static bool is_status_changed(const struct run *run, int64_t generation)
            yyjson_is_true(yyjson_obj_get(status, "settled")) != run->is_settled ||
            yyjson_is_true(yyjson_obj_get(status, "autoscaled")) != run->is_autoscaled ||
            !tt_str_eq_c(tt_json_get_str(status, "state"), run->state) ||
+           !tt_str_eq_c(tt_json_get_str(status, "healthMessage"), run->health) ||
            !tt_str_eq_c(tt_json_get_str(status, "message"), run->message);
 }
 
@@ -111,6 +121,7 @@ static void write_report(const struct run *run, int64_t generation, struct tt_bu
     tt_json_i64(&json, "observedGeneration", generation);
     tt_json_c(&json, "state", run->state);
     tt_json_c(&json, "message", run->message);
+    tt_json_c(&json, "healthMessage", run->health);
     tt_json_i64(&json, "replicas", run->replicas);
     tt_json_i64(&json, "readyReplicas", run->ready);
     tt_json_bool(&json, "autoscaled", run->is_autoscaled);
@@ -149,7 +160,28 @@ static void reject(struct run *run, const char *why)
 {
     (void)tt_elide(tt_str_c(why), run->message, sizeof run->message);
     run->is_settled = false;
+    run->health[0] = '\0';
     report_status(run, "Refused");
+}
+
+static bool is_kind(const struct run *run, const char *group, const char *plural)
+{
+    return strcmp(run->resource.group, group) == 0 && strcmp(run->resource.resource, plural) == 0;
+}
+
+static void reject_with_hint(struct run *run, const char *hint, const struct tt_err *err)
+{
+    const char *why = tt_arena_printf(run->arena, "%s: %s", hint, tt_err_cause(err));
+    reject(run, why != NULL ? why : hint);
+}
+
+/* Reports whether repeating the request cannot help until something changes at the site. An
+ * unreachable webhook yields a 500. */
+static bool is_rejection(int status, const struct tt_err *err)
+{
+    return status == 500
+               ? strstr(tt_err_cause(err), "webhook") != NULL
+               : status >= 400 && status < 500 && status != 404 && status != 409 && status != 429;
 }
 
 /* Reports whether a local request succeeded. If not, this function has rejected or ended the
@@ -159,8 +191,11 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
     if (err == NULL) {
         return true;
     }
-    if (status >= 400 && status < 500 && status != 404 && status != 409 && status != 429) {
-        reject(run, tt_err_cause(err));
+    if (is_rejection(status, err)) {
+        /* A validation error may quote values, and the Placement's status repeats the message. */
+        bool is_hidden = is_kind(run, "", "secrets") && (status == 400 || status == 422);
+        reject(run, is_hidden ? "the site rejects the Secret as invalid, or as immutable"
+                              : tt_err_cause(err));
         return false;
     }
     if (err->code != TT_ECANCELED && status != 409) {
@@ -174,12 +209,14 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
 /* ---- writing ---- */
 
 static void read_object(struct run *run);
+static void read_status(struct run *run, struct tt_str live);
+static void delete_object(struct run *run, struct tt_str live);
 
 /* Caches the object if its kind has no status. Secrets are never cached, to limit their copies. */
 static void cache_object(struct run *run, struct tt_str object)
 {
     tt_buf_reset(run->order.live);
-    if (run->placed->readiness == TT_PLACED_APPLIED && strcmp(run->placed->kind, "Secret") != 0) {
+    if (run->readiness == TT_PLACED_APPLIED && !is_kind(run, "", "secrets")) {
         tt_buf_str(run->order.live, object);
     }
     if (!tt_buf_ok(run->order.live)) {
@@ -187,24 +224,102 @@ static void cache_object(struct run *run, struct tt_str object)
     }
 }
 
+static yyjson_val *parse(const struct run *run, struct tt_str text)
+{
+    yyjson_doc *doc = NULL;
+    return text.len > 0 && tt_json_read(run->arena, text, &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
+
+static void namespace_created(void *ctx, int status, struct tt_str response,
+                              const struct tt_err *err)
+{
+    struct run *run = ctx;
+    (void)response; /* unused */
+    if (err != NULL && is_rejection(status, err)) {
+        reject_with_hint(run,
+                         "the namespace does not exist at the site, and the site agent cannot "
+                         "create it; create it there",
+                         err);
+    } else if (status == 409 || check_response(run, status, err)) {
+        read_object(run);
+    }
+}
+
+static void create_namespace(struct run *run)
+{
+    static const struct tt_api_resource namespaces = {"", "v1", "namespaces"};
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&body, BODY_MAX);
+    tt_json_mut_write(&body, TT_JSON_BUILD(tt_json_new(run->arena),
+                                           "{apiVersion: %, kind: %, metadata: {name: %}}",
+                                           TT_IN("v1"), TT_IN("Namespace"), TT_IN(run->ns)));
+    const struct request request = {.method = "POST",
+                                    .resource = &namespaces,
+                                    .body = tt_buf_view(&body),
+                                    .done = namespace_created,
+                                    .ctx = run};
+    run->has_new_namespace = true;
+    send_or_end(run, run->order.config->local, &request);
+}
+
+/* Handles a 404 for a creation, which means that the namespace or the kind is missing. */
+static void handle_not_found(struct run *run, const struct tt_err *err)
+{
+    yyjson_val *object = tt_json_get(run->delivery, "spec.object");
+    if (strstr(tt_err_cause(err), "namespaces \"") == NULL) {
+        const char *why = tt_arena_printf(run->arena, "the site does not serve %.*s in %.*s: %s",
+                                          TT_STR_ARG(tt_json_get_str(object, "kind")),
+                                          TT_STR_ARG(tt_json_get_str(object, "apiVersion")),
+                                          is_kind(run, "infra.tutti.dev", "stacks")
+                                              ? "set spec.expandStacks in the Placement"
+                                              : "install its CustomResourceDefinition there");
+        reject(run, why != NULL ? why : tt_err_cause(err));
+    } else if (run->has_new_namespace) {
+        end(run, DELIVER_RETRY);
+    } else {
+        create_namespace(run);
+    }
+}
+
+/* Handles a successful write. The site may have restored its own defaults, which makes the write a
+ * no-op rather than a repair. */
+static void handle_written(struct run *run, struct tt_str response)
+{
+    static const char version[] = "metadata.resourceVersion";
+    cache_object(run, response);
+    if (run->is_new || !tt_str_eq(tt_json_get_str(parse(run, response), version),
+                                  tt_json_get_str(parse(run, run->live), version))) {
+        tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
+    }
+    read_status(run, response);
+    report_status(run, "Applied");
+}
+
+/* Reports whether the pod template differs from the one that was last applied. */
+static bool has_new_template(const struct run *run)
+{
+    yyjson_val *annotations = tt_json_get(parse(run, run->live), "metadata.annotations");
+    yyjson_val *last = parse(run, tt_json_str_of(yyjson_obj_get(annotations, TT_LAST_APPLIED)));
+    return last != NULL && !yyjson_equals(tt_json_get(last, "spec.template"),
+                                          tt_json_get(run->delivery, "spec.object.spec.template"));
+}
+
 static void written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    if (run->is_cached && (status == 404 || status == 409)) {
-        read_object(run);
-        return;
-    }
     if (err == NULL) {
-        cache_object(run, response);
-        tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
-    }
-    if (status == 404 && run->is_new) {
-        reject(run, tt_err_cause(err)); /* the site must create the namespace */
-    } else if (check_response(run, status, err)) {
-        /* A rollout has not started yet. */
-        run->is_settled = run->placed->readiness == TT_PLACED_APPLIED;
-        run->message[0] = '\0';
-        report_status(run, "Applied");
+        handle_written(run, response);
+    } else if (run->is_cached && (status == 404 || status == 409)) {
+        read_object(run);
+    } else if (status == 404 && run->is_new) {
+        handle_not_found(run, err);
+    } else if (status == 422 && !run->is_new && is_kind(run, "batch", "jobs") &&
+               has_new_template(run)) {
+        delete_object(run, run->live);
+    } else {
+        (void)check_response(run, status, err); /* ends the run */
     }
 }
 
@@ -257,6 +372,7 @@ static void delete_object(struct run *run, struct tt_str live)
     tt_buf_init(&body, BODY_MAX);
     tt_json_begin(&json, &body);
     tt_json_object(&json, NULL);
+    tt_json_c(&json, "propagationPolicy", "Background"); /* a Job orphans its pods by default */
     tt_json_object(&json, "preconditions");
     tt_json_str(&json, "uid", tt_json_get_str(root, "metadata.uid"));
     tt_json_str(&json, "resourceVersion", tt_json_get_str(root, "metadata.resourceVersion"));
@@ -297,6 +413,7 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         break;
     case DELIVER_CREATE:
     case DELIVER_REPLACE:
+        run->live = tt_str_c(live.len > 0 ? tt_arena_strndup(run->arena, live.ptr, live.len) : "");
         restore_object(run, action == DELIVER_CREATE, body);
         break;
     case DELIVER_DELETE:
@@ -311,31 +428,27 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
     }
 }
 
-static bool is_rolled_out(yyjson_val *root, const struct run *run)
-{
-    int64_t desired = tt_json_get_i64(root, "spec.replicas", 1);
-    return tt_json_get_i64(root, "status.updatedReplicas", 0) == desired &&
-           run->replicas == desired && run->ready == desired;
-}
-
 static void read_status(struct run *run, struct tt_str live)
 {
-    yyjson_doc *doc = NULL;
-    if (live.len == 0 || tt_json_read(run->arena, live, &doc, NULL) != TT_OK) {
+    yyjson_val *root = parse(run, live);
+    if (root == NULL) {
         return;
     }
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    enum tt_placed_readiness end = run->placed->readiness;
-    bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) ==
-                       tt_json_get_i64(root, "metadata.generation", 0);
+    if (run->readiness == TT_PLACED_APPLIED) {
+        run->is_settled = tt_json_get(root, "metadata.deletionTimestamp") == NULL;
+        (void)snprintf(run->health, sizeof run->health, "%s", /* fits */
+                       run->is_settled ? "" : "is being deleted");
+        return;
+    }
+    char missing[TT_MISSING_SIZE];
+    run->order.watch(run->order.ctx, &run->resource, run->ns);
     run->replicas = tt_json_get_i64(root, "status.replicas", 0);
     run->is_autoscaled = tt_autoscaler_of(root).len > 0;
     run->ready = tt_json_get_i64(root, "status.readyReplicas", 0);
-    run->is_settled =
-        end == TT_PLACED_APPLIED ||
-        (is_observed &&
-         (end == TT_PLACED_PODS ? is_rolled_out(root, run)
-                                : tt_condition_with_status(root, "Ready", "True") != NULL));
+    run->is_settled = deliver_is_ready(root, missing);
+    /* `missing` may end in the middle of a character. */
+    (void)snprintf(run->health, sizeof run->health, "%.*s",
+                   TT_STR_ARG(tt_utf8_head(tt_str_c(missing), sizeof missing - 5)));
     /* Report ReplicaFailure (e.g. a quota); otherwise the hub would only see missing pods. */
     struct tt_str failure =
         tt_json_get_str(tt_condition_with_status(root, "ReplicaFailure", "True"), "message");
@@ -382,28 +495,45 @@ static void read_object(struct run *run)
     send_or_end(run, run->order.config->local, &request);
 }
 
+/* Sets the object's resource. Returns false if the Delivery does not determine it. */
+static bool find_resource(struct run *run, struct tt_str api_version, struct tt_str kind)
+{
+    const struct tt_placed *placed = tt_placed_kind(api_version, kind);
+    struct tt_str group = tt_placed_group(api_version);
+    struct tt_str version = tt_str_skip(api_version, group.len + (group.len > 0));
+    struct tt_str plural =
+        placed != NULL ? tt_str_c(placed->plural) : tt_json_get_str(run->delivery, "spec.resource");
+    if (format_dns1123_label(plural) != NULL || format_dns1123_label(version) != NULL ||
+        (group.len > 0 && format_dns1123_subdomain(group) != NULL)) {
+        return false;
+    }
+    run->resource = (struct tt_api_resource){tt_arena_strndup(run->arena, group.ptr, group.len),
+                                             tt_arena_strndup(run->arena, version.ptr, version.len),
+                                             tt_arena_strndup(run->arena, plural.ptr, plural.len)};
+    placed = tt_placed_resource(group, plural);
+    run->readiness = placed != NULL ? placed->readiness : TT_PLACED_READY;
+    run->kind = tt_kinds_kind(run->order.kinds, api_version, kind);
+    return run->resource.group != NULL && run->resource.version != NULL &&
+           run->resource.resource != NULL;
+}
+
 /* Validates the Delivery and returns an error message or NULL. Its name must be derived from its
  * object, so that no two Deliveries target the same object. */
 static const char *check(struct run *run)
 {
     yyjson_val *object = tt_json_get(run->delivery, "spec.object");
-    struct tt_str api_version = tt_json_get_str(object, "apiVersion");
-    struct tt_str kind = tt_json_get_str(object, "kind");
-    run->placed = tt_placed_kind(api_version, kind);
-    if (run->placed != NULL) {
-        const struct tt_placed *placed = run->placed;
-        run->resource = (struct tt_api_resource){placed->group, placed->version, placed->plural};
-        run->kind = tt_kinds_kind(run->order.kinds, api_version, kind);
-    }
+    char type[TT_PLACED_NAME_SIZE], expected[TT_PLACED_NAME_SIZE];
     run->ns = tt_json_get_str(object, "metadata.namespace");
     run->name = tt_json_get_str(object, "metadata.name");
-    if (run->kind == NULL || run->ns.len == 0 || run->name.len == 0) {
-        return "this site does not accept this kind, or the object has no namespace or name";
+    if (!find_resource(run, tt_json_get_str(object, "apiVersion"),
+                       tt_json_get_str(object, "kind")) ||
+        format_dns1123_label(run->ns) != NULL || run->name.len == 0 ||
+        format_path_segment(run->name) != NULL) {
+        return "the Delivery lacks a valid spec.resource, or its object a namespace or name";
     }
-    const char *expected = tt_arena_printf(run->arena, "%.*s.%s.%.*s", TT_STR_ARG(run->ns),
-                                           run->placed->plural, TT_STR_ARG(run->name));
-    return expected != NULL &&
-                   tt_str_eq_c(tt_json_get_str(run->delivery, "metadata.name"), expected)
+    tt_placed_type(tt_str_c(run->resource.group), tt_str_c(run->resource.resource), type);
+    tt_delivery_name(run->ns, type, run->name, expected);
+    return tt_str_eq_c(tt_json_get_str(run->delivery, "metadata.name"), expected)
                ? NULL
                : "the Delivery must be named NAMESPACE.TYPE.NAME after its object";
 }

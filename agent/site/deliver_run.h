@@ -15,9 +15,10 @@
 extern const struct tt_api_resource deliver_resource;
 
 enum deliver_result {
-    DELIVER_DONE,     /* succeeded, and the hub has the status */
-    DELIVER_REJECTED, /* rejected, and the hub has the reason */
-    DELIVER_RETRY,    /* transient error or conflict */
+    DELIVER_DONE,        /* succeeded, and the hub has the status */
+    DELIVER_PROGRESSING, /* as DELIVER_DONE, but the object is not ready */
+    DELIVER_REJECTED,    /* rejected, and the hub has the reason */
+    DELIVER_RETRY,       /* transient error or conflict */
 };
 struct deliver_order {
     const struct deliver_config *config; /* borrowed */
@@ -26,6 +27,8 @@ struct deliver_order {
     struct tt_buf *live;                 /* borrowed; last written object; empty = read it */
     uint64_t *report_done;               /* borrowed; hash of the last report; 0 = use status */
     struct tt_contention *contention;    /* borrowed; counts the writes of this generation */
+    /* Called when an object whose status changes over time exists. Borrows its arguments. */
+    void (*watch)(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
     void *ctx;
 };

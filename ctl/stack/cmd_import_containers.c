@@ -22,7 +22,7 @@ enum {
 
 struct import_options {
     const char *name, *out, *secrets_out, *env_file;
-    bool includes_secrets, allows_outside_files;
+    bool includes_secrets, allows_outside_files, suspends;
     struct tt_option_values images, profiles;
 };
 
@@ -134,6 +134,11 @@ static int write_result(struct tt_arena *arena, const struct import_options *opt
 {
     size_t error_count = print_findings(result), i, n;
     yyjson_mut_val *secret;
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    if (options->suspends &&
+        (doc == NULL || !tt_json_set(doc, result->stack, "spec.suspend", yyjson_mut_true(doc)))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the application is too large: import it in parts");
+    }
     int r = write_manifest(arena, result->stack, options->out,
                            options->includes_secrets ? 0600 : 0644, err);
     if (r != TT_OK) {
@@ -205,7 +210,9 @@ static int run_import(const struct ctl_args *args, struct tt_err *err)
     CTL_OPTION(struct import_options, secrets_out, "secrets-out", 0, "FILE",                       \
                "Write the Secrets that the Stack needs to this file"),                             \
     CTL_OPTION(struct import_options, includes_secrets, "include-secrets", 0, NULL,                \
-               "Put the Secrets and their values into the Stack")
+               "Put the Secrets and their values into the Stack"),                                 \
+    CTL_OPTION(struct import_options, suspends, "suspend", 0, NULL,                                \
+               "Suspend the Stack, so that only the sites of a Placement run it")
 /* clang-format on */
 
 static const struct ctl_option compose_options[] = {

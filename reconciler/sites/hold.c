@@ -5,7 +5,6 @@
 
 #include "base/crc32c.h"
 #include "base/map.h"
-#include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 
 enum { DISRUPTED_MAX = 10, SHARE = 4 };
@@ -90,14 +89,13 @@ void hold_add_resources(struct hold *hold, yyjson_mut_val *stack)
     }
 }
 
-bool hold_add_object(struct hold *hold, const char *plural, struct tt_str name,
-                     yyjson_mut_val *object)
+bool hold_add_object(struct hold *hold, const struct placement_binding *binding)
 {
-    const struct tt_placed *placed = tt_placed_plural(tt_str_c(plural));
+    yyjson_mut_val *object = binding->object;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
-    tt_buf_printf(&text, "%s/%.*s ", plural, TT_STR_ARG(name));
-    if (tt_strategy_of(tt_str_c(placed->group), tt_str_c(placed->plural))->is_encrypted) {
+    tt_buf_printf(&text, "%s/%.*s ", binding->resource, TT_STR_ARG(binding->name));
+    if (tt_strategy_of(binding->group, binding->plural)->is_encrypted) {
         hold_add_resources(hold, object);
     } else if (object != NULL) {
         tt_json_mut_write(&text, object);

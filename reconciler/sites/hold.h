@@ -13,7 +13,7 @@
 
 #include <stdbool.h>
 
-#include "lib/json/json.h"
+#include "reconciler/sites/placement_decide.h"
 
 enum { HOLD_CODE_SIZE = 9 };
 struct hold {
@@ -38,10 +38,9 @@ void hold_add(struct hold *hold, struct tt_str item);
 /* Adds the names of a Stack's resources to hold->checksum, with which a user confirms a mass
  * change. The rest of the Stack is omitted because it may be secret and the checksum is public. */
 void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
-/* Adds a placed object (may be NULL) to hold->checksum. The checksum is public, so it excludes
+/* Adds a binding's object to hold->checksum. The checksum is public, so it excludes
  * the content of Secrets and Stacks. Returns false if the object is too large. */
-bool hold_add_object(struct hold *hold, const char *plural, struct tt_str name,
-                     yyjson_mut_val *object);
+bool hold_add_object(struct hold *hold, const struct placement_binding *binding);
 /* Formats the checksum of a mass change in hold->code and sets hold->is_held, which blocks the
  * change, unless the code equals `confirmed`, the code that the user confirmed. */
 void hold_evaluate(struct hold *hold, struct tt_str confirmed);

@@ -1,4 +1,4 @@
-/* A Stack is walked twice: first for the ConfigMaps and Secrets that it creates, then for those
+/* A Stack is walked first for the ConfigMaps and Secrets that it creates, then for those
  * that it references. A nested Stack is included, because the same site applies both. For a nested
  * Stack in another namespace only the parameters count, because the parent interpolates them. */
 #include "reconciler/sites/named.h"
@@ -54,11 +54,13 @@ static int walk(struct reader *reader, yyjson_mut_val *val, value_fn *callback)
 
 static int record_created(struct reader *reader, yyjson_mut_val *val)
 {
-    struct tt_str kind = tt_json_mut_get_str(val, "kind");
-    struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
+    yyjson_mut_val *object = tt_json_mut_get(val, "object");
+    struct tt_str kind = tt_json_mut_get_str(object, "kind");
+    struct tt_str name = tt_json_mut_get_str(object, "metadata.name");
     int r = TT_OK;
+    name = name.len > 0 ? name : tt_json_mut_get_str(val, "name"); /* the resource's */
     for (size_t i = 0; name.len > 0 && i < 2; i++) {
-        if (tt_str_eq_c(kind, data_kinds[i].kind) && !is_other_namespace(reader, val)) {
+        if (tt_str_eq_c(kind, data_kinds[i].kind) && !is_other_namespace(reader, object)) {
             r = tt_map_set(reader->created[i], name, reader, NULL);
         }
     }
@@ -70,7 +72,112 @@ static int record_created(struct reader *reader, yyjson_mut_val *val)
 /* Visits the name, unless it is not a valid object name. */
 static int visit_name(const struct named_visit *visit, const char *resource, struct tt_str name)
 {
-    return format_dns1123_subdomain(name) == NULL ? visit->each(visit->ctx, resource, name) : TT_OK;
+    return format_dns1123_subdomain(name) == NULL ? visit->each(visit->ctx, resource, name, false)
+                                                  : TT_OK;
+}
+
+/* References in a pod's spec: the member, and its field that holds the name. */
+static const struct {
+    const char *member, *name; /* static */
+    const char *resource;      /* plural of the referenced kind */
+} references[] = {
+    {"configMap", "name", "configmaps"},
+    {"configMapKeyRef", "name", "configmaps"},
+    {"configMapRef", "name", "configmaps"},
+    {"secret", "secretName", "secrets"},
+    {"secret", "name", "secrets"},
+    {"secretKeyRef", "name", "secrets"},
+    {"secretRef", "name", "secrets"},
+    {"nodePublishSecretRef", "name", "secrets"},
+    {"azureFile", "secretName", "secrets"},
+    {"persistentVolumeClaim", "claimName", "persistentvolumeclaims"},
+};
+
+static int visit_member(const struct named_visit *visit, struct tt_str member,
+                        yyjson_mut_val *value)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < sizeof references / sizeof references[0]; i++) {
+        struct tt_str name = tt_str_eq_c(member, references[i].member)
+                                 ? tt_json_mut_get_str(value, references[i].name)
+                                 : TT_STR_NONE;
+        if (name.len > 0 && format_dns1123_subdomain(name) == NULL) {
+            r = visit->each(visit->ctx, references[i].resource, name,
+                            !yyjson_mut_is_true(tt_json_mut_get(value, "optional")));
+        }
+    }
+    return r;
+}
+
+/* The document's depth bounds the recursion. */
+static int visit_pod_part(const struct named_visit *visit, yyjson_mut_val *part)
+{
+    yyjson_mut_val *key, *value;
+    size_t index, count;
+    int r = TT_OK;
+    yyjson_mut_arr_foreach(part, index, count, value)
+    {
+        r = r == TT_OK ? visit_pod_part(visit, value) : r;
+    }
+    yyjson_mut_obj_foreach(part, index, count, key, value)
+    {
+        r = r == TT_OK ? visit_member(visit, tt_json_mut_str_of(key), value) : r;
+        r = r == TT_OK ? visit_pod_part(visit, value) : r;
+    }
+    return r;
+}
+
+yyjson_mut_val *named_pod_template(yyjson_mut_val *manifest)
+{
+    yyjson_mut_val *const candidates[] = {
+        tt_json_mut_get(manifest, "spec.template"),
+        tt_json_mut_get(manifest, "spec.jobTemplate.spec.template"),
+        tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Pod") ? manifest : NULL};
+    for (size_t i = 0; i < sizeof candidates / sizeof candidates[0]; i++) {
+        if (tt_json_mut_get(candidates[i], "spec.containers") != NULL) {
+            return candidates[i];
+        }
+    }
+    return NULL;
+}
+
+int named_by_pod(yyjson_mut_val *pod, const struct named_visit *visit)
+{
+    yyjson_mut_val *secret;
+    size_t index, count;
+    struct tt_str account = tt_json_mut_get_str(pod, "serviceAccountName");
+    account = account.len > 0 ? account : tt_json_mut_get_str(pod, "serviceAccount");
+    int r = visit_pod_part(visit, pod);
+    if (r == TT_OK && format_dns1123_subdomain(account) == NULL) {
+        r = visit->each(visit->ctx, "serviceaccounts", account, true);
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(pod, "imagePullSecrets"), index, count, secret)
+    {
+        r = r == TT_OK ? visit_name(visit, "secrets", tt_json_mut_get_str(secret, "name")) : r;
+    }
+    return r;
+}
+
+static int visit_uncreated(void *ctx, const char *resource, struct tt_str name, bool is_required)
+{
+    const struct reader *reader = ctx;
+    for (size_t i = 0; i < 2; i++) {
+        if (strcmp(resource, data_kinds[i].plural) == 0 &&
+            tt_map_get(reader->created[i], name) == NULL) {
+            return reader->visit->each(reader->visit->ctx, resource, name, is_required);
+        }
+    }
+    return TT_OK;
+}
+
+static int visit_pods(struct reader *reader, yyjson_mut_val *val)
+{
+    const struct named_visit visit = {visit_uncreated, reader};
+    yyjson_mut_val *object = tt_json_mut_get(val, "object");
+    yyjson_mut_val *template = object != NULL ? named_pod_template(object) : NULL;
+    return template == NULL || is_other_namespace(reader, object)
+               ? TT_OK
+               : named_by_pod(tt_json_mut_get(template, "spec"), &visit);
 }
 
 static int visit_reference(void *ctx, struct tt_str text)
@@ -113,6 +220,7 @@ int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit, struc
     yyjson_mut_val *resources = tt_json_mut_get(stack, "spec.resources");
     int r = walk(&reader, resources, record_created);
     r = r == TT_OK ? walk(&reader, resources, visit_text) : r;
+    r = r == TT_OK ? walk(&reader, resources, visit_pods) : r;
     r = r == TT_OK ? walk(&reader, tt_json_mut_get(stack, "spec.outputs"), visit_text) : r;
     tt_map_free(reader.created[0]);
     tt_map_free(reader.created[1]);

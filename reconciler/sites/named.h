@@ -1,7 +1,8 @@
-/* Finds the dependencies of a Stack or StateMachine, which are propagated to its sites like those
- * of pods.
+/* Finds the objects that a pod template, a Stack or a StateMachine references by name.
  *
- *   Stack         ${secret/zone-key:data.secret}, unless the Stack creates that object
+ *   Pod           its ServiceAccount, ConfigMaps, Secrets and PersistentVolumeClaims
+ *   Stack         ${secret/zone-key:data.secret} and the ConfigMaps and Secrets of its pods, unless
+ *                 the Stack creates that object
  *   StateMachine  "ConnectionArn": "payments", a Secret
  *                 "FunctionName": "Charge" and ...:function:Charge, a Function
  *
@@ -14,11 +15,18 @@
 #include "lib/json/json.h"
 
 struct named_visit {
-    /* `resource` is "configmaps", "secrets" or "functions" (static). `name` is valid during the
-     * call. A non-zero result stops the visit and is returned. */
-    int (*each)(void *ctx, const char *resource, struct tt_str name);
+    /* `resource` is the plural of a tt_placed entry. The name of a Function is valid only during
+     * the call. `is_required`: a pod cannot start without the object. A non-zero result stops the
+     * visit and is returned. */
+    int (*each)(void *ctx, const char *resource, struct tt_str name, bool is_required);
     void *ctx;
 };
+/* Returns the pod template of a manifest (the manifest itself for a Pod), or NULL. Recognizes a
+ * custom resource's template if it is in spec.template. */
+yyjson_mut_val *named_pod_template(yyjson_mut_val *manifest);
+/* Calls visit->each for each object that a pod's spec references, possibly more than once. Skips
+ * invalid names. `pod` may be NULL. */
+int named_by_pod(yyjson_mut_val *pod, const struct named_visit *visit) TT_MUST_USE;
 /* Calls visit->each for each ConfigMap or Secret that a Stack's manifest references but does not
  * create. Skips invalid object names and, except for its parameters, a nested Stack in another
  * namespace. A name may be visited more than once. A non-zero result stops the visit and is

@@ -2,6 +2,7 @@
  * so a paused Placement keeps every obsolete Delivery that it could have caused. */
 #include "reconciler/sites/pause.h"
 
+#include "base/map.h"
 #include "model/object/selector.h"
 #include "reconciler/engine/deputy.h"
 
@@ -17,10 +18,13 @@ static int authorize_manifests(const struct tt_admission *identity, struct tt_st
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < bindings->count; i++) {
         const struct placement_binding *binding = &bindings->items[i];
-        if (binding->placement != at || binding->object == NULL ||
-            (strcmp(binding->resource, "stacks") != 0 &&
-             strcmp(binding->resource, "statemachines") != 0) ||
-            (last != NULL && tt_json_equal(last, binding->object))) {
+        bool is_deputy = strcmp(binding->resource, "stacks") == 0 ||
+                         strcmp(binding->resource, "statemachines") == 0;
+        yyjson_mut_val *manifest = binding->stack != NULL ? binding->stack
+                                   : is_deputy            ? binding->object
+                                                          : NULL;
+        if (binding->placement != at || manifest == NULL || manifest == last ||
+            tt_json_equal(last, manifest)) {
             continue;
         }
         struct tt_admission admission = {.version = identity->version,
@@ -30,9 +34,38 @@ static int authorize_manifests(const struct tt_admission *identity, struct tt_st
                                          .kinds = identity->kinds};
         tt_arena_reset(scratch);
         tt_arena_hold_secret(scratch);
-        r = tt_authorize_overridden(&admission, ns, binding->object, err);
-        last = binding->object;
+        r = tt_authorize_overridden(&admission, ns, manifest, err);
+        last = manifest;
     }
+    return r;
+}
+
+/* Checks that the identity may read the hub objects that the Placement at index `at` delivers. The
+ * message names no object, because the identity may not know of it. */
+static int authorize_reads(struct tt_admission *identity, struct tt_str ns,
+                           const struct placement_bindings *bindings, size_t at, struct tt_err *err)
+{
+    struct tt_map *readable = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL); /* whole types */
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < bindings->count; i++) {
+        const struct placement_binding *binding = &bindings->items[i];
+        if (binding->placement != at || binding->stack != NULL ||
+            tt_map_get(readable, tt_str_c(binding->resource)) != NULL) {
+            continue;
+        }
+        struct tt_object_ref ref = {binding->group, binding->plural, ns, TT_STR("")};
+        if (admission_allows_verb(identity, "get", &ref)) {
+            r = tt_map_set(readable, tt_str_c(binding->resource), readable, err);
+            continue;
+        }
+        ref.name = binding->name;
+        if (!admission_allows_verb(identity, "get", &ref)) {
+            r = TT_FAIL(err, TT_EFORBIDDEN,
+                        "delivering %.*s requires permission to get them in the namespace",
+                        TT_STR_ARG(binding->plural));
+        }
+    }
+    tt_map_free(readable);
     return r;
 }
 
@@ -50,6 +83,9 @@ void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
         if (r == TT_OK && identity.is_restricted) {
             r = tt_pass_edit(pass, view, &object, &cause);
             r = r == TT_OK ? tt_authorize_placement(&identity.admission, &object, &cause) : r;
+            if (r == TT_OK) {
+                r = authorize_reads(&identity.admission, view->ref.ns, bindings, i, &cause);
+            }
             if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
                 r = authorize_manifests(&identity.admission, view->ref.ns, bindings, i, &cause);
             }
@@ -58,18 +94,20 @@ void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
     }
 }
 
-/* Reports whether the Placement selects the manifest, or could have needed it as a dependency. */
+/* Reports whether the Placement selects the manifest, or could have delivered it as a dependency
+ * or as part of a Stack. */
 static bool may_own(struct tt_pass *pass, yyjson_val *placement, yyjson_val *manifest)
 {
     const struct tt_label_selector *selector = NULL;
     const struct tt_placed *placed =
         tt_placed_kind(tt_json_get_str(manifest, "apiVersion"), tt_json_get_str(manifest, "kind"));
     if (placed == NULL || !placed->is_workload ||
+        yyjson_is_true(tt_json_get(placement, "spec.expandStacks")) ||
         tt_label_selector_ifrom(pass->arena, tt_json_get(placement, "spec.selector"), &selector,
                                 NULL) != TT_OK) {
         return true;
     }
-    return placement_applies_to(placement, placed) &&
+    return tt_placement_lists_kind(placement, tt_str_c(placed->group), tt_str_c(placed->kind)) &&
            tt_label_selector_imatch(selector, tt_json_get(manifest, "metadata.labels"));
 }
 

@@ -1,6 +1,7 @@
 /* The Placement controller's watches. A change to a placed object enqueues its namespace, and a
  * change to a Site enqueues every namespace that has Placements. */
 #include "base/intmath.h"
+#include "base/map.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
@@ -16,6 +17,7 @@ enum {
     SIGNATURE_SIZE_MAX = 64 << 10,
     BATCH_MS = 500, /* batches site reports: each pass checks everything */
     DELAY_MS_MAX = 50,
+    TYPES_MAX = 8192,
 };
 #define GROUP "site.tutti.dev"
 #define ALL   TT_STR("*") /* index key that no namespace can have */
@@ -109,11 +111,20 @@ static void observe_delivery(struct placement_controller *self, const struct tt_
     }
 }
 
+static bool is_placed(const struct placement_controller *self, const struct tt_object_ref *ref)
+{
+    char type[TT_PLACED_NAME_SIZE];
+    if (tt_placed_resource(ref->group, ref->resource) != NULL) {
+        return true;
+    }
+    tt_placed_type(ref->group, ref->resource, type);
+    return tt_map_get(self->cache.types, tt_str_c(type)) != NULL;
+}
+
 static void placement_observe(struct tt_controller *base, const struct tt_change *change,
                               const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
-    const struct tt_placed *placed = tt_placed_plural(ref->resource);
     bool is_site_group = tt_str_eq_c(ref->group, GROUP);
     if (is_site_group && tt_str_eq_c(ref->resource, "placements")) {
         observe_placement(self, change, ref, observer);
@@ -124,13 +135,11 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
                (tt_str_eq_c(ref->resource, "namespaces") &&
                 tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE)))) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
-    } else if (tt_predicate_revokes(change, ref, observer)) {
+    } else if (tt_predicate_revokes(change, ref, observer) ||
+               tt_str_eq_c(ref->resource, "customresourcedefinitions")) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, BATCH_MS);
-    } else if ((placed != NULL && tt_str_eq_c(ref->group, placed->group)) ||
-               tt_predicate_account_deleted(change, ref, observer)) {
-        if (tt_index_count(self->placements, ref->ns) > 0) {
-            tt_observe_namespace(observer, ref->ns, self->delay_ms);
-        }
+    } else if (tt_index_count(self->placements, ref->ns) > 0 && is_placed(self, ref)) {
+        tt_observe_namespace(observer, ref->ns, self->delay_ms);
     }
 }
 
@@ -152,13 +161,15 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
 static void init_caches(struct placement_controller *self)
 {
     self->placements = tt_index_new("Placements", PLACEMENTS_MAX);
-    self->cache = (struct placement_cache){.settled = settled_new()};
+    self->cache =
+        (struct placement_cache){.settled = settled_new(), .types = tt_map_new(TYPES_MAX, NULL)};
 }
 
 static void free_caches(struct placement_controller *self)
 {
     tt_index_free(self->placements);
     settled_free(self->cache.settled);
+    tt_map_free(self->cache.types);
     tt_rbac_unref(self->cache.rbac);
 }
 

@@ -1,6 +1,7 @@
 /* For each Placement, in name order: select its sites → select the workloads that no earlier
  * Placement has claimed → choose the sites that run each → build each site's manifest (replicas,
- * then overrides) → add its dependencies.
+ * then overrides) → expand it if it is a Stack. Dependencies are added last, so that an object that
+ * is both selected and a dependency gets its overrides.
  *
  * When replicas do not divide evenly, a site that has an extra one keeps it; otherwise names
  * decide, so the result is deterministic. A lost site keeps its exact assignment while the others
@@ -13,13 +14,12 @@
 #include "reconciler/sites/placement_decide.h"
 
 #include "base/intmath.h"
-#include "base/map.h"
 #include "model/kinds/core/quota_usage.h"
-#include "model/object/keys.h"
 #include "model/object/selector.h"
 #include "model/patch/strategic.h"
-#include "model/patch/three_way.h"
-#include "reconciler/sites/named.h"
+#include "reconciler/sites/dependencies.h"
+#include "reconciler/sites/expand_stack.h"
+#include "reconciler/sites/manifest.h"
 
 /* A pod without a CPU request counts as a tenth of a core, as in the Kubernetes scheduler. CPU_MAX
  * exceeds any real capacity. */
@@ -35,33 +35,27 @@ struct candidate {
     int64_t replicas;                  /* assigned replicas */
 };
 struct decider {
-    const struct placement_input *in;   /* borrowed */
-    struct placement_bindings bindings; /* the result so far */
-    struct tt_map *seen;                /* owned; the key_of keys of the bindings */
-    struct tt_buf key;                  /* owned; buffer of key_of */
-    yyjson_val *placement;              /* the current Placement */
+    const struct placement_input *in; /* borrowed */
+    struct binder binder;             /* the result so far */
+    yyjson_val *placement;            /* the current Placement */
     size_t placement_index;
     yyjson_val **selected; /* its selected sites */
     size_t *waves;         /* by index of selected */
     size_t *site_indexes;  /* by index of selected: index in in->sites */
     tt_i128 *reserved;     /* by site: CPU of assigned pods not yet running */
-    size_t wave;           /* of the current site */
-    bool is_lost;          /* the current site is lost */
-    bool has_no_share;     /* the current site has no replicas, but others do */
     size_t selected_count;
     struct candidate *candidates; /* by index of selected, for the current workload */
     size_t running_count;         /* candidates that run a share */
+    const struct tt_kind *kind;   /* of the current workload */
+    const char *type;             /* its tt_placed_type */
+    struct expansion expansion;   /* of the current workload, at the previous site */
+    size_t work;                  /* the cost of all expansions */
     struct tt_err *err;           /* may be NULL */
 };
 
 static struct tt_str name_of(yyjson_val *object)
 {
     return tt_json_get_str(object, "metadata.name");
-}
-
-static const struct tt_placed *placed_of(yyjson_val *object)
-{
-    return tt_placed_kind(tt_json_get_str(object, "apiVersion"), tt_json_get_str(object, "kind"));
 }
 
 /* Determines whether the LabelSelector matches the object's labels. */
@@ -74,20 +68,6 @@ static int selects(struct tt_arena *arena, yyjson_val *selector, yyjson_val *obj
         *ret = tt_label_selector_imatch(parsed, tt_json_get(object, "metadata.labels"));
     }
     return r;
-}
-
-bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed)
-{
-    yyjson_val *kinds = tt_json_get(placement, "spec.kinds");
-    yyjson_val *kind;
-    size_t index, count;
-    yyjson_arr_foreach(kinds, index, count, kind)
-    {
-        if (tt_str_eq_c(tt_json_str_of(kind), placed->kind)) {
-            return true;
-        }
-    }
-    return yyjson_arr_size(kinds) == 0 && strcmp(placed->kind, "Deployment") == 0;
 }
 
 /* The author was authorized for the names in spec.siteNames only
@@ -127,174 +107,7 @@ bool placement_has_local_replicas(yyjson_val *local)
     return has;
 }
 
-/* ---- bindings ---- */
-
-/* Returns the key of an object at a site, valid until the next call. */
-static struct tt_str key_of(struct decider *decider, yyjson_val *site, const char *resource,
-                            struct tt_str name)
-{
-    tt_buf_reset(&decider->key);
-    tt_buf_printf(&decider->key, "%.*s/%s/%.*s", TT_STR_ARG(name_of(site)), resource,
-                  TT_STR_ARG(name));
-    return tt_buf_view(&decider->key);
-}
-
-static bool is_bound(struct decider *decider, yyjson_val *site, const char *resource,
-                     struct tt_str name)
-{
-    return tt_map_get(decider->seen, key_of(decider, site, resource, name)) != NULL;
-}
-
-static int add(struct decider *decider, yyjson_val *site, const char *resource, struct tt_str name,
-               yyjson_mut_val *object)
-{
-    if (name.len == 0 || is_bound(decider, site, resource, name)) {
-        return TT_OK;
-    }
-    if (!tt_buf_ok(&decider->key) || decider->bindings.count == PLACEMENT_BINDINGS_MAX) {
-        return TT_TOO_LARGE(decider->err, "the namespace's placement data");
-    }
-    decider->bindings.items[decider->bindings.count++] =
-        (struct placement_binding){.site = name_of(site),
-                                   .resource = resource,
-                                   .name = name,
-                                   .placement = decider->placement_index,
-                                   .wave = decider->wave,
-                                   .is_lost = decider->is_lost,
-                                   .is_stranded = decider->is_lost && decider->running_count == 0,
-                                   .has_no_share = decider->has_no_share,
-                                   .object = object};
-    decider->bindings.has_stacks |= strcmp(resource, "stacks") == 0;
-    decider->bindings.wave_count = tt_size_max(decider->bindings.wave_count, decider->wave + 1);
-    return tt_map_set(decider->seen, tt_buf_view(&decider->key), decider, decider->err);
-}
-
-/* References in pod templates: the member, and its field that holds the name. */
-static const struct {
-    const char *member, *name; /* static */
-    const char *resource;      /* plural of the referenced kind */
-} references[] = {
-    {"configMap", "name", "configmaps"},    {"configMapKeyRef", "name", "configmaps"},
-    {"configMapRef", "name", "configmaps"}, {"secret", "secretName", "secrets"},
-    {"secret", "name", "secrets"},          {"secretKeyRef", "name", "secrets"},
-    {"secretRef", "name", "secrets"},
-};
-
-static int add_reference(struct decider *decider, yyjson_val *site, struct tt_str member,
-                         yyjson_mut_val *value)
-{
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < sizeof references / sizeof references[0]; i++) {
-        if (tt_str_eq_c(member, references[i].member)) {
-            r = add(decider, site, references[i].resource,
-                    tt_json_mut_get_str(value, references[i].name), NULL);
-        }
-    }
-    return r;
-}
-
-/* Adds everything that a part of a pod template references. The document's depth bounds the
- * recursion. */
-static int add_references(struct decider *decider, yyjson_val *site, yyjson_mut_val *part)
-{
-    yyjson_mut_val *key, *value;
-    size_t index, count;
-    int r = TT_OK;
-    if (yyjson_mut_is_arr(part)) {
-        yyjson_mut_arr_foreach(part, index, count, value)
-        {
-            r = r == TT_OK ? add_references(decider, site, value) : r;
-        }
-        return r;
-    }
-    yyjson_mut_obj_foreach(part, index, count, key, value)
-    {
-        r = r == TT_OK ? add_reference(decider, site, tt_json_mut_str_of(key), value) : r;
-        r = r == TT_OK ? add_references(decider, site, value) : r;
-    }
-    return r;
-}
-
-static int add_pull_secrets(struct decider *decider, yyjson_val *site, yyjson_mut_val *pod)
-{
-    yyjson_mut_val *secret;
-    size_t index, count;
-    int r = TT_OK;
-    yyjson_mut_arr_foreach(tt_json_mut_get(pod, "imagePullSecrets"), index, count, secret)
-    {
-        r = r == TT_OK ? add(decider, site, "secrets", tt_json_mut_get_str(secret, "name"), NULL)
-                       : r;
-    }
-    return r;
-}
-
 /* ---- manifests ---- */
-
-static bool is_history(struct tt_str annotation)
-{
-    return tt_str_eq_c(annotation, TT_LAST_APPLIED) ||
-           tt_str_eq_c(annotation, TT_STACK_ANNOTATION) ||
-           tt_str_starts(annotation, TT_STR("deployment.kubernetes.io/"));
-}
-
-static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *metadata, yyjson_val *annotations)
-{
-    yyjson_val *key, *value;
-    size_t index, count;
-    yyjson_mut_val *copy = yyjson_mut_obj(doc);
-    bool ok = copy != NULL;
-    yyjson_obj_foreach(annotations, index, count, key, value)
-    {
-        struct tt_str name = tt_json_str_of(key);
-        ok = ok && (is_history(name) || tt_json_put_str(doc, copy, name, tt_json_str_of(value)));
-    }
-    return ok && (yyjson_mut_obj_size(copy) == 0 ||
-                  tt_json_put(doc, metadata, TT_STR("annotations"), copy));
-}
-
-/* Copies those of the named members that exist. */
-static bool copy_members(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from,
-                         const char *const *names)
-{
-    bool ok = to != NULL;
-    for (; ok && *names != NULL; names++) {
-        yyjson_val *value = yyjson_obj_get(from, *names);
-        yyjson_mut_val *copy = value != NULL ? yyjson_val_mut_copy(doc, value) : NULL;
-        ok = value == NULL || (copy != NULL && tt_json_put(doc, to, tt_str_c(*names), copy));
-    }
-    return ok;
-}
-
-/* Removes fields that apply only to the hub. Each cluster allocates its own Service IPs, except for
- * "None". A Stack that should run only at sites is suspended at the hub. */
-static void drop_hub_fields(yyjson_mut_val *manifest)
-{
-    if (tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Stack")) {
-        (void)tt_json_remove_path(manifest, "spec.suspend"); /* may be absent */
-    }
-    if (tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Service") &&
-        !tt_str_eq_c(tt_json_mut_get_str(manifest, "spec.clusterIP"), "None")) {
-        (void)tt_json_remove_path(manifest, "spec.clusterIP"); /* may be absent */
-        (void)tt_json_remove_path(manifest, "spec.clusterIPs");
-    }
-}
-
-yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object)
-{
-    static const char *const kept[] = {"apiVersion", "kind",      "spec", "data",
-                                       "binaryData", "immutable", "type", NULL};
-    static const char *const identity[] = {"name", "namespace", "labels", NULL};
-    yyjson_val *from = yyjson_obj_get(object, "metadata");
-    yyjson_mut_val *manifest = yyjson_mut_obj(doc), *metadata = yyjson_mut_obj(doc);
-    bool ok = copy_members(doc, manifest, object, kept) &&
-              copy_members(doc, metadata, from, identity) &&
-              copy_annotations(doc, metadata, yyjson_obj_get(from, "annotations")) &&
-              tt_json_put(doc, manifest, TT_STR("metadata"), metadata);
-    if (ok) {
-        drop_hub_fields(manifest);
-    }
-    return ok ? manifest : NULL;
-}
 
 /* Returns the desired replicas: the total if Divided, per site if Duplicated. */
 static int64_t desired_replicas(const struct decider *decider, yyjson_val *workload)
@@ -303,12 +116,18 @@ static int64_t desired_replicas(const struct decider *decider, yyjson_val *workl
                            tt_json_get_i64(workload, "spec.replicas", 1));
 }
 
+static bool is_target(const struct decider *decider, yyjson_val *change, yyjson_mut_val *manifest)
+{
+    struct tt_str kind = tt_json_get_str(change, "kind"), name = tt_json_get_str(change, "name");
+    return (kind.len == 0 ||
+            tt_placement_names_kind(kind, decider->kind->group, decider->kind->kind)) &&
+           (name.len == 0 || tt_str_eq(name, tt_json_mut_get_str(manifest, "metadata.name")));
+}
+
 static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
 {
     yyjson_mut_doc *doc = decider->in->doc;
-    const struct tt_kind *kind =
-        tt_kinds_kind(decider->in->kinds, tt_json_mut_get_str(manifest, "apiVersion"),
-                      tt_json_mut_get_str(manifest, "kind"));
+    const struct tt_kind *kind = decider->kind;
     yyjson_val *change;
     size_t index, count;
     yyjson_arr_foreach(tt_json_get(decider->placement, "spec.overrides"), index, count, change)
@@ -316,7 +135,7 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
         bool matches = false;
         int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches,
                         decider->err);
-        if (r == TT_OK && matches) {
+        if (r == TT_OK && matches && is_target(decider, change, manifest)) {
             yyjson_mut_val *patch = yyjson_mut_obj(doc);
             yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
             r = patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
@@ -470,26 +289,18 @@ static void divide(struct decider *decider, yyjson_val *workload)
     }
 }
 
-/* Converts the error of an input callback. */
-static int input_error(const struct decider *decider, int r)
-{
-    return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "cannot decrypt a Delivery")
-           : r == TT_OK         ? r
-                                : TT_TOO_LARGE(decider->err, "the namespace's placement data");
-}
-
 static int assign_replicas(struct decider *decider, yyjson_val *workload)
 {
     const struct placement_input *in = decider->in;
     int64_t desired = tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
     bool needs_state = desired != INT64_MAX || is_divided(decider) ||
                        tt_json_get(decider->placement, "spec.failover") != NULL;
-    const char *resource = placed_of(workload)->plural;
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
         struct candidate *site = &decider->candidates[i];
-        *site = (struct candidate){
-            .is_claimed = is_bound(decider, decider->selected[i], resource, name_of(workload))};
+        *site = (struct candidate){.is_claimed =
+                                       binder_find(&decider->binder, name_of(decider->selected[i]),
+                                                   decider->type, name_of(workload)) != NULL};
         r = needs_state && !site->is_claimed
                 ? in->site_state(in->ctx, decider->placement, decider->selected[i], workload,
                                  &site->state)
@@ -501,110 +312,124 @@ static int assign_replicas(struct decider *decider, yyjson_val *workload)
     if (needs_state) {
         reserve_cpu(decider, workload);
     }
-    return input_error(decider, r);
+    return binder_input_error(&decider->binder, r);
 }
 
 /* ---- the decision ---- */
 
-/* Adds the pods' dependencies and a StatefulSet's governing Service. */
-static int add_pod_dependencies(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
+/* Binds the objects of a Stack, whose own binding would be `stack`. Without overrides, all sites
+ * share one expansion. */
+static int bind_expanded(struct decider *decider, const struct placement_binding *stack)
 {
-    yyjson_mut_val *pod = tt_json_mut_get(manifest, "spec.template.spec");
-    int r = add_references(decider, site, pod);
-    r = r == TT_OK ? add_pull_secrets(decider, site, pod) : r;
-    return r == TT_OK ? add(decider, site, "services",
-                            tt_json_mut_get_str(manifest, "spec.serviceName"), NULL)
-                      : r;
-}
-
-/* Context for named_visit. */
-struct dependency_ctx {
-    struct decider *decider; /* borrowed */
-    yyjson_val *site;        /* receives the dependencies */
-};
-
-static int by_name(const void *name, const void *item)
-{
-    return tt_str_cmp(*(const struct tt_str *)name, name_of(*(yyjson_val *const *)item));
-}
-
-/* Adds a Function and its Secret. If the hub lacks the Function, sets *ret_is_missing and keeps the
- * last delivered Secret, so that the site's Function does not lose it. */
-static int add_function(struct decider *decider, yyjson_val *site, struct tt_str name,
-                        bool *ret_is_missing)
-{
-    const struct placement_input *in = decider->in;
-    *ret_is_missing = false;
-    if (is_bound(decider, site, "functions", name)) {
-        return TT_OK; /* including its Secret */
+    struct expansion *expansion = &decider->expansion;
+    struct placement_binding binding = *stack;
+    int r = TT_OK;
+    /* The Stack's ServiceAccount does not restrict the sites, so the result of overrides must be
+     * authorized for the Placement's identity instead. */
+    (void)tt_json_remove_path(stack->object, "spec.serviceAccountName"); /* may be absent */
+    if (expansion->stack == NULL || !tt_json_equal(expansion->stack, stack->object)) {
+        r = expand_stack(decider->in, stack->object, &decider->work, expansion, decider->err);
     }
-    /* The name was derived from the definition and is temporary, so copy it. */
-    const char *kept = tt_arena_strndup(in->arena, name.ptr, name.len);
-    int r = kept != NULL ? add(decider, site, "functions", tt_str(kept, name.len), NULL)
-                         : TT_TOO_LARGE(decider->err, "the namespace's placement data");
-    yyjson_val *const *function =
-        in->functions.count > 0
-            ? bsearch(&name, in->functions.items, in->functions.count, sizeof *function, by_name)
-            : NULL;
-    struct tt_str secret =
-        function != NULL ? tt_json_get_str(*function, "spec.secret") : TT_STR_NONE;
-    *ret_is_missing = function == NULL;
-    if (r == TT_OK && function == NULL) {
-        r = input_error(decider, in->delivered_secret(in->ctx, site, name, &secret));
+    binding.stack = expansion->stack;
+    binding.base = decider->binder.bindings.count;
+    for (const struct expanded *item = expansion->first; r == TT_OK && item != NULL;
+         item = item->next) {
+        binding.group = item->kind->group;
+        binding.plural = item->kind->plural;
+        binding.resource = item->type;
+        binding.name = name_of(item->source);
+        binding.source = item->source;
+        binding.object = item->manifest;
+        binding.needs = item->needs;
+        binding.local = stack->local;
+        r = binder_add_local(&decider->binder, &binding, item->ignored);
+        if (r != TT_OK) {
+            return r;
+        }
+        r = binder_add(&decider->binder, &binding);
     }
-    return r == TT_OK ? add(decider, site, "secrets", secret, NULL) : r;
-}
-
-static int add_copy(void *ctx, const char *resource, struct tt_str name)
-{
-    const struct dependency_ctx *dep = ctx;
-    struct decider *decider = dep->decider;
-    bool is_missing;
-    if (strcmp(resource, "functions") != 0) {
-        return add(decider, dep->site, resource, name, NULL);
-    }
-    int r = add_function(decider, dep->site, name, &is_missing);
-    return r == TT_OK && is_missing /* "default" is the fallback */
-               ? add_function(decider, dep->site, TT_STR("default"), &is_missing)
-               : r;
-}
-
-static int add_dependencies(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest,
-                            bool *ret_is_dynamic)
-{
-    struct dependency_ctx dep = {decider, site};
-    const struct named_visit visit = {add_copy, &dep};
-    struct tt_str kind = tt_json_mut_get_str(manifest, "kind");
-    return tt_str_eq_c(kind, "Stack") ? named_by_stack(manifest, &visit, decider->err)
-           : tt_str_eq_c(kind, "StateMachine")
-               ? named_by_state_machine(manifest, &visit, ret_is_dynamic)
-               : add_pod_dependencies(decider, site, manifest);
+    return r;
 }
 
 static int bind_workload(struct decider *decider, yyjson_val *workload, size_t at)
 {
-    yyjson_val *site = decider->selected[at];
     yyjson_mut_doc *doc = decider->in->doc;
-    const struct tt_placed *placed = placed_of(workload);
-    bool has_pods = placed->readiness == TT_PLACED_PODS;
-    decider->wave = decider->waves[at];
-    decider->is_lost = !decider->candidates[at].is_running;
-    yyjson_mut_val *manifest = placement_manifest(doc, workload);
-    int64_t assigned = decider->candidates[at].replicas;
-    yyjson_mut_val *replicas = yyjson_mut_sint(doc, assigned);
-    decider->has_no_share = has_pods && assigned == 0 && desired_replicas(decider, workload) > 0;
-    if (manifest == NULL || (has_pods && !tt_json_set(doc, manifest, "spec.replicas", replicas))) {
+    const struct candidate *site = &decider->candidates[at];
+    const struct tt_placed *placed = tt_placed_plural(tt_str_c(decider->type));
+    bool has_pods = placed != NULL && placed->readiness == TT_PLACED_PODS;
+    const struct placement_binding binding = {
+        .site = name_of(decider->selected[at]),
+        .group = decider->kind->group,
+        .plural = decider->kind->plural,
+        .resource = decider->type,
+        .name = name_of(workload),
+        .placement = decider->placement_index,
+        .wave = decider->waves[at],
+        .is_lost = !site->is_running,
+        .is_stranded = !site->is_running && decider->running_count == 0,
+        .has_no_share = has_pods && site->replicas == 0 && desired_replicas(decider, workload) > 0,
+        .object = placement_manifest(doc, workload, false),
+        .source = workload,
+        .local = tt_json_get(decider->placement, "spec.local")};
+    if (binding.object == NULL ||
+        (has_pods && !tt_json_set(doc, binding.object, "spec.replicas",
+                                  yyjson_mut_sint(doc, site->replicas)))) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
-    int r = override(decider, site, manifest);
-    struct placement_binding *binding = &decider->bindings.items[decider->bindings.count];
-    r = r == TT_OK ? add(decider, site, placed->plural, name_of(workload), manifest) : r;
-    bool is_new = binding < &decider->bindings.items[decider->bindings.count], is_dynamic = false;
-    r = r == TT_OK ? add_dependencies(decider, site, manifest, &is_dynamic) : r;
-    if (is_new) {
-        binding->is_dynamic = is_dynamic;
+    int r = override(decider, decider->selected[at], binding.object);
+    if (r != TT_OK) {
+        return r;
+    }
+    return strcmp(decider->type, "stacks") == 0 &&
+                   yyjson_is_true(tt_json_get(decider->placement, "spec.expandStacks"))
+               ? bind_expanded(decider, &binding)
+               : binder_add(&decider->binder, &binding);
+}
+
+static int place_workload(struct decider *decider, yyjson_val *workload)
+{
+    decider->kind = tt_kinds_kind(decider->in->kinds, tt_json_get_str(workload, "apiVersion"),
+                                  tt_json_get_str(workload, "kind"));
+    if (decider->kind == NULL) {
+        return TT_FAIL(decider->err, TT_EBADREQUEST,
+                       "%.*s is stored as %.*s, which is not served: update the object",
+                       TT_STR_ARG(name_of(workload)),
+                       TT_STR_ARG(tt_json_get_str(workload, "apiVersion")));
+    }
+    decider->type = placement_type(decider->in->arena, decider->kind);
+    int r = decider->type != NULL ? assign_replicas(decider, workload)
+                                  : TT_TOO_LARGE(decider->err, "the namespace's placement data");
+    for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
+        const struct candidate *site = &decider->candidates[i];
+        bool is_kept = site->state.is_lost && site->state.is_assigned;
+        r = site->is_running || is_kept ? bind_workload(decider, workload, i) : TT_OK;
     }
     return r;
+}
+
+/* Fails if spec.kinds lists a kind that is not served. Selecting nothing instead would withdraw its
+ * objects from the sites. */
+static int check_kinds(const struct decider *decider)
+{
+    const struct tt_kinds *kinds = decider->in->kinds;
+    yyjson_val *item;
+    size_t index, count;
+    yyjson_arr_foreach(tt_json_get(decider->placement, "spec.kinds"), index, count, item)
+    {
+        bool is_served = false;
+        for (size_t i = 0; !is_served && i < tt_kinds_count(kinds); i++) {
+            const struct tt_kind *kind = tt_kinds_at(kinds, i);
+            is_served = kind->namespaced &&
+                        tt_placement_names_kind(tt_json_str_of(item), kind->group, kind->kind);
+        }
+        if (!is_served) {
+            return TT_FAIL(decider->err, TT_EBADREQUEST,
+                           "spec.kinds[%zu]: the hub has no namespaced kind %.*s: create its "
+                           "CustomResourceDefinition, or remove it from the list",
+                           index, TT_STR_ARG(tt_json_str_of(item)));
+        }
+    }
+    return TT_OK;
 }
 
 /* Finds the first wave that selects the site. Other sites come after all waves. */
@@ -650,33 +475,27 @@ static int select_sites(struct decider *decider)
 
 /* Processes the current Placement. `is_claimed`, by workload index, marks workloads that an earlier
  * Placement claimed for all sites. A Placement with spec.siteNames does not, because its author may
- * lack permission for other sites. `kinds` holds the index of each workload's kind in tt_placed. */
-static int process_placement(struct decider *decider, bool *is_claimed, const uint8_t *kinds)
+ * lack permission for other sites. */
+static int process_placement(struct decider *decider, bool *is_claimed)
 {
     const struct placement_list *workloads = &decider->in->workloads;
     yyjson_val *selector = tt_json_get(decider->placement, "spec.selector");
     bool is_confined = yyjson_arr_size(tt_json_get(decider->placement, "spec.siteNames")) > 0;
-    bool applies[TT_PLACED_COUNT];
-    for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
-        applies[i] = placement_applies_to(decider->placement, &tt_placed[i]);
+    int r = check_kinds(decider);
+    if (r == TT_OK) {
+        r = select_sites(decider);
     }
-    int r = select_sites(decider);
+    const struct tt_label_selector *parsed = NULL;
+    if (r == TT_OK && workloads->count > 0) {
+        r = tt_label_selector_ifrom(decider->in->arena, selector, &parsed, decider->err);
+    }
     for (size_t w = 0; r == TT_OK && w < workloads->count; w++) {
         yyjson_val *workload = workloads->items[w];
-        bool is_selected = false;
-        if (is_claimed[w] || !applies[kinds[w]]) {
-            continue;
-        }
-        r = selects(decider->in->arena, selector, workload, &is_selected, decider->err);
-        if (r != TT_OK || !is_selected) {
-            continue;
-        }
-        is_claimed[w] = !is_confined;
-        r = assign_replicas(decider, workload);
-        for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
-            const struct candidate *site = &decider->candidates[i];
-            bool is_kept = site->state.is_lost && site->state.is_assigned;
-            r = site->is_running || is_kept ? bind_workload(decider, workload, i) : TT_OK;
+        if (!is_claimed[w] &&
+            tt_label_selector_imatch(parsed, tt_json_get(workload, "metadata.labels")) &&
+            tt_placement_may_select(decider->placement, workload)) {
+            is_claimed[w] = !is_confined;
+            r = place_workload(decider, workload);
         }
     }
     return r == TT_OK ? r
@@ -688,9 +507,7 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
                      struct tt_err *err)
 {
     struct decider decider = {.in = input, .err = err};
-    size_t bindings_size = PLACEMENT_BINDINGS_MAX * sizeof *decider.bindings.items;
     bool *is_claimed = tt_arena_alloc(input->arena, input->workloads.count + 1);
-    uint8_t *kinds = tt_arena_alloc(input->arena, input->workloads.count + 1);
     decider.selected =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.selected[0]);
     decider.waves =
@@ -701,30 +518,26 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.reserved[0]);
     decider.candidates =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.candidates[0]);
-    decider.bindings.items = tt_arena_alloc(input->lists, bindings_size);
-    if (is_claimed == NULL || kinds == NULL || decider.candidates == NULL ||
-        decider.waves == NULL || decider.site_indexes == NULL || decider.reserved == NULL ||
-        decider.selected == NULL || decider.bindings.items == NULL) {
+    if (is_claimed == NULL || decider.candidates == NULL || decider.waves == NULL ||
+        decider.site_indexes == NULL || decider.reserved == NULL || decider.selected == NULL ||
+        !binder_init(&decider.binder, input, err)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     memset(is_claimed, 0, input->workloads.count + 1);
-    for (size_t i = 0; i < input->workloads.count; i++) {
-        kinds[i] = (uint8_t)(placed_of(input->workloads.items[i]) - tt_placed);
-    }
     memset(decider.reserved, 0, (input->sites.count + 1) * sizeof decider.reserved[0]);
-    decider.seen = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
-    tt_buf_init(&decider.key, 2 * TT_OBJECT_KEY_SIZE_MAX);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < input->placements.count; i++) {
         decider.placement = input->placements.items[i];
         decider.placement_index = i;
         ret_bindings->processed = i;
-        r = process_placement(&decider, is_claimed, kinds);
+        r = process_placement(&decider, is_claimed);
     }
-    tt_map_free(decider.seen);
-    tt_buf_fini(&decider.key);
     if (r == TT_OK) {
-        *ret_bindings = decider.bindings;
+        r = dependencies_bind(&decider.binder, &ret_bindings->processed);
+    }
+    binder_fini(&decider.binder);
+    if (r == TT_OK) {
+        *ret_bindings = decider.binder.bindings;
         ret_bindings->processed = input->placements.count;
     }
     return r;

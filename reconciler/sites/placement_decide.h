@@ -1,6 +1,6 @@
 /* Schedules the workloads of one namespace to sites. The result, a list of bindings of objects to
- * sites, is a pure function of the Placements, the workloads (the kinds in
- * model/kinds/site/placed.h) and the Sites.
+ * sites, is a pure function of the Placements, the workloads (objects of the kinds
+ * that they list), the objects that accompany workloads, and the Sites.
  *
  * Ownership: results are allocated in the document's arena; inputs are borrowed.
  * Thread: any.
@@ -38,6 +38,7 @@ struct placement_input {
     struct placement_list placements; /* the namespace's Placements */
     struct placement_list workloads;  /* the namespace's selectable workloads */
     struct placement_list functions;  /* the namespace's Functions, which may name Secrets */
+    struct placement_list companions; /* the namespace's objects of placement_companions */
     /* Returns a site's state. Called only if the Placement sets a count, divides replicas or
      * enables failover. Fails with TT_EUNAVAILABLE if the Delivery cannot be decrypted; any other
      * error means that a limit was exceeded. */
@@ -45,24 +46,39 @@ struct placement_input {
                       struct placement_site_state *ret_state);
     /* Returns the Secret name last delivered with a Function that the hub lacks; in the arena, or
      * empty. Fails like site_state. */
-    int (*delivered_secret)(void *ctx, yyjson_val *site, struct tt_str function,
+    int (*delivered_secret)(void *ctx, struct tt_str site, struct tt_str function,
                             struct tt_str *ret_secret);
     void *ctx;
 };
+/* A list of ranges of the objects of an expanded Stack. */
+struct placement_need {
+    size_t first, end;                 /* relative to the binding's `base`; `end` is exclusive */
+    const struct placement_need *next; /* NULL: the last */
+};
 struct placement_binding {
-    struct tt_str site;     /* the target site */
-    const char *resource;   /* "deployments", "configmaps", ...; static */
-    struct tt_str name;     /* of the object */
-    size_t placement;       /* index of the Placement */
-    size_t wave;            /* the site's rollout wave; 0: first */
-    bool is_lost;           /* the site keeps it while others take over */
-    bool is_stranded;       /* with is_lost: no other site takes over */
-    bool is_dynamic;        /* some dependencies are known only at run time */
-    bool has_no_share;      /* zero replicas, as there are fewer than sites */
-    yyjson_mut_val *object; /* a workload's manifest; NULL: copy the stored object */
+    struct tt_str site;                 /* the target site */
+    struct tt_str group, plural;        /* of the object */
+    const char *resource;               /* tt_placed_type: "deployments", "configmaps", ... */
+    struct tt_str name;                 /* of the object */
+    size_t placement;                   /* index of the Placement */
+    size_t wave;                        /* the site's rollout wave; 0: first */
+    bool is_lost;                       /* the site keeps it while others take over */
+    bool is_stranded;                   /* with is_lost: no other site takes over */
+    bool is_dynamic;                    /* some dependencies are known only at run time */
+    bool has_no_share;                  /* zero replicas, as there are fewer than sites */
+    yyjson_mut_val *object;             /* a workload's manifest; NULL: copy the stored object */
+    yyjson_val *source;                 /* the workload that `object` was derived from */
+    yyjson_val *local;                  /* the fields that the site owns; may be NULL */
+    yyjson_mut_val *stack;              /* the expanded Stack that contains the object, or NULL */
+    const struct placement_need *needs; /* what must be ready at the site first; may be NULL */
+    size_t base;                        /* index of the first binding of `stack` at the site */
+    /* The workload that cannot run without this dependency; NULL: it is optional. */
+    const struct placement_binding *required_by;
+    /* The earlier binding that writes the same Delivery, or NULL if this one does. */
+    const struct placement_binding *primary;
 };
 struct placement_bindings {
-    struct placement_binding *items; /* unique per site and object */
+    struct placement_binding *items; /* the workloads, then their dependencies */
     size_t count;
     size_t wave_count; /* highest wave + 1 */
     bool has_stacks;   /* some binding is a Stack */
@@ -82,16 +98,8 @@ int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson
                            bool *ret_selects, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the Placement's spec.siteNames is empty or lists the site. */
 bool placement_allows_site(yyjson_val *placement, struct tt_str site_name);
-/* Reports whether the Placement's spec.kinds lists the kind that `placed` describes. An empty or
- * absent list means Deployment only. */
-bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);
 /* Reports whether `local`, a list of the fields that a site controls (spec.local), includes
  * "spec.replicas". */
 bool placement_has_local_replicas(yyjson_val *local);
-/* Returns the manifest to deliver to sites for a stored object, or NULL if the arena is full.
- * Copies only apiVersion, kind, spec, data, binaryData, immutable, type and the name, namespace,
- * labels and annotations. Omits the last-applied, Stack owner and deployment.kubernetes.io/
- * annotations, a Stack's spec.suspend and a Service's cluster IPs (unless it is headless). */
-yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object);
 
 #endif

@@ -3,7 +3,7 @@
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 #include "reconciler/engine/audit/record.h"
-#include "reconciler/sites/placement_decide.h"
+#include "reconciler/sites/dependencies.h"
 
 #define GROUP "site.tutti.dev"
 
@@ -72,12 +72,12 @@ static int drop_without_namespace(struct tt_pass *pass, struct placement_objects
     return TT_OK;
 }
 
-static bool is_kind_placed(const struct placement_objects *placements,
-                           const struct tt_placed *placed)
+static bool is_kind_placed(const struct placement_objects *placements, struct tt_str group,
+                           struct tt_str kind)
 {
     bool found = false;
     for (size_t i = 0; i < placements->count && !found; i++) {
-        found = placement_applies_to(placements->items[i], placed);
+        found = tt_placement_lists_kind(placements->items[i], group, kind);
     }
     return found;
 }
@@ -86,13 +86,20 @@ static int read_workloads(struct tt_pass *pass, struct tt_str ns, struct placeme
                           struct tt_err *err)
 {
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < TT_PLACED_COUNT; i++) {
-        const struct tt_object_ref workloads = {.group = tt_str_c(tt_placed[i].group),
-                                                .resource = tt_str_c(tt_placed[i].plural),
-                                                .ns = ns};
-        if (tt_placed[i].is_workload && is_kind_placed(&rows->placements, &tt_placed[i])) {
-            r = read_more(pass, &rows->workloads, &workloads, err);
+    for (size_t i = 0; r == TT_OK && i < tt_kinds_count(pass->kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(pass->kinds, i);
+        const struct tt_object_ref all = {.group = kind->group, .resource = kind->plural, .ns = ns};
+        if (kind->namespaced && !kind->is_other_version &&
+            is_kind_placed(&rows->placements, kind->group, kind->kind)) {
+            r = read_more(pass, &rows->workloads, &all, err);
         }
+    }
+    for (size_t i = 0; r == TT_OK && rows->workloads.count > 0 && placement_companions[i] != NULL;
+         i++) {
+        const struct tt_placed *placed = tt_placed_plural(tt_str_c(placement_companions[i]));
+        const struct tt_object_ref all = {
+            .group = tt_str_c(placed->group), .resource = tt_str_c(placed->plural), .ns = ns};
+        r = read_more(pass, &rows->companions, &all, err);
     }
     return r;
 }
@@ -103,7 +110,8 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
     const struct tt_object_ref functions = {
         .group = TT_STR("workflow.tutti.dev"), .resource = TT_STR("functions"), .ns = ns};
     rows->functions = (struct placement_objects){.count = 0};
-    if (!is_kind_placed(&rows->placements, tt_placed_plural(TT_STR("statemachines")))) {
+    if (!is_kind_placed(&rows->placements, functions.group, TT_STR("StateMachine")) &&
+        !is_kind_placed(&rows->placements, TT_STR("infra.tutti.dev"), TT_STR("Stack"))) {
         return TT_OK;
     }
     return begin(&rows->functions, lists) ? read_more(pass, &rows->functions, &functions, err)
@@ -118,7 +126,7 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
         .group = TT_STR(GROUP), .resource = TT_STR("placements"), .ns = ns};
     struct placement_rows *rows = ret_rows;
     bool ok = begin(&rows->sites, lists) && begin(&rows->placements, lists) &&
-              begin(&rows->workloads, lists);
+              begin(&rows->workloads, lists) && begin(&rows->companions, lists);
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
     r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;

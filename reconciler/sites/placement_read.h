@@ -22,12 +22,13 @@ struct placement_rows {
     struct placement_objects sites;      /* by name; only those whose namespace exists */
     struct placement_objects placements; /* by name */
     struct placement_objects workloads;  /* by kind, then by name */
-    struct placement_objects functions;  /* by name; empty unless StateMachines are placed */
+    struct placement_objects functions;  /* by name; only for StateMachines and Stacks */
+    struct placement_objects companions; /* as in placement_companions, then by name */
 };
-/* Reads all Sites, and the Placements, workloads and Functions of the namespace `ns`, into arrays
- * in the arena `lists`. Skips objects that are being deleted and Sites without their namespace, and
- * reads only the kinds that the Placements need. Returns TT_ETOOLARGE if a list exceeds
- * PLACEMENT_ROWS_MAX. */
+/* Reads all Sites, and the Placements, workloads, companions and Functions of the namespace `ns`,
+ * into arrays in the arena `lists`. Skips objects that are being deleted and Sites without their
+ * namespace, and reads only the kinds that the Placements need. Returns TT_ETOOLARGE if a list
+ * exceeds PLACEMENT_ROWS_MAX. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
 /* Records a read in the audit log if the object that the Placement delivers is a Secret. */

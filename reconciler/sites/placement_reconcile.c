@@ -10,74 +10,18 @@
  * Failure: an invalid Placement blocks all changes in its namespace. An Event and the status of
  * every Placement there report the cause. Unreachable sites are still reported. */
 #include "reconciler/sites/placement_reconcile.h"
-#include "base/map.h"
 #include "lib/json/build.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
 #include "reconciler/sites/delivery_share.h"
-#include "reconciler/sites/hold.h"
+#include "reconciler/sites/manifest.h"
 #include "reconciler/sites/pause.h"
-#include "reconciler/sites/placement_read.h"
-#include "reconciler/sites/tally.h"
-#include "reconciler/sites/unreachable.h"
+#include "reconciler/sites/placement_pass.h"
 
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20, KIND_POLL_MS = 10000 };
 #define GROUP "site.tutti.dev"
-/* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
-#define CONFIRM "confirm.site.tutti.dev/"
-
-/* A Delivery that is no longer desired and not yet withdrawn. */
-struct orphan {
-    struct orphan *next;
-    const struct hold *hold; /* of its site */
-    struct tt_view view;     /* the Delivery */
-};
-/* Identifies a binding's Delivery. */
-struct location {
-    struct tt_object_ref ref; /* in the arena */
-    struct tt_str key;        /* the store key; in the arena */
-};
-enum comparison {
-    NOT_COMPARED = 0, /* not compared yet */
-    UP_TO_DATE,       /* up to date, or nothing to deliver */
-    OUT_OF_DATE,      /* must be written */
-};
-struct placement_pass {
-    struct tt_pass *pass;           /* borrowed */
-    struct tt_str ns;               /* the key; borrowed */
-    struct unreachable_clock clock; /* for site reachability */
-    struct placement_rows rows;     /* the stored objects */
-    yyjson_mut_doc *doc;            /* holds the workloads' manifests */
-    struct tt_arena *scratch;       /* owned; holds one dependency's manifest */
-    /* Owned. Holds large, mostly empty lists. The pass's arena is wiped at its end, which would
-     * touch their unused pages. */
-    struct tt_arena *lists;
-    struct placement_bindings bindings; /* the desired state */
-    struct location *locations;         /* by binding */
-    struct settled *settled;            /* borrowed; bindings that can be skipped */
-    struct tt_rbac **rbac;              /* borrowed; for pause_evaluate */
-    size_t cursor;                      /* cursor; from cursor_end on, all were visited */
-    struct tally *tallies;              /* by Placement */
-    enum comparison *results;           /* by binding */
-    struct hold *holds;                 /* by site */
-    struct tt_map *holds_by_site;       /* owned; holds by site name */
-    struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
-    struct orphan *orphans;             /* in the arena */
-    const char *held;                   /* message of a held change, or NULL; in the arena */
-    bool is_over_share;                 /* an Event reports an omitted Delivery */
-};
 
 /* ---- reading ---- */
-
-static struct tt_object_ref delivery_ref(const struct placement_pass *run, struct tt_str site,
-                                         const char *name)
-{
-    const char *ns = tt_arena_printf(run->pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
-    return (struct tt_object_ref){.group = TT_STR(GROUP),
-                                  .resource = TT_STR("deliveries"),
-                                  .ns = tt_str_c(ns),
-                                  .name = tt_str_c(name)};
-}
 
 /* Reads an object into a view that is valid until the next peek, because all Deliveries may not fit
  * in a pass. */
@@ -99,14 +43,13 @@ static int peek(struct placement_pass *run, const struct tt_object_ref *ref,
 }
 
 /* Reads an object's Delivery for a site. The view is valid until the next peek. */
-static int peek_delivery(struct placement_pass *run, yyjson_val *site, const char *plural,
+static int peek_delivery(struct placement_pass *run, struct tt_str site, const char *type,
                          struct tt_str name, struct tt_view *ret_delivery)
 {
-    const char *full = tt_arena_printf(run->pass->arena, "%.*s.%s.%.*s", TT_STR_ARG(run->ns),
-                                       plural, TT_STR_ARG(name));
-    const struct tt_object_ref ref =
-        delivery_ref(run, tt_json_get_str(site, "metadata.name"), full);
-    int r = full != NULL && ref.ns.len > 0 ? peek(run, &ref, ret_delivery, NULL) : TT_ETOOLARGE;
+    char full[TT_PLACED_NAME_SIZE];
+    tt_delivery_name(run->ns, type, name, full);
+    const struct tt_object_ref ref = placement_delivery_ref(run, site, full);
+    int r = ref.ns.len > 0 ? peek(run, &ref, ret_delivery, NULL) : TT_ETOOLARGE;
     /* Its state at the site is unknown. */
     return r == TT_OK && ret_delivery->item != NULL && ret_delivery->root == NULL ? TT_EUNAVAILABLE
                                                                                   : r;
@@ -116,11 +59,15 @@ static int site_state(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson
                       struct placement_site_state *ret_state)
 {
     struct placement_pass *run = ctx;
-    const struct tt_placed *placed =
-        tt_placed_kind(tt_json_get_str(workload, "apiVersion"), tt_json_get_str(workload, "kind"));
+    const struct tt_kind *kind =
+        tt_kinds_kind(/* the caller has checked it */
+                      run->pass->kinds, tt_json_get_str(workload, "apiVersion"),
+                      tt_json_get_str(workload, "kind"));
+    char type[TT_PLACED_NAME_SIZE];
     struct tt_view delivery;
-    int r = peek_delivery(run, site, placed->plural, tt_json_get_str(workload, "metadata.name"),
-                          &delivery);
+    tt_placed_type(kind->group, kind->plural, type);
+    int r = peek_delivery(run, tt_json_get_str(site, "metadata.name"), type,
+                          tt_json_get_str(workload, "metadata.name"), &delivery);
     if (r == TT_OK) {
         uint64_t again_ms =
             unreachable_evaluate(placement, site, delivery.root, &run->clock, ret_state);
@@ -131,7 +78,7 @@ static int site_state(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson
     return r;
 }
 
-static int delivered_secret(void *ctx, yyjson_val *site, struct tt_str function,
+static int delivered_secret(void *ctx, struct tt_str site, struct tt_str function,
                             struct tt_str *ret_secret)
 {
     struct placement_pass *run = ctx;
@@ -164,6 +111,7 @@ static int decide(struct placement_pass *run, struct tt_err *err)
         .placements = {run->rows.placements.items, run->rows.placements.count},
         .workloads = {run->rows.workloads.items, run->rows.workloads.count},
         .functions = {run->rows.functions.items, run->rows.functions.count},
+        .companions = {run->rows.companions.items, run->rows.companions.count},
         .site_state = site_state,
         .delivered_secret = delivered_secret,
         .ctx = run};
@@ -177,23 +125,11 @@ static int decide(struct placement_pass *run, struct tt_err *err)
 
 /* ---- desired Deliveries ---- */
 
-/* Reports whether the Secret holds a credential of this cluster, which is useless at a site. */
-static bool is_identity(yyjson_val *secret)
-{
-    struct tt_str type = tt_json_get_str(secret, "type");
-    return tt_str_eq_c(type, "kubernetes.io/service-account-token") ||
-           tt_str_eq_c(type, "tutti.dev/access-key");
-}
-
 /* Returns the reference of the hub object that the binding copies. */
 static struct tt_object_ref source_ref(const struct placement_pass *run,
                                        const struct placement_binding *binding)
 {
-    const struct tt_placed *placed = tt_placed_plural(tt_str_c(binding->resource));
-    return (struct tt_object_ref){.group = tt_str_c(placed->group),
-                                  .resource = tt_str_c(binding->resource),
-                                  .ns = run->ns,
-                                  .name = binding->name};
+    return (struct tt_object_ref){binding->group, binding->plural, run->ns, binding->name};
 }
 
 /* Reports whether the object belongs to a Stack that is delivered to the same site and will create
@@ -211,42 +147,38 @@ static bool is_created_by_stack(const struct placement_pass *run,
     return is;
 }
 
-/* Finds the binding's manifest, valid until the next call. *ret_object is NULL if there is nothing
- * to deliver. */
-static int find_object(struct placement_pass *run, const struct placement_binding *binding,
-                       yyjson_mut_val **ret_object, struct tt_err *err)
-{
-    const struct tt_object_ref ref = source_ref(run, binding);
-    struct tt_view view;
-    *ret_object = binding->object;
-    if (binding->object != NULL) {
-        return TT_OK;
-    }
-    int r = peek(run, &ref, &view, err);
-    if (r != TT_OK || view.root == NULL || tt_view_is_deleting(&view) || is_identity(view.root) ||
-        is_created_by_stack(run, binding, view.root)) {
-        return r;
-    }
-    tt_arena_reset(run->scratch);
-    yyjson_mut_doc *doc = tt_json_new(run->scratch);
-    *ret_object = doc != NULL ? placement_manifest(doc, view.root) : NULL;
-    return *ret_object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
-}
-
 /* A binding's desired and stored Delivery, valid until the next one is loaded. */
 struct delivery {
     struct tt_object_ref ref; /* of the Delivery */
     struct tt_view view;      /* item is NULL if it does not exist yet */
     yyjson_mut_val *object;   /* the desired manifest; NULL: nothing to deliver */
+    bool is_missing;          /* the hub lacks the object */
 };
 
-/* Returns the site-controlled fields, or NULL. */
-static yyjson_val *local_of(const struct placement_pass *run,
-                            const struct placement_binding *binding)
+/* Sets the Delivery's desired manifest, which is valid until the next call. */
+static int find_object(struct placement_pass *run, const struct placement_binding *binding,
+                       struct delivery *delivery, struct tt_err *err)
 {
-    return binding->object != NULL
-               ? tt_json_get(run->rows.placements.items[binding->placement], "spec.local")
-               : NULL;
+    const struct tt_object_ref ref = source_ref(run, binding);
+    struct tt_view view;
+    delivery->object = binding->object;
+    delivery->is_missing = false;
+    if (binding->object != NULL) {
+        return TT_OK;
+    }
+    int r = peek(run, &ref, &view, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    delivery->is_missing = view.root == NULL || tt_view_is_deleting(&view);
+    if (delivery->is_missing || tt_placed_is_local(view.root) ||
+        is_created_by_stack(run, binding, view.root)) {
+        return TT_OK;
+    }
+    tt_arena_reset(run->scratch);
+    yyjson_mut_doc *doc = tt_json_new(run->scratch);
+    delivery->object = doc != NULL ? placement_manifest(doc, view.root, false) : NULL;
+    return delivery->object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 static int create(struct placement_pass *run, const struct placement_binding *binding,
@@ -258,8 +190,8 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
     yyjson_mut_doc *doc = tt_json_new(run->pass->arena);
     yyjson_mut_val *copy = doc != NULL ? tt_json_copy(doc, delivery->object) : NULL;
     yyjson_mut_val *root =
-        TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, local: %?}}", TT_IN(ref->name),
-                      TT_IN(copy), TT_IN(local_of(run, binding)));
+        TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, resource: %, local: %?}}",
+                      TT_IN(ref->name), TT_IN(copy), TT_IN(binding->plural), TT_IN(binding->local));
     if (root == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
@@ -275,10 +207,10 @@ static bool is_moved(const struct placement_binding *binding)
 }
 
 /* Reports whether the Delivery already matches the binding. */
-static bool is_delivered(const struct placement_pass *run, const struct tt_view *view,
-                         const struct placement_binding *binding, yyjson_mut_val *desired)
+static bool is_delivered(const struct tt_view *view, const struct placement_binding *binding,
+                         yyjson_mut_val *desired)
 {
-    yyjson_val *local = local_of(run, binding), *delivered = tt_json_get(view->root, "spec.local");
+    yyjson_val *local = binding->local, *delivered = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
            (local == delivered || yyjson_equals(local, delivered)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
@@ -318,7 +250,7 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
     bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy);
-    yyjson_val *local = local_of(run, binding);
+    yyjson_val *local = binding->local;
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
                 tt_json_set(doc, object.root, "spec.local", yyjson_val_mut_copy(doc, local)));
@@ -329,13 +261,17 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
 }
 
 /* Returns the expected replicas, which are the site's own if it controls that field. */
-static int64_t replicas_of(const struct placement_pass *run,
-                           const struct placement_binding *binding, const struct tt_view *view)
+static int64_t replicas_of(const struct placement_binding *binding, const struct tt_view *view)
 {
-    return placement_has_local_replicas(local_of(run, binding)) ||
+    const struct tt_placed *placed = tt_placed_resource(binding->group, binding->plural);
+    int64_t reported = tt_view_i64(view, "status.replicas", 0);
+    if (placed == NULL || placed->readiness != TT_PLACED_PODS) {
+        return 0;
+    }
+    return placement_has_local_replicas(binding->local) ||
                    yyjson_is_true(tt_json_get(view->root, "status.autoscaled"))
-               ? tt_view_i64(view, "status.replicas", 0)
-               : tt_json_mut_get_i64(binding->object, "spec.replicas", 0);
+               ? reported
+               : tt_json_mut_get_i64(binding->object, "spec.replicas", reported);
 }
 
 static int find_locations(struct placement_pass *run, struct tt_err *err)
@@ -348,9 +284,10 @@ static int find_locations(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
         const struct placement_binding *binding = &run->bindings.items[i];
         struct location *location = &run->locations[i];
-        const char *name = tt_arena_printf(arena, "%.*s.%s.%.*s", TT_STR_ARG(run->ns),
-                                           binding->resource, TT_STR_ARG(binding->name));
-        location->ref = delivery_ref(run, binding->site, name);
+        char text[TT_PLACED_NAME_SIZE];
+        tt_delivery_name(run->ns, binding->resource, binding->name, text);
+        const char *name = tt_arena_strndup(arena, text, strlen(text));
+        location->ref = placement_delivery_ref(run, binding->site, name);
         tt_buf_reset(&key);
         r = name != NULL && location->ref.ns.len > 0
                 ? tt_key_object(&key, &location->ref, err)
@@ -376,8 +313,7 @@ static int load_delivery(struct placement_pass *run, size_t at, struct delivery 
 {
     const struct location *location = &run->locations[at];
     delivery->ref = location->ref;
-    delivery->object = NULL;
-    int r = find_object(run, &run->bindings.items[at], &delivery->object, err);
+    int r = find_object(run, &run->bindings.items[at], delivery, err);
     if (r != TT_OK || delivery->object == NULL) {
         return r;
     }
@@ -400,11 +336,24 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
     }
     bool replaces_pods =
         pods != NULL && !placement_is_same_text(tt_json_get(before, "spec.template"), pods);
-    bool may_scale_to_zero =
-        binding->has_no_share || placement_has_local_replicas(local_of(run, binding));
+    bool may_scale_to_zero = binding->has_no_share || placement_has_local_replicas(binding->local);
     struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
     hold->disrupted +=
         replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
+}
+
+/* Reports whether the objects that precede the binding in its Stack are ready at its site. */
+static bool has_ready_needs(const struct placement_pass *run,
+                            const struct placement_binding *binding)
+{
+    for (const struct placement_need *need = binding->needs; need != NULL; need = need->next) {
+        for (size_t i = need->first; i < need->end; i++) {
+            if (!run->is_ready[binding->base + i]) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 /* Compares a binding with its Delivery, and updates the tally and the site's hold. */
@@ -421,15 +370,20 @@ static int compare(struct placement_pass *run, size_t at, struct delivery *deliv
     }
     int r = load_delivery(run, at, delivery, err);
     if (r != TT_OK || delivery->object == NULL) {
+        tally_add_absent(tally, run->pass->arena, binding, r == TT_OK && delivery->is_missing);
         return r;
     }
     const struct tt_view *view = &delivery->view;
-    bool is_same = view->item != NULL && is_delivered(run, view, binding, delivery->object);
-    const struct tally_report report = {binding, view, is_same, replicas_of(run, binding, view)};
+    bool is_same = view->item != NULL && is_delivered(view, binding, delivery->object);
+    const struct tally_report report = {binding, view, is_same, replicas_of(binding, view)};
     if (binding->is_lost) { /* waves do not wait for it */
         tally_add_lost(tally, run->pass->arena, &report);
     } else {
         state = tally_add(tally, run->pass->arena, &report);
+    }
+    run->is_ready[at] = state == SETTLED_DONE && has_ready_needs(run, binding);
+    if (binding->primary != NULL) {
+        return TT_OK;
     }
     if (state != SETTLED_NOT && binding->object == NULL) {
         settled_record(run->settled, run->locations[at].key, state, run->pass->version);
@@ -445,12 +399,13 @@ static int compare(struct placement_pass *run, size_t at, struct delivery *deliv
     return r;
 }
 
-/* Reports whether the binding's wave has started and nothing holds or pauses it. */
+/* Reports whether the binding's wave has started and nothing holds, pauses or precedes it. */
 static bool may_deliver(const struct placement_pass *run, const struct placement_binding *binding)
 {
     const struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
     const struct tally *tally = &run->tallies[binding->placement];
-    return binding->wave <= tally->wave && !hold->is_held && tally->paused == NULL;
+    return binding->wave <= tally->wave && !hold->is_held && tally->paused == NULL &&
+           has_ready_needs(run, binding);
 }
 
 static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
@@ -518,150 +473,7 @@ static int deliver_all(struct placement_pass *run, struct tt_err *err)
     return r;
 }
 
-/* ---- obsolete Deliveries ---- */
-
-/* Delivery names have the form NAMESPACE.TYPE.NAME. */
-static bool is_workload(const struct placement_pass *run, const struct tt_view *view)
-{
-    struct tt_str rest = tt_str_skip(view->ref.name, run->ns.len + 1), plural;
-    const struct tt_placed *placed =
-        tt_str_cut(&rest, '.', &plural) ? tt_placed_plural(plural) : NULL;
-    return placed != NULL && placed->is_workload;
-}
-
-static int withdraw(struct placement_pass *run, const struct tt_view *view, struct tt_err *err)
-{
-    struct tt_object object;
-    int r = tt_pass_edit(run->pass, view, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    run->pass->is_essential = true; /* write_changes adds nothing else to this pass */
-    return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
-               ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
-               : TT_TOO_LARGE(err, "the namespace's placement data");
-}
-
-static int withdraw_all(struct placement_pass *run, struct tt_err *err)
-{
-    int r = TT_OK;
-    for (; r == TT_OK && run->orphans != NULL; run->orphans = run->orphans->next) {
-        r = run->orphans->hold->is_held ? TT_OK : withdraw(run, &run->orphans->view, err);
-    }
-    return r;
-}
-
-/* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
- * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
- * Delivery loses spec.moved; that disrupts nothing. */
-static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
-                           struct hold *hold, struct tt_err *err)
-{
-    bool is_done = tt_str_eq_c(tt_view_str(view, "status.state"), "Removed") &&
-                   tt_view_i64(view, "status.observedGeneration", 0) ==
-                       tt_view_i64(view, "metadata.generation", 0);
-    if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
-        return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
-    }
-    if (pause_keeps(run->pass, &run->rows.placements, run->tallies, hold->site, view)) {
-        return TT_OK;
-    }
-    if (tt_map_get(run->returned, view->ref.name) != NULL) {
-        return withdraw(run, view, err);
-    }
-    struct orphan *orphan = tt_arena_alloc(run->pass->arena, sizeof *orphan);
-    if (orphan == NULL) {
-        return TT_TOO_LARGE(err, "the namespace's placement data");
-    }
-    *orphan = (struct orphan){.next = run->orphans, .hold = hold, .view = *view};
-    run->orphans = orphan;
-    hold->disrupted += is_workload(run, view);
-    return TT_OK;
-}
-
-/* Scans this namespace's Deliveries for one site, whose names share the namespace as a prefix. */
-static int sweep_site(struct placement_pass *run, struct hold *hold, const struct tt_map *desired,
-                      struct tt_err *err)
-{
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
-    TT_AUTO(tt_scan) scan = NULL;
-    const struct tt_object_ref prefix = delivery_ref(run, hold->site, "");
-    const struct tt_item *item;
-    tt_buf_init(&from, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_list_prefix(&from, &prefix, err);
-    tt_buf_printf(&from, "%.*s.", TT_STR_ARG(run->ns));
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    if (r == TT_OK) {
-        r = tt_scan_new(run->pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
-    }
-    while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
-        struct tt_view view = {.item = item};
-        if (tt_key_parse(item->key, &view.ref)) {
-            hold->total += is_workload(run, &view);
-        }
-        if (tt_map_get(desired, item->key) == NULL) {
-            r = tt_pass_view(run->pass, item, &view, err);
-            r = r == TT_OK && view.root != NULL ? handle_obsolete(run, &view, hold, err) : r;
-        }
-    }
-    return r;
-}
-
-static int sweep(struct placement_pass *run, struct tt_err *err)
-{
-    struct tt_map *desired = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
-        r = tt_map_set(desired, run->locations[i].key, run, err);
-    }
-    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        r = sweep_site(run, &run->holds[i], desired, err);
-    }
-    tt_map_free(desired);
-    return r;
-}
-
-/* ---- mass changes ---- */
-
-/* Computes the checksum of a site's desired state. */
-static int compute_checksum(const struct placement_pass *run, struct hold *hold, struct tt_err *err)
-{
-    for (size_t i = 0; i < run->bindings.count; i++) {
-        const struct placement_binding *binding = &run->bindings.items[i];
-        if (tt_str_eq(binding->site, hold->site) &&
-            !hold_add_object(hold, binding->resource, binding->name, binding->object)) {
-            return TT_TOO_LARGE(err, "the namespace's placement data");
-        }
-    }
-    return TT_OK;
-}
-
-static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *err)
-{
-    struct hold *hold = &run->holds[at];
-    const struct tt_view *site = &run->rows.sites.views[at];
-    const char *key = tt_arena_printf(run->pass->arena, CONFIRM "%.*s", TT_STR_ARG(run->ns));
-    int r = key == NULL          ? TT_TOO_LARGE(err, "the namespace's placement data")
-            : hold_is_mass(hold) ? compute_checksum(run, hold, err)
-                                 : TT_OK;
-    if (r != TT_OK || !hold_is_mass(hold)) {
-        return r;
-    }
-    yyjson_val *annotations = tt_json_get(site->root, "metadata.annotations");
-    hold_evaluate(hold, tt_json_str_of(yyjson_obj_get(annotations, key)));
-    if (hold->is_held) {
-        run->held =
-            tt_arena_printf(run->pass->arena,
-                            "%u of %u workloads at %.*s would be deleted, stopped or restarted. To "
-                            "confirm, run: tuttictl site confirm %.*s %.*s=%s",
-                            hold->disrupted, hold->total, TT_STR_ARG(hold->site),
-                            TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
-        tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
-    }
-    return TT_OK;
-}
+/* ---- reconciling ---- */
 
 static int init_holds(struct placement_pass *run, struct tt_err *err)
 {
@@ -669,7 +481,8 @@ static int init_holds(struct placement_pass *run, struct tt_err *err)
     run->holds = tt_arena_alloc(arena, (run->rows.sites.count + 1) * sizeof run->holds[0]);
     size_t results_size = (run->bindings.count + 1) * sizeof run->results[0];
     run->results = tt_arena_alloc(arena, results_size);
-    int r = run->holds != NULL && run->results != NULL
+    run->is_ready = tt_arena_alloc(arena, run->bindings.count + 1);
+    int r = run->holds != NULL && run->results != NULL && run->is_ready != NULL
                 ? TT_OK
                 : TT_TOO_LARGE(err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
@@ -678,11 +491,10 @@ static int init_holds(struct placement_pass *run, struct tt_err *err)
     }
     if (r == TT_OK) {
         memset(run->results, 0, results_size);
+        memset(run->is_ready, 0, run->bindings.count + 1);
     }
     return r;
 }
-
-/* ---- reconciling ---- */
 
 /* Writes either Deliveries or withdrawals, because the store's limits do not apply to a pass that
  * withdraws. Returns TT_EBUSY to continue in the next pass. Withdrawals follow one round of
@@ -690,7 +502,7 @@ static int init_holds(struct placement_pass *run, struct tt_err *err)
 static int write_changes(struct placement_pass *run, struct tt_err *err)
 {
     size_t end = cursor_end(run), before = run->pass->write_count;
-    int r = run->cursor >= end ? withdraw_all(run, err) : TT_OK;
+    int r = run->cursor >= end ? placement_withdraw_all(run, err) : TT_OK;
     if (r == TT_OK && !run->pass->is_essential) {
         r = deliver_all(run, err);
         while (run->orphans != NULL && run->orphans->hold->is_held) {
@@ -700,7 +512,7 @@ static int write_changes(struct placement_pass *run, struct tt_err *err)
             run->cursor = end;
             return TT_FAIL(err, TT_EBUSY, "withdrawals continue in the next pass");
         }
-        r = r == TT_OK ? withdraw_all(run, err) : r;
+        r = r == TT_OK ? placement_withdraw_all(run, err) : r;
     }
     if (r != TT_OK || !run->pass->is_essential) {
         return r;
@@ -719,11 +531,31 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
         r = run->bindings.items[i].object != NULL ? compare(run, i, &delivery, err) : TT_OK;
     }
-    r = r == TT_OK ? sweep(run, err) : r;
-    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        r = evaluate_hold(run, i, err);
-    }
+    r = r == TT_OK ? placement_sweep(run, err) : r;
     return r == TT_OK ? write_changes(run, err) : r;
+}
+
+/* Lists the generations of the selected objects that belong to the Placement's own Stack. That
+ * Stack would otherwise take the status of their previous generation for the current one. */
+static int list_observed(struct placement_pass *run, yyjson_val *placement, struct tally *tally,
+                         struct tt_err *err)
+{
+    struct tt_str mark = tt_stack_mark(placement);
+    for (size_t i = 0; mark.len > 0 && i < run->rows.workloads.count; i++) {
+        yyjson_val *workload = run->rows.workloads.items[i];
+        int64_t generation = tt_json_get_i64(workload, "metadata.generation", 0);
+        tt_arena_reset(run->scratch);
+        if (generation == 0 || !tt_str_eq(tt_stack_mark(workload), mark) ||
+            !tt_placement_selects(run->scratch, placement, workload)) {
+            continue;
+        }
+        const char *key = tt_placement_observed_key(run->pass->arena, workload);
+        tally->observed = tally->observed != NULL ? tally->observed : yyjson_mut_obj(run->doc);
+        if (key == NULL || !yyjson_mut_obj_add_sint(run->doc, tally->observed, key, generation)) {
+            return TT_TOO_LARGE(err, "the namespace's placement data");
+        }
+    }
+    return TT_OK;
 }
 
 static int update_statuses(struct placement_pass *run, struct tt_err *err)
@@ -734,6 +566,9 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->rows.placements.count; i++) {
         const struct tt_view *placement = &run->rows.placements.views[i];
         r = tally_count(&run->tallies[i], &sites, placement->root, err);
+        if (r == TT_OK) {
+            r = list_observed(run, placement->root, &run->tallies[i], err);
+        }
         r = r == TT_OK ? tally_update_status(&run->tallies[i], run->pass, placement, run->held, err)
                        : r;
     }
@@ -774,6 +609,25 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
     return r == TT_OK ? update_statuses(run, err) : r;
 }
 
+/* Records the kinds that the Placements list, so that their changes start a pass. */
+static void watch_kinds(struct placement_cache *cache, const struct placement_pass *run)
+{
+    for (size_t i = 0; i < tt_kinds_count(run->pass->kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(run->pass->kinds, i);
+        for (size_t p = 0; p < run->rows.placements.count; p++) {
+            char type[TT_PLACED_NAME_SIZE];
+            if (!tt_placement_lists_kind(run->rows.placements.items[p], kind->group, kind->kind)) {
+                continue;
+            }
+            tt_placed_type(kind->group, kind->plural, type);
+            if (tt_map_set(cache->types, tt_str_c(type), cache, NULL) != TT_OK) {
+                tt_pass_requeue_after(run->pass, KIND_POLL_MS);
+            }
+            break;
+        }
+    }
+}
+
 int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, struct tt_str key,
                         struct tt_err *err)
 {
@@ -789,6 +643,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     run.holds_by_site = tt_map_new(PLACEMENT_ROWS_MAX, NULL);
     run.returned = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     int r = reconcile_all(&run, err);
+    watch_kinds(cache, &run);
     if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
         settled_set_cursor(cache->settled, key, r == TT_EBUSY ? run.cursor : 0);
     }

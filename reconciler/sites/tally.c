@@ -32,10 +32,13 @@ static int64_t ready_of(const struct tally_report *report)
  * start. */
 static struct tt_str lag_of(const struct tally_report *report, bool is_applied, bool is_settled)
 {
+    struct tt_str health = tt_view_str(report->delivery, "status.healthMessage");
     return !is_applied                           ? TT_STR("not applied yet")
            : ready_of(report) < report->replicas ? TT_STR("has pods that are not ready")
-           : report->replicas > 0 && !is_settled ? TT_STR("has pods that are not updated yet")
-                                                 : TT_STR("");
+           : is_settled                          ? TT_STR("")
+           : health.len > 0                      ? tt_utf8_head(health, REJECTION_SIZE_MAX)
+           : report->replicas > 0                ? TT_STR("has pods that are not updated yet")
+                                                 : TT_STR("not ready");
 }
 
 static enum settled_state unconfirmed(const struct tally_report *report)
@@ -83,6 +86,22 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
     }
     return is_confirmed ? (is_settled && why.len == 0 ? SETTLED_DONE : SETTLED_NOT)
                         : unconfirmed(report);
+}
+
+void tally_add_absent(struct tally *tally, struct tt_arena *arena,
+                      const struct placement_binding *binding, bool is_missing)
+{
+    const struct placement_binding *workload = binding->required_by;
+    if (!is_missing || workload == NULL || tally->missing != NULL) {
+        return;
+    }
+    const struct tt_placed *placed = tt_placed_resource(binding->group, binding->plural);
+    tally->missing = tt_arena_printf(
+        arena,
+        "%s/%.*s needs %s/%.*s, which does not exist on the hub: create it, or add %s/%.*s to "
+        "spec.skipDependencies if the sites provide it",
+        workload->resource, TT_STR_ARG(workload->name), binding->resource,
+        TT_STR_ARG(binding->name), placed->kind, TT_STR_ARG(binding->name));
 }
 
 void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report)
@@ -190,6 +209,10 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     if (held != NULL) {
         return (struct tt_condition){"Ready", "False", "Held", tt_str_c(held)};
     }
+    if (tally->missing != NULL) {
+        return (struct tt_condition){"Ready", "False", "DependencyMissing",
+                                     tt_str_c(tally->missing)};
+    }
     if (tally->rejection != NULL) {
         return (struct tt_condition){"Ready", "False", "Refused", tt_str_c(tally->rejection)};
     }
@@ -243,6 +266,10 @@ int tally_update_status(const struct tally *tally, struct tt_pass *pass,
     }
     (void)tt_json_remove_path(object.root, "status.lastHeartbeatTime"); /* may be absent */
     (void)tt_json_remove_path(object.root, "status.unreachableSites");
+    (void)tt_json_remove_path(object.root, "status.observedObjects");
+    ok = ok &&
+         (tally->observed == NULL || tt_json_set(object.doc, object.root, "status.observedObjects",
+                                                 tt_json_copy(object.doc, tally->observed)));
     if (ok && tally->unreachable_sites != NULL) {
         ok = tt_json_set(object.doc, object.root, "status.unreachableSites",
                          tt_json_copy(object.doc, tally->unreachable_sites)) &&

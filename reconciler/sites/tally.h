@@ -17,6 +17,7 @@ struct tally {
     size_t wave;                       /* the first unsettled wave; later ones wait */
     const char *failure;               /* why the namespace is blocked */
     const char *paused;                /* which permission its identity lacks */
+    const char *missing;               /* the first required dependency that the hub lacks */
     const char *rejection;             /* the first object that a site rejected */
     const char *lagging;               /* an object that is not up to date yet */
     const char *unreachable;           /* an unreachable site */
@@ -26,6 +27,7 @@ struct tally {
     const char *unknown;               /* a name in spec.siteNames without a Site */
     struct tt_str last_heartbeat;      /* of the longest unreachable site; "" if none */
     yyjson_mut_val *unreachable_sites; /* status.unreachableSites; NULL: none */
+    yyjson_mut_val *observed;          /* status.observedObjects; NULL: none */
 };
 /* A binding and its Delivery's status. */
 struct tally_report {
@@ -54,6 +56,10 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
  * delivery state, which must not be SETTLED_NOT. */
 void tally_add_known(struct tally *tally, struct tt_arena *arena,
                      const struct placement_binding *binding, enum settled_state state);
+/* Records a dependency for which there is nothing to deliver. The Placement is not ready if the
+ * dependency is required and `is_missing` on the hub. */
+void tally_add_absent(struct tally *tally, struct tt_arena *arena,
+                      const struct placement_binding *binding, bool is_missing);
 /* Records a message for a Placement's status that the report's site has failed over, and whether
  * other sites run its workloads. It replaces an earlier message of the same kind and changes no
  * totals. */

@@ -656,23 +656,6 @@ class Sites(unittest.TestCase):
         status = self.hub.call("GET", f"{path}/{delivery}")["status"]
         return status.get("state") == "Applied" and "reportedTime" in status
 
-    def test_workload_rejected_by_the_site_is_reported(self):
-        """The site lacks the namespace, and the hub does not create it."""
-        space = {"metadata": {"name": "nowhere"}}
-        self.hub.call("POST", "/api/v1/namespaces", space, codes=(201,))
-        self.hub.call("POST", DEPLOYMENTS.replace("shop", "nowhere"), deployment("web:1"),
-                       codes=(201,))  # fmt: skip
-        path = PLACEMENTS.replace("shop", "nowhere")
-        placement = {"metadata": {"name": "all"}, "spec": {"selector": {}, "sites": {}}}
-        self.hub.call("POST", path, placement, codes=(201,))
-
-        def is_reported():
-            for condition in self.hub.call("GET", f"{path}/all")["status"].get("conditions", []):
-                return 'namespaces "nowhere" not found' in condition["message"]
-            return False
-
-        wait_for("the rejection is reported", is_reported)
-
     def test_workload_blocked_by_quota_is_reported(self):
         """The site's quota allows the Deployment but no pods."""
         self.begin("tight", {"siteNames": ["shop-7"]})

@@ -3,6 +3,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/placement_access.h"
+#include "model/kinds/site/placed.h"
 
 int tt_authorize_overridden(struct tt_admission *admission, struct tt_str ns,
                             yyjson_mut_val *manifest, struct tt_err *err)
@@ -34,9 +35,45 @@ static int placement_delete(struct tt_admission *admission, struct tt_object *pl
                                             : admission_placement_delete(admission, placement, err);
 }
 
+static bool is_served(const struct tt_kinds *kinds, struct tt_str item)
+{
+    for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(kinds, i);
+        if (kind->namespaced && tt_placement_names_kind(item, kind->group, kind->kind)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Rejects an unknown kind. One with a group is accepted, because its CRD may be created later. */
+static int check_kinds(const struct tt_admission *admission, const struct tt_object *placement,
+                       struct tt_err *err)
+{
+    yyjson_mut_val *kind;
+    size_t index, count;
+    yyjson_mut_arr_foreach(tt_json_mut_get(placement->root, "spec.kinds"), index, count, kind)
+    {
+        struct tt_str item = tt_json_mut_str_of(kind);
+        if (tt_str_find(item, '.') < 0 && !is_served(admission->kinds, item)) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "%s is invalid: spec.kinds[%zu] is not a namespaced kind; write a "
+                           "custom resource as KIND.GROUP, such as Certificate.cert-manager.io",
+                           admission_title(placement, admission->arena), index);
+        }
+    }
+    return TT_OK;
+}
+
 static int placement_update(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_object *old, struct tt_err *err)
 {
+    if (!admission_keeps_author(admission, placement, old)) {
+        int r = check_kinds(admission, placement, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
     return admission_placement_write(admission, placement, old, tt_authorize_stack_spec, err);
 }
 

@@ -8,6 +8,7 @@
  *   contain secrets.
  * - For overrides, permission to update the placed kinds, and to write the patched Stacks and
  *   StateMachines. The result of a patch depends on the object, so the controller checks that.
+ * - Permission to read each delivered object, which the controller checks too.
  */
 #include "api/admission/plugins/placement_access.h"
 
@@ -18,16 +19,22 @@
 
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
 
-static bool has_kind(const struct tt_object *placement, const char *name)
+static bool has_kind(const struct tt_object *placement, struct tt_str group, struct tt_str name)
 {
     yyjson_mut_val *kinds = tt_json_mut_get(placement->root, "spec.kinds"), *kind;
     size_t index, count;
-    bool has = yyjson_mut_arr_size(kinds) == 0 && strcmp(name, "Deployment") == 0;
+    bool has = yyjson_mut_arr_size(kinds) == 0 &&
+               tt_placement_names_kind(TT_STR("Deployment.apps"), group, name);
     yyjson_mut_arr_foreach(kinds, index, count, kind)
     {
-        has |= tt_str_eq_c(tt_json_mut_str_of(kind), name);
+        has |= tt_placement_names_kind(tt_json_mut_str_of(kind), group, name);
     }
     return has;
+}
+
+static bool has_stacks(const struct tt_object *placement)
+{
+    return has_kind(placement, TT_STR("infra.tutti.dev"), TT_STR("Stack"));
 }
 
 /* An empty `site` means all present and future sites. */
@@ -133,16 +140,16 @@ static int authorize_overrides(struct tt_admission *admission, const struct tt_o
                                          check_spec, err)
                        : r;
     }
-    for (size_t i = 0; r == TT_OK && count > 0 && i < TT_PLACED_COUNT; i++) {
-        const struct tt_object_ref all = {tt_str_c(tt_placed[i].group),
-                                          tt_str_c(tt_placed[i].plural),
-                                          tt_object_namespace(placement), TT_STR("")};
-        if (has_kind(placement, tt_placed[i].kind) &&
+    for (size_t i = 0; r == TT_OK && count > 0 && i < tt_kinds_count(admission->kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(admission->kinds, i);
+        const struct tt_object_ref all = {kind->group, kind->plural, tt_object_namespace(placement),
+                                          TT_STR("")};
+        if (has_kind(placement, kind->group, kind->kind) &&
             !admission_allows_verb(admission, "update", &all)) {
             r = TT_FAIL(err, TT_EFORBIDDEN,
-                        "%s is forbidden: spec.overrides requires permission to update %s in the "
+                        "%s is forbidden: spec.overrides requires permission to update %.*s in the "
                         "namespace",
-                        admission_title(placement, admission->arena), tt_placed[i].plural);
+                        admission_title(placement, admission->arena), TT_STR_ARG(kind->plural));
         }
     }
     return r;
@@ -160,8 +167,7 @@ int admission_placement_authorize(struct tt_admission *admission, const struct t
         return r;
     }
     return admission_allows_verb(admission, "get", &secrets) &&
-                   (!has_kind(placement, "Stack") ||
-                    admission_allows_verb(admission, "get", &stacks))
+                   (!has_stacks(placement) || admission_allows_verb(admission, "get", &stacks))
                ? authorize_overrides(admission, placement, check_spec, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: the user needs permission to get secrets in the "
@@ -209,7 +215,8 @@ static int check_kept_overrides(const struct tt_admission *admission,
     yyjson_mut_val *overrides = tt_json_mut_get(placement->root, field), *applied = NULL;
     if (old == NULL || admission->subject != NULL || admission->deputy == NULL ||
         yyjson_mut_arr_size(overrides) == 0 ||
-        !(has_kind(placement, "Stack") || has_kind(placement, "StateMachine"))) {
+        !(has_stacks(placement) ||
+          has_kind(placement, TT_STR("workflow.tutti.dev"), TT_STR("StateMachine")))) {
         return TT_OK;
     }
     struct tt_str author = tt_json_mut_get_str(old->root, "status.author.username");

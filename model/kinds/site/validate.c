@@ -4,7 +4,7 @@
 #include "model/object/strategy.h"
 #include "model/schema/validation.h"
 
-enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 16 };
+enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 32, SKIPPED_MAX = 64 };
 
 /* Limits the name so that the site's namespace name is valid. */
 static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
@@ -27,8 +27,9 @@ static void check_replicas(struct rule_check *ctx, yyjson_mut_val *val,
     bool have_pods = yyjson_mut_arr_size(kinds) == 0; /* the default kind is Deployment */
     yyjson_mut_arr_foreach(kinds, index, count, kind)
     {
-        have_pods |= tt_str_eq_c(tt_json_mut_str_of(kind), "Deployment") ||
-                     tt_str_eq_c(tt_json_mut_str_of(kind), "StatefulSet");
+        struct tt_str item = tt_json_mut_str_of(kind);
+        have_pods |= tt_placement_names_kind(item, TT_STR("apps"), TT_STR("Deployment")) ||
+                     tt_placement_names_kind(item, TT_STR("apps"), TT_STR("StatefulSet"));
     }
     if (have_pods) {
         return;
@@ -54,8 +55,8 @@ static bool may_be_local(yyjson_mut_val *spec, struct tt_str field)
         if (tt_placed_may_be_local(tt_json_mut_str_of(kind), field)) {
             return true;
         }
-        if (index == TT_PLACED_COUNT) {
-            break; /* a longer list repeats kinds */
+        if (index == KINDS_MAX) {
+            break; /* a longer list is rejected */
         }
     }
     return may_be;
@@ -95,6 +96,58 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Rejects the fields that would assign the objects of an expanded Stack to different sites. */
+static void check_expansion(struct rule_check *ctx, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    yyjson_mut_val *kind;
+    size_t index, count;
+    bool has_stacks = false;
+    if (!yyjson_mut_is_true(tt_json_mut_get(val, "expandStacks"))) {
+        return;
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(val, "kinds"), index, count, kind)
+    {
+        has_stacks |= tt_placement_names_kind(tt_json_mut_str_of(kind), TT_STR("infra.tutti.dev"),
+                                              TT_STR("Stack"));
+    }
+    if (!has_stacks) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "expandStacks", "requires Stack in spec.kinds");
+    } else if (tt_json_mut_get(val, "count") != NULL ||
+               tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided")) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "expandStacks",
+                   "cannot be combined with count or spread: Divided, because every selected site "
+                   "runs the whole Stack");
+    }
+}
+
+static void check_skipped(struct rule_check *ctx, yyjson_mut_val *val,
+                          const struct tt_field_path *path)
+{
+    yyjson_mut_val *list = tt_json_mut_get(val, "skipDependencies"), *item;
+    size_t index, count;
+    if (yyjson_mut_arr_size(list) > SKIPPED_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "skipDependencies",
+                   "Too many: must have at most %d items", SKIPPED_MAX);
+        return;
+    }
+    yyjson_mut_arr_foreach(list, index, count, item)
+    {
+        struct tt_str rest = tt_json_mut_str_of(item), kind = TT_STR("");
+        bool is_known = false;
+        (void)tt_str_cut(&rest, '/', &kind); /* an empty kind is not known */
+        for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
+            is_known |= !tt_placed[i].is_workload && tt_str_eq_c(kind, tt_placed[i].kind);
+        }
+        if (!is_known) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "skipDependencies",
+                       "%s does not name a kind of dependency: write KIND or KIND/NAME, such as "
+                       "Ingress or Secret/db",
+                       rule_format_value(ctx, item));
+        }
+    }
+}
+
 /* Validates a Placement's spec. Failover is meaningless if every site already runs all replicas. */
 static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
@@ -121,6 +174,8 @@ static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
     }
     check_local(ctx, val, path);
     check_replicas(ctx, val, path);
+    check_expansion(ctx, val, path);
+    check_skipped(ctx, val, path);
 }
 
 const struct tt_rule kinds_validate_site[] = {

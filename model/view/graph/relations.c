@@ -182,14 +182,8 @@ static void add_referenced(struct graph_builder *builder, struct graph_node *nod
 
 static bool is_placed_by(struct graph_builder *builder, yyjson_val *placement, yyjson_val *object)
 {
-    yyjson_val *kinds = tt_json_get(placement, "spec.kinds"), *kind;
-    bool is_listed = yyjson_arr_size(kinds) == 0;
-    size_t i, n;
+    bool is_listed = tt_placement_may_select(placement, object);
     builder->steps += tt_value_size(yyjson_obj_get(placement, "spec")) / SELECTOR_STEP_SIZE;
-    yyjson_arr_foreach(kinds, i, n, kind)
-    {
-        is_listed = is_listed || yyjson_equals(kind, yyjson_obj_get(object, "kind"));
-    }
     const struct tt_label_selector *selector =
         is_listed ? parse_selector(builder, tt_json_get(placement, "spec.selector")) : NULL;
     return selector != NULL &&
@@ -201,8 +195,8 @@ static void add_sites(struct graph_builder *builder, struct graph_node *node,
                       const struct tt_placed *placed)
 {
     const struct tt_view_list list = list_of(SITE, "sites", TT_STR(""));
-    TT_AUTO_FREE char *name = tt_xasprintf("%.*s.%s.%.*s", TT_STR_ARG(node->id.ns), placed->plural,
-                                           TT_STR_ARG(node->id.name));
+    char name[TT_PLACED_NAME_SIZE];
+    tt_delivery_name(node->id.ns, placed->plural, node->id.name, name);
     yyjson_val *sites = graph_list(builder, &list), *site;
     size_t i, n;
     yyjson_arr_foreach(sites, i, n, site)

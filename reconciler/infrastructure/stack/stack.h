@@ -74,6 +74,8 @@ struct stack_pass {
     size_t settled_count;    /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
     struct stack_replacements *replacements;
+    struct stack_placement *placements; /* among the resources (stack_readiness.h); may be NULL */
+    bool has_read_placements;
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */

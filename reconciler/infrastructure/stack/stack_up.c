@@ -8,11 +8,11 @@
  *
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/ready.h"
-#include "model/object/ready_text.h"
 #include "model/object/renames.h"
 #include "model/object/repair.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
+#include "reconciler/infrastructure/stack/stack_readiness.h"
 
 enum { ROW_SIZE_MAX = TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
 
@@ -506,32 +506,24 @@ static void refine_state(const struct stack_pass *stack, const struct tt_stack_c
 static int settle(struct stack_pass *stack, const struct tt_stack_change *change,
                   struct stack_state *state, struct tt_err *err)
 {
-    char missing[TT_MISSING_SIZE];
     const struct tt_stack_resource *resource = change->resource;
     if (has_stale_needs(stack, resource, state)) {
         return write_row(stack, resource, 0, err);
     }
     size_t writes = stack->pass->write_count;
-    struct tt_str group = resource->kind->group, kind = resource->kind->kind;
-    bool is_ready = tt_object_is_ready(group, kind, change->stored, missing);
-    struct tt_str rest = tt_missing_rest(change->stored, missing);
-    set_step(state,
-             is_ready                                            ? STACK_READY
-             : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
-                                                                 : STACK_PROGRESSING,
-             stack_printf(stack, "%s%.*s", missing, TT_STR_ARG(rest)));
-    if (change->item == NULL && state->step == STACK_FAILED) {
-        state->message =
-            stack_printf(stack, "%.*s; it has expired: edit its object to run it again",
-                         TT_STR_ARG(state->message));
+    bool is_ready = false;
+    int r = stack_evaluate_readiness(stack, change, state, &is_ready, err);
+    if (r != TT_OK) {
+        return r;
     }
     refine_state(stack, change, state);
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
-    if (is_ready && conflict.len > 0) { /* the other writer may be backing off too */
+    if (state->step == STACK_READY &&
+        conflict.len > 0) { /* the other writer may be backing off too */
         mark_contested(stack, state, conflict);
         is_ready = false;
     }
-    int r = write_row(stack, resource, 0, err);
+    r = write_row(stack, resource, 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] = is_ready && !change->is_kept &&
                                                               !resource->has_external_refs &&

@@ -41,7 +41,7 @@ static int get_standing(void *ctx, yyjson_val *placement, yyjson_val *site, yyjs
 }
 
 /* Returns the Secret of a Function as it was last delivered, which is the same for all sites. */
-static int delivered_secret(void *ctx, yyjson_val *site, struct tt_str function,
+static int delivered_secret(void *ctx, struct tt_str site, struct tt_str function,
                             struct tt_str *ret_secret)
 {
     (void)site;
@@ -91,6 +91,7 @@ static void check(const char *name)
         .placements = list_of(arena, yyjson_obj_get(root, "placements")),
         .workloads = list_of(arena, yyjson_obj_get(root, "works")),
         .functions = list_of(arena, yyjson_obj_get(root, "functions")),
+        .companions = list_of(arena, yyjson_obj_get(root, "companions")),
         .site_state = get_standing,
         .delivered_secret = delivered_secret,
         .ctx = root};

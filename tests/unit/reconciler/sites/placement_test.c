@@ -57,6 +57,9 @@ static void site_receives_its_deliveries(void **state)
     assert_false(is_placed(world)); /* the ready pods may be old ones */
     world_edit(world, delivery("shop.deployments.web"), report_settled);
     settle(world);
+    assert_false(is_placed(world)); /* objects without pods must be ready too */
+    world_edit(world, delivery("shop.configmaps.conf"), report_settled);
+    settle(world);
     assert_true(is_placed(world));
 }
 

@@ -1,0 +1,81 @@
+/* Stores the bindings in an array of fixed capacity, so that they can point to each other, and
+ * indexes them by "SITE/TYPE/NAME". */
+#include "reconciler/sites/binder.h"
+
+#include "base/intmath.h"
+#include "model/object/keys.h"
+#include "reconciler/sites/manifest.h"
+
+bool binder_init(struct binder *binder, const struct placement_input *input, struct tt_err *err)
+{
+    *binder = (struct binder){.in = input, .err = err};
+    binder->bindings.items =
+        tt_arena_alloc(input->lists, PLACEMENT_BINDINGS_MAX * sizeof *binder->bindings.items);
+    if (binder->bindings.items == NULL) {
+        return false;
+    }
+    binder->latest = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
+    tt_buf_init(&binder->key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    return true;
+}
+
+void binder_fini(struct binder *binder)
+{
+    tt_map_free(binder->latest);
+    tt_buf_fini(&binder->key);
+}
+
+struct placement_binding *binder_find(struct binder *binder, struct tt_str site, const char *type,
+                                      struct tt_str name)
+{
+    tt_buf_reset(&binder->key);
+    tt_buf_printf(&binder->key, "%.*s/%s/%.*s", TT_STR_ARG(site), type, TT_STR_ARG(name));
+    return tt_map_get(binder->latest, tt_buf_view(&binder->key));
+}
+
+int binder_add(struct binder *binder, const struct placement_binding *binding)
+{
+    struct placement_bindings *all = &binder->bindings;
+    const struct placement_binding *last =
+        binder_find(binder, binding->site, binding->resource, binding->name);
+    if (!tt_buf_ok(&binder->key) || all->count == PLACEMENT_BINDINGS_MAX) {
+        return TT_TOO_LARGE(binder->err, "the namespace's placement data");
+    }
+    struct placement_binding *added = &all->items[all->count++];
+    *added = *binding;
+    added->primary = last != NULL && last->primary != NULL ? last->primary : last;
+    if (last != NULL && added->object == NULL) {
+        added->object = added->primary->object;
+        added->local = added->primary->local;
+    }
+    all->has_stacks |= strcmp(added->resource, "stacks") == 0;
+    all->wave_count = tt_size_max(all->wave_count, added->wave + 1);
+    return tt_map_set(binder->latest, tt_buf_view(&binder->key), added, binder->err);
+}
+
+int binder_add_local(struct binder *binder, struct placement_binding *binding, yyjson_val *fields)
+{
+    yyjson_mut_doc *doc = binder->in->doc;
+    yyjson_val *field;
+    size_t index, count;
+    if (binding->local == NULL || fields == NULL) {
+        binding->local = fields != NULL ? fields : binding->local;
+        return TT_OK;
+    }
+    yyjson_mut_val *all = yyjson_val_mut_copy(doc, binding->local);
+    bool ok = true;
+    yyjson_arr_foreach(fields, index, count, field)
+    {
+        ok = ok && yyjson_mut_arr_append(all, yyjson_val_mut_copy(doc, field));
+    }
+    binding->local = ok ? placement_freeze(binder->in->arena, all) : NULL;
+    return binding->local != NULL ? TT_OK
+                                  : TT_TOO_LARGE(binder->err, "the namespace's placement data");
+}
+
+int binder_input_error(const struct binder *binder, int r)
+{
+    return r == TT_EUNAVAILABLE ? TT_FAIL(binder->err, r, "cannot decrypt a Delivery")
+           : r == TT_OK         ? r
+                                : TT_TOO_LARGE(binder->err, "the namespace's placement data");
+}

@@ -1,0 +1,34 @@
+/* Collects the bindings of one scheduling decision, and links those that share a Delivery.
+ *
+ * Ownership: the bindings are allocated in the input's arenas and outlive the binder.
+ * Thread: any.
+ * Errors: TT_ETOOLARGE, reported through the binder's `err`. */
+#ifndef RECONCILER_SITES_BINDER_H
+#define RECONCILER_SITES_BINDER_H
+
+#include "base/map.h"
+#include "reconciler/sites/placement_decide.h"
+
+struct binder {
+    const struct placement_input *in;   /* borrowed */
+    struct placement_bindings bindings; /* the result so far */
+    struct tt_map *latest;              /* owned; the last binding of each site and object */
+    struct tt_buf key;                  /* owned */
+    struct tt_err *err;                 /* may be NULL */
+};
+/* Initializes an empty binder. Returns false, with nothing to release, if the arena is full. */
+bool binder_init(struct binder *binder, const struct placement_input *input,
+                 struct tt_err *err) TT_MUST_USE;
+void binder_fini(struct binder *binder);
+/* Returns the last binding of an object at a site, or NULL. `type` is a tt_placed_type. */
+struct placement_binding *binder_find(struct binder *binder, struct tt_str site, const char *type,
+                                      struct tt_str name);
+/* Appends a copy of the binding. Sets its `primary` if the object is already bound to the site. */
+int binder_add(struct binder *binder, const struct placement_binding *binding) TT_MUST_USE;
+/* Adds the items of the array `fields`, which may be NULL, to binding->local. */
+int binder_add_local(struct binder *binder, struct placement_binding *binding,
+                     yyjson_val *fields) TT_MUST_USE;
+/* Converts the result of a callback of the input to an error, and returns its code. */
+int binder_input_error(const struct binder *binder, int r);
+
+#endif

@@ -1,0 +1,392 @@
+/* Finds the dependencies of each workload once, unless overrides make it differ between sites, and
+ * then binds them to each of its sites.
+ *
+ *   pods  → ServiceAccount → pull Secrets     pods ← Service ← Ingress → TLS Secrets
+ *         → ConfigMaps, Secrets, claims            ← PodDisruptionBudget, NetworkPolicy
+ *   RoleBinding → Role                    workload ← HorizontalPodAutoscaler
+ *
+ * RoleBindings are not companions: they would grant permissions at a site that the Placement's
+ * author never requested. A reference is bound even if the hub lacks its object, so that its
+ * Delivery is kept. */
+#include "reconciler/sites/dependencies.h"
+
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+#include "reconciler/sites/manifest.h"
+#include "reconciler/sites/named.h"
+
+/* Services precede the Ingresses that route to them. */
+const char *const placement_companions[] = {
+    "serviceaccounts",          "services", "ingresses", "networkpolicies", "poddisruptionbudgets",
+    "horizontalpodautoscalers", NULL};
+
+struct dependency {
+    const struct tt_placed *placed;
+    struct tt_str name;
+    bool is_required;
+    struct dependency *next;
+};
+struct companion {
+    const struct tt_placed *placed; /* NULL: not a known kind */
+    yyjson_val *object;
+    struct tt_str name;
+    const struct tt_label_selector *pods; /* of a NetworkPolicy or PodDisruptionBudget */
+};
+struct finder {
+    struct binder *binder;              /* borrowed */
+    struct companion *companions;       /* parallel to the input's */
+    struct placement_binding *workload; /* the current one */
+    yyjson_val *placement;              /* of `workload` */
+    struct dependency **head, **tail;   /* the list that is being built */
+    bool is_full;                       /* the arena is full */
+};
+
+static bool is_type(const struct tt_placed *placed, const char *plural)
+{
+    return placed != NULL && strcmp(placed->plural, plural) == 0;
+}
+
+/* ---- finding ---- */
+
+static bool is_skipped(const struct finder *finder, const struct tt_placed *placed,
+                       struct tt_str name)
+{
+    yyjson_val *item;
+    size_t index, count;
+    yyjson_arr_foreach(tt_json_get(finder->placement, "spec.skipDependencies"), index, count, item)
+    {
+        struct tt_str rest = tt_json_str_of(item), kind;
+        if (tt_str_cut(&rest, '/', &kind) && tt_str_eq_c(kind, placed->kind) &&
+            (rest.len == 0 || tt_str_eq(rest, name))) {
+            return true;
+        }
+    }
+    return name.len == 0 || tt_placed_is_builtin(tt_str_c(placed->kind), name);
+}
+
+/* Appends a dependency, and returns false if it is skipped. */
+static bool add(struct finder *finder, const char *plural, struct tt_str name, bool is_required)
+{
+    const struct tt_placed *placed = tt_placed_plural(tt_str_c(plural));
+    if (is_skipped(finder, placed, name)) {
+        return false;
+    }
+    struct dependency *dependency = tt_arena_alloc(finder->binder->in->arena, sizeof *dependency);
+    if (dependency == NULL) {
+        finder->is_full = true;
+        return false;
+    }
+    *dependency = (struct dependency){placed, name, is_required, NULL};
+    *finder->tail = dependency;
+    finder->tail = &dependency->next;
+    return true;
+}
+
+static int add_reference(void *ctx, const char *plural, struct tt_str name, bool is_required)
+{
+    (void)add(ctx, plural, name, is_required); /* nothing follows from it */
+    return TT_OK;
+}
+
+/* Adds the Secrets of a ServiceAccount or an Ingress. They are optional, because a site may have
+ * its own registry credentials or issue the certificate. */
+static void add_secrets_of(struct finder *finder, yyjson_val *object)
+{
+    yyjson_val *item;
+    size_t index, count;
+    yyjson_arr_foreach(yyjson_obj_get(object, "imagePullSecrets"), index, count, item)
+    {
+        (void)add(finder, "secrets", tt_json_get_str(item, "name"), false);
+    }
+    yyjson_arr_foreach(tt_json_get(object, "spec.tls"), index, count, item)
+    {
+        (void)add(finder, "secrets", tt_json_get_str(item, "secretName"), false);
+    }
+}
+
+static bool has(const struct finder *finder, const char *plural, struct tt_str name)
+{
+    for (const struct dependency *one = *finder->head; one != NULL; one = one->next) {
+        if (is_type(one->placed, plural) && tt_str_eq(one->name, name)) {
+            return true;
+        }
+    }
+    return strcmp(finder->workload->resource, plural) == 0 &&
+           tt_str_eq(finder->workload->name, name);
+}
+
+static bool routes_to_service(const struct finder *finder, yyjson_val *ingress)
+{
+    yyjson_val *rule, *path;
+    size_t i, rule_count, j, path_count;
+    yyjson_arr_foreach(tt_json_get(ingress, "spec.rules"), i, rule_count, rule)
+    {
+        yyjson_arr_foreach(tt_json_get(rule, "http.paths"), j, path_count, path)
+        {
+            if (has(finder, "services", tt_json_get_str(path, "backend.service.name"))) {
+                return true;
+            }
+        }
+    }
+    return has(finder, "services", tt_json_get_str(ingress, "spec.defaultBackend.service.name"));
+}
+
+static bool service_selects(yyjson_val *service, yyjson_mut_val *labels)
+{
+    yyjson_val *selector = tt_json_get(service, "spec.selector"), *key, *value;
+    size_t index, count;
+    yyjson_obj_foreach(selector, index, count, key, value)
+    {
+        if (!tt_json_same(tt_json_member(labels, tt_json_str_of(key)), value)) {
+            return false;
+        }
+    }
+    return yyjson_obj_size(selector) > 0;
+}
+
+/* An autoscaler would override the shares of a Placement that divides replicas. */
+static bool scales_workload(const struct finder *finder, yyjson_val *autoscaler)
+{
+    yyjson_val *target = tt_json_get(autoscaler, "spec.scaleTargetRef");
+    return tt_str_eq(tt_json_get_str(target, "name"), finder->workload->name) &&
+           tt_str_eq(tt_json_get_str(target, "kind"),
+                     tt_json_get_str(finder->workload->source, "kind")) &&
+           !tt_str_eq_c(tt_json_get_str(finder->placement, "spec.spread"), "Divided");
+}
+
+/* Reports whether the companion belongs to the workload, whose pod template may be NULL. */
+static bool accompanies(const struct finder *finder, const struct companion *companion,
+                        yyjson_mut_val *template)
+{
+    yyjson_mut_val *labels = tt_json_mut_get(template, "metadata.labels");
+    if (companion->pods != NULL) {
+        return template != NULL && tt_label_selector_match(companion->pods, labels);
+    }
+    if (is_type(companion->placed, "services")) {
+        return service_selects(companion->object, labels);
+    }
+    if (is_type(companion->placed, "ingresses")) {
+        return routes_to_service(finder, companion->object);
+    }
+    if (is_type(companion->placed, "serviceaccounts")) {
+        return has(finder, "serviceaccounts", companion->name);
+    }
+    return is_type(companion->placed, "horizontalpodautoscalers") &&
+           scales_workload(finder, companion->object);
+}
+
+/* Builds the list of the current workload's dependencies in *finder->head. */
+static int find(struct finder *finder)
+{
+    yyjson_mut_val *manifest = finder->workload->object, *template = named_pod_template(manifest);
+    const struct tt_placed *placed = tt_placed_plural(tt_str_c(finder->workload->resource));
+    const struct named_visit visit = {add_reference, finder};
+    finder->tail = finder->head;
+    int r = named_by_pod(tt_json_mut_get(template, "spec"), &visit);
+    if (is_type(placed, "statefulsets")) {
+        (void)add(finder, "services", tt_json_mut_get_str(manifest, "spec.serviceName"), false);
+    } else if (is_type(placed, "serviceaccounts") || is_type(placed, "ingresses")) {
+        add_secrets_of(finder, finder->workload->source);
+    } else if (is_type(placed, "rolebindings") &&
+               tt_str_eq_c(tt_json_mut_get_str(manifest, "roleRef.kind"), "Role")) {
+        (void)add(finder, "roles", tt_json_mut_get_str(manifest, "roleRef.name"), true);
+    }
+    for (size_t i = 0; i < finder->binder->in->companions.count; i++) {
+        const struct companion *companion = &finder->companions[i];
+        if (accompanies(finder, companion, template) &&
+            add(finder, companion->placed->plural, companion->name, false)) {
+            add_secrets_of(finder, companion->object);
+        }
+    }
+    return finder->is_full ? TT_TOO_LARGE(finder->binder->err, "the namespace's placement data")
+                           : r;
+}
+
+/* ---- binding ---- */
+
+/* Binds a dependency of the current workload to its site, once for each Placement. */
+static int bind_one(struct finder *finder, const struct dependency *dependency)
+{
+    const struct placement_binding *workload = finder->workload;
+    const struct tt_placed *placed = dependency->placed;
+    const struct placement_binding *required_by = dependency->is_required ? workload : NULL;
+    struct placement_binding *last =
+        binder_find(finder->binder, workload->site, placed->plural, dependency->name);
+    if (last != NULL && last->placement == workload->placement) {
+        last->required_by = last->required_by != NULL ? last->required_by : required_by;
+        return TT_OK;
+    }
+    if (last != NULL && last->primary != NULL && last->primary->placement == workload->placement) {
+        return TT_OK;
+    }
+    const struct placement_binding binding = {.site = workload->site,
+                                              .group = tt_str_c(placed->group),
+                                              .plural = tt_str_c(placed->plural),
+                                              .resource = placed->plural,
+                                              .name = dependency->name,
+                                              .placement = workload->placement,
+                                              .wave = workload->wave,
+                                              .is_lost = workload->is_lost,
+                                              .is_stranded = workload->is_stranded,
+                                              .required_by = required_by};
+    return binder_add(finder->binder, &binding);
+}
+
+static int bind_optional(struct finder *finder, const char *plural, struct tt_str name)
+{
+    const struct dependency dependency = {tt_placed_plural(tt_str_c(plural)), name, false, NULL};
+    return is_skipped(finder, dependency.placed, name) ? TT_OK : bind_one(finder, &dependency);
+}
+
+static int by_name(const void *name, const void *item)
+{
+    return tt_str_cmp(*(const struct tt_str *)name,
+                      tt_json_get_str(*(yyjson_val *const *)item, "metadata.name"));
+}
+
+/* Binds a Function and its Secret. If the hub lacks the Function, sets *ret_is_missing and keeps
+ * the last delivered Secret, so that the site's Function does not lose it. */
+static int bind_function(struct finder *finder, struct tt_str name, bool *ret_is_missing)
+{
+    const struct placement_input *in = finder->binder->in;
+    const struct placement_binding *last =
+        binder_find(finder->binder, finder->workload->site, "functions", name);
+    *ret_is_missing = false;
+    if ((last != NULL && last->placement == finder->workload->placement) ||
+        is_skipped(finder, tt_placed_plural(TT_STR("functions")), name)) {
+        return TT_OK; /* including its Secret */
+    }
+    /* The name was derived from the definition and is temporary, so copy it. */
+    const char *kept = tt_arena_strndup(in->arena, name.ptr, name.len);
+    int r = kept != NULL ? bind_optional(finder, "functions", tt_str(kept, name.len))
+                         : TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
+    yyjson_val *const *function =
+        in->functions.count > 0
+            ? bsearch(&name, in->functions.items, in->functions.count, sizeof *function, by_name)
+            : NULL;
+    struct tt_str secret =
+        function != NULL ? tt_json_get_str(*function, "spec.secret") : TT_STR_NONE;
+    *ret_is_missing = function == NULL;
+    if (r == TT_OK && function == NULL) {
+        r = binder_input_error(
+            finder->binder, in->delivered_secret(in->ctx, finder->workload->site, name, &secret));
+    }
+    return r == TT_OK ? bind_optional(finder, "secrets", secret) : r;
+}
+
+/* Binds what a Stack or StateMachine names. It is optional, because the site may provide it. */
+static int bind_named(void *ctx, const char *plural, struct tt_str name, bool is_required)
+{
+    bool is_missing;
+    (void)is_required;
+    if (strcmp(plural, "functions") != 0) {
+        return bind_optional(ctx, plural, name);
+    }
+    int r = bind_function(ctx, name, &is_missing);
+    return r == TT_OK && is_missing /* "default" is the fallback */
+               ? bind_function(ctx, TT_STR("default"), &is_missing)
+               : r;
+}
+
+/* Leaves the workload's replicas to the autoscaler that is delivered with it. */
+static int release_replicas(struct finder *finder)
+{
+    const struct placement_input *in = finder->binder->in;
+    if (placement_has_local_replicas(finder->workload->local)) {
+        return TT_OK;
+    }
+    yyjson_val *fields =
+        placement_freeze(in->arena, TT_JSON_BUILD(in->doc, "[%]", TT_IN("spec.replicas")));
+    return fields != NULL ? binder_add_local(finder->binder, finder->workload, fields)
+                          : TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
+}
+
+/* Points finder->head at the current workload's dependencies. `found` caches them by Placement and
+ * source object. */
+static int find_cached(struct finder *finder, struct tt_map *found)
+{
+    const uintptr_t id[] = {(uintptr_t)finder->placement, (uintptr_t)finder->workload->source};
+    struct tt_str key = tt_str((const char *)id, sizeof id);
+    bool is_uniform = yyjson_arr_size(tt_json_get(finder->placement, "spec.overrides")) == 0;
+    finder->head = is_uniform ? tt_map_get(found, key) : NULL;
+    if (finder->head != NULL) {
+        return TT_OK;
+    }
+    finder->head = tt_arena_alloc(finder->binder->in->arena, sizeof(struct dependency *));
+    if (finder->head == NULL) {
+        return TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
+    }
+    *finder->head = NULL;
+    int r = find(finder);
+    return r == TT_OK ? tt_map_set(found, key, finder->head, finder->binder->err) : r;
+}
+
+static int bind_all(struct finder *finder, struct tt_map *found)
+{
+    struct placement_binding *workload = finder->workload;
+    const struct named_visit visit = {bind_named, finder};
+    if (strcmp(workload->resource, "stacks") == 0) {
+        return named_by_stack(workload->object, &visit, finder->binder->err);
+    }
+    if (strcmp(workload->resource, "statemachines") == 0) {
+        return named_by_state_machine(workload->object, &visit, &workload->is_dynamic);
+    }
+    if (strcmp(workload->resource, "functions") == 0) {
+        return bind_optional(finder, "secrets",
+                             tt_json_mut_get_str(workload->object, "spec.secret"));
+    }
+    int r = find_cached(finder, found);
+    if (r != TT_OK) {
+        return r;
+    }
+    for (const struct dependency *one = *finder->head; r == TT_OK && one != NULL; one = one->next) {
+        r = bind_one(finder, one);
+        if (r == TT_OK && is_type(one->placed, "horizontalpodautoscalers")) {
+            r = release_replicas(finder);
+        }
+    }
+    return r;
+}
+
+static int read_companions(struct finder *finder)
+{
+    const struct placement_input *in = finder->binder->in;
+    finder->companions =
+        tt_arena_alloc(in->arena, (in->companions.count + 1) * sizeof *finder->companions);
+    if (finder->companions == NULL) {
+        return TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
+    }
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < in->companions.count; i++) {
+        yyjson_val *object = in->companions.items[i];
+        struct companion *companion = &finder->companions[i];
+        *companion =
+            (struct companion){.placed = tt_placed_kind(tt_json_get_str(object, "apiVersion"),
+                                                        tt_json_get_str(object, "kind")),
+                               .object = object,
+                               .name = tt_json_get_str(object, "metadata.name")};
+        bool is_policy = is_type(companion->placed, "networkpolicies");
+        if (is_policy || is_type(companion->placed, "poddisruptionbudgets")) {
+            r = tt_label_selector_ifrom(
+                in->arena, tt_json_get(object, is_policy ? "spec.podSelector" : "spec.selector"),
+                &companion->pods, finder->binder->err);
+        }
+    }
+    return r;
+}
+
+int dependencies_bind(struct binder *binder, size_t *ret_placement)
+{
+    struct finder finder = {.binder = binder};
+    struct tt_map *found = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
+    size_t count = binder->bindings.count;
+    int r = count > 0 ? read_companions(&finder) : TT_OK;
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        finder.workload = &binder->bindings.items[i];
+        finder.placement = binder->in->placements.items[finder.workload->placement];
+        *ret_placement = finder.workload->placement;
+        r = bind_all(&finder, found);
+    }
+    tt_map_free(found);
+    return r;
+}

@@ -1,0 +1,66 @@
+/* The state of one pass over a namespace's Placements, which placement_reconcile.c and
+ * placement_sweep.c share.
+ *
+ * Ownership: as documented for each member.
+ * Thread: the engine's.
+ * Errors: those of the pass. */
+#ifndef RECONCILER_SITES_PLACEMENT_PASS_H
+#define RECONCILER_SITES_PLACEMENT_PASS_H
+
+#include "base/map.h"
+#include "reconciler/sites/hold.h"
+#include "reconciler/sites/placement_read.h"
+#include "reconciler/sites/tally.h"
+
+/* A Delivery that is no longer desired and not yet withdrawn. */
+struct orphan {
+    struct orphan *next;
+    const struct hold *hold; /* of its site */
+    struct tt_view view;     /* the Delivery */
+};
+/* Identifies a binding's Delivery. */
+struct location {
+    struct tt_object_ref ref; /* in the arena */
+    struct tt_str key;        /* the store key; in the arena */
+};
+enum comparison {
+    NOT_COMPARED = 0, /* not compared yet */
+    UP_TO_DATE,       /* up to date, or nothing to deliver */
+    OUT_OF_DATE,      /* must be written */
+};
+struct placement_pass {
+    struct tt_pass *pass;           /* borrowed */
+    struct tt_str ns;               /* the key; borrowed */
+    struct unreachable_clock clock; /* for site reachability */
+    struct placement_rows rows;     /* the stored objects */
+    yyjson_mut_doc *doc;            /* holds the workloads' manifests */
+    struct tt_arena *scratch;       /* owned; holds one dependency's manifest */
+    /* Owned. Holds large, mostly empty lists. The pass's arena is wiped at its end, which would
+     * touch their unused pages. */
+    struct tt_arena *lists;
+    struct placement_bindings bindings; /* the desired state */
+    struct location *locations;         /* by binding */
+    struct settled *settled;            /* borrowed; bindings that can be skipped */
+    struct tt_rbac **rbac;              /* borrowed; for pause_evaluate */
+    size_t cursor;                      /* cursor; from cursor_end on, all were visited */
+    struct tally *tallies;              /* by Placement */
+    enum comparison *results;           /* by binding */
+    bool *is_ready;                     /* by binding: a workload and all that it needs are ready */
+    struct hold *holds;                 /* by site */
+    struct tt_map *holds_by_site;       /* owned; holds by site name */
+    struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
+    struct orphan *orphans;             /* in the arena */
+    const char *held;                   /* message of a held change, or NULL; in the arena */
+    bool is_over_share;                 /* an Event reports an omitted Delivery */
+};
+
+/* Returns the reference of a site's Delivery. Its namespace is empty if the arena is full. */
+struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
+                                            const char *name);
+/* Finds the Deliveries that are no longer desired, deletes those whose object the site has removed,
+ * and adds the others to run->orphans. Then decides for each site whether its change is held. */
+int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
+/* Sets spec.remove in the Deliveries of run->orphans whose site is not held. */
+int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
+
+#endif

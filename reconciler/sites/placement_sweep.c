@@ -1,0 +1,170 @@
+/* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
+#include "model/object/strategy.h"
+#include "reconciler/sites/pause.h"
+#include "reconciler/sites/placement_pass.h"
+
+/* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
+#define CONFIRM "confirm.site.tutti.dev/"
+
+struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
+                                            const char *name)
+{
+    const char *ns = tt_arena_printf(run->pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
+    return (struct tt_object_ref){.group = TT_STR("site.tutti.dev"),
+                                  .resource = TT_STR("deliveries"),
+                                  .ns = tt_str_c(ns),
+                                  .name = tt_str_c(name)};
+}
+
+/* ---- obsolete Deliveries ---- */
+
+/* Delivery names have the form NAMESPACE.TYPE.NAME. */
+static bool is_workload(const struct placement_pass *run, const struct tt_view *view)
+{
+    struct tt_str rest = tt_str_skip(view->ref.name, run->ns.len + 1), plural;
+    const struct tt_placed *placed =
+        tt_str_cut(&rest, '.', &plural) ? tt_placed_plural(plural) : NULL;
+    return placed == NULL || placed->is_workload;
+}
+
+static int withdraw(struct placement_pass *run, const struct tt_view *view, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(run->pass, view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    run->pass->is_essential = true; /* write_changes adds nothing else to this pass */
+    return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
+               ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
+               : TT_TOO_LARGE(err, "the namespace's placement data");
+}
+
+int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (; r == TT_OK && run->orphans != NULL; run->orphans = run->orphans->next) {
+        r = run->orphans->hold->is_held ? TT_OK : withdraw(run, &run->orphans->view, err);
+    }
+    return r;
+}
+
+/* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
+ * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
+ * Delivery loses spec.moved; that disrupts nothing. */
+static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
+                           struct hold *hold, struct tt_err *err)
+{
+    bool is_done = tt_str_eq_c(tt_view_str(view, "status.state"), "Removed") &&
+                   tt_view_i64(view, "status.observedGeneration", 0) ==
+                       tt_view_i64(view, "metadata.generation", 0);
+    if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
+        return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
+    }
+    if (pause_keeps(run->pass, &run->rows.placements, run->tallies, hold->site, view)) {
+        return TT_OK;
+    }
+    if (tt_map_get(run->returned, view->ref.name) != NULL) {
+        return withdraw(run, view, err);
+    }
+    struct orphan *orphan = tt_arena_alloc(run->pass->arena, sizeof *orphan);
+    if (orphan == NULL) {
+        return TT_TOO_LARGE(err, "the namespace's placement data");
+    }
+    *orphan = (struct orphan){.next = run->orphans, .hold = hold, .view = *view};
+    run->orphans = orphan;
+    hold->disrupted += is_workload(run, view);
+    return TT_OK;
+}
+
+/* Scans this namespace's Deliveries for one site, whose names share the namespace as a prefix. */
+static int sweep_site(struct placement_pass *run, struct hold *hold, const struct tt_map *desired,
+                      struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    const struct tt_object_ref prefix = placement_delivery_ref(run, hold->site, "");
+    const struct tt_item *item;
+    tt_buf_init(&from, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_list_prefix(&from, &prefix, err);
+    tt_buf_printf(&from, "%.*s.", TT_STR_ARG(run->ns));
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    if (r == TT_OK) {
+        r = tt_scan_new(run->pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    }
+    while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
+        struct tt_view view = {.item = item};
+        if (tt_key_parse(item->key, &view.ref)) {
+            hold->total += is_workload(run, &view);
+        }
+        if (tt_map_get(desired, item->key) == NULL) {
+            r = tt_pass_view(run->pass, item, &view, err);
+            r = r == TT_OK && view.root != NULL ? handle_obsolete(run, &view, hold, err) : r;
+        }
+    }
+    return r;
+}
+
+static int sweep(struct placement_pass *run, struct tt_err *err)
+{
+    struct tt_map *desired = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
+        r = tt_map_set(desired, run->locations[i].key, run, err);
+    }
+    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
+        r = sweep_site(run, &run->holds[i], desired, err);
+    }
+    tt_map_free(desired);
+    return r;
+}
+
+/* ---- mass changes ---- */
+
+/* Computes the checksum of a site's desired state. */
+static int compute_checksum(const struct placement_pass *run, struct hold *hold, struct tt_err *err)
+{
+    for (size_t i = 0; i < run->bindings.count; i++) {
+        const struct placement_binding *binding = &run->bindings.items[i];
+        if (tt_str_eq(binding->site, hold->site) && !hold_add_object(hold, binding)) {
+            return TT_TOO_LARGE(err, "the namespace's placement data");
+        }
+    }
+    return TT_OK;
+}
+
+static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *err)
+{
+    struct hold *hold = &run->holds[at];
+    const struct tt_view *site = &run->rows.sites.views[at];
+    const char *key = tt_arena_printf(run->pass->arena, CONFIRM "%.*s", TT_STR_ARG(run->ns));
+    int r = key == NULL          ? TT_TOO_LARGE(err, "the namespace's placement data")
+            : hold_is_mass(hold) ? compute_checksum(run, hold, err)
+                                 : TT_OK;
+    if (r != TT_OK || !hold_is_mass(hold)) {
+        return r;
+    }
+    yyjson_val *annotations = tt_json_get(site->root, "metadata.annotations");
+    hold_evaluate(hold, tt_json_str_of(yyjson_obj_get(annotations, key)));
+    if (hold->is_held) {
+        run->held =
+            tt_arena_printf(run->pass->arena,
+                            "%u of %u workloads at %.*s would be deleted, stopped or restarted. To "
+                            "confirm, run: tuttictl site confirm %.*s %.*s=%s",
+                            hold->disrupted, hold->total, TT_STR_ARG(hold->site),
+                            TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
+        tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
+    }
+    return TT_OK;
+}
+
+int placement_sweep(struct placement_pass *run, struct tt_err *err)
+{
+    int r = sweep(run, err);
+    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
+        r = evaluate_hold(run, i, err);
+    }
+    return r;
+}

@@ -1,0 +1,319 @@
+#!/usr/bin/env python3
+"""Tests that Placements carry whole applications to a tutti site.
+
+Neither cluster has nodes, so a workload is healthy only without replicas.
+
+Usage: placement_applications_test.py [unittest arguments]
+"""
+import json
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+from link import Link
+
+MERGE = {"Content-Type": "application/merge-patch+json"}
+RBAC = "rbac.authorization.k8s.io/v1"
+VERSIONS = {
+    "Deployment": "apps/v1", "Job": "batch/v1", "CronJob": "batch/v1", "Role": RBAC,
+    "RoleBinding": RBAC, "Ingress": "networking.k8s.io/v1", "PodDisruptionBudget": "policy/v1",
+    "NetworkPolicy": "networking.k8s.io/v1", "HorizontalPodAutoscaler": "autoscaling/v2",
+    "Stack": "infra.tutti.dev/v1", "Placement": "site.tutti.dev/v1", "Widget": "example.com/v1",
+}  # fmt: skip
+PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies"}
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+WIDGETS = {
+    "metadata": {"name": "widgets.example.com"},
+    "spec": {"group": "example.com", "scope": "Namespaced",
+             "names": {"kind": "Widget", "plural": "widgets"},
+             "versions": [{"name": "v1", "served": True, "storage": True,
+                           "subresources": {"status": {}},
+                           "schema": {"openAPIV3Schema": {
+                               "type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]},
+}  # fmt: skip
+
+
+def manifest(kind, name, **fields):
+    return {"apiVersion": VERSIONS.get(kind, "v1"), "kind": kind, "metadata": {"name": name},
+            **fields}  # fmt: skip
+
+
+def template(name, image="web:1", **pod):
+    return {"metadata": {"labels": {"app": name}},
+            "spec": {"containers": [{"name": name, "image": image}], **pod}}  # fmt: skip
+
+
+def deployment(name, replicas=0, **pod):
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}},
+            "template": template(name, **pod)}  # fmt: skip
+    labelled = {"name": name, "labels": {"app": name}}
+    return manifest("Deployment", name, metadata=labelled, spec=spec)
+
+
+def placement(name="all", **spec):
+    return manifest("Placement", name, spec={"selector": {}, "sites": {}, **spec})
+
+
+def stack(name, *resources, **spec):
+    return manifest("Stack", name, spec={"resources": list(resources), **spec})
+
+
+def secret_volume(name, **fields):
+    return {"name": name, "secret": {"secretName": name, **fields}}
+
+
+class Applications(unittest.TestCase):
+    """Each test has its own namespace, which the site agent has to create."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.hub = cls.enterClassContext(Cluster(count=1))
+        cls.site = cls.start_site()
+
+    @classmethod
+    def start_site(cls):
+        site = cls.enterClassContext(Cluster(count=1))
+        link = Link("north", cls.hub, site)
+        link.join()
+        link.start()
+        cls.addClassCleanup(link.stop)
+        return site
+
+    def setUp(self):
+        self.namespace = self.id().rpartition(".test_")[2].replace("_", "-")[:40].strip("-")
+        body = {"metadata": {"name": self.namespace}}
+        self.hub.call("POST", "/api/v1/namespaces", body, codes=(201,))
+
+    def path(self, kind, name=""):
+        version = VERSIONS.get(kind, "v1")
+        plural = PLURALS.get(kind, f"{kind.lower()}s")
+        root = "api" if version == "v1" else "apis"
+        return f"/{root}/{version}/namespaces/{self.namespace}/{plural}/{name}".rstrip("/")
+
+    def create(self, *objects):
+        for one in objects:
+            self.hub.call("POST", self.path(one["kind"]), one, codes=(201,))
+
+    def patch(self, kind, name, **fields):
+        self.hub.call("PATCH", self.path(kind, name), fields, MERGE)
+
+    def placed(self, kind, name):
+        """Returns the object at the site, or None."""
+        found = self.site.call("GET", self.path(kind, name), codes=(200, 404))
+        return found if found["kind"] != "Status" else None
+
+    def wait_condition(self, reason, text="", kind="Placement", name="all"):
+        """Waits for a Ready condition of the current generation, and returns the object."""
+        seen = []
+
+        def check():
+            found = self.hub.call("GET", self.path(kind, name), codes=(200, 404))
+            status = found["status"] if found["kind"] == kind else {}
+            seen[:] = status.get("conditions", [])
+            is_current = seen and status["observedGeneration"] == found["metadata"]["generation"]
+            matches = is_current and seen[0]["reason"] == reason and text in seen[0]["message"]
+            return found if matches else None
+
+        try:
+            return wait_for(f"{kind} {name} reports {reason} {text}", check, step_s=0.1)
+        except Exception as error:
+            error.add_note(f"conditions: {seen}")
+            raise
+
+    def wait_objects(self, count):
+        wait_for(f"{count} objects are placed",
+                 lambda: self.wait_condition("Placed")["status"]["applied"] == count)  # fmt: skip
+
+    def test_dependencies_follow_a_workload(self):
+        labels = {"matchLabels": {"app": "web"}}
+        ports = [{"name": name.lower(), "port": 53, "protocol": name} for name in ("TCP", "UDP")]
+        backend = {"service": {"name": "public", "port": {"number": 53}}}
+        claim = {"accessModes": ["ReadWriteOnce"], "volumeName": "of-the-hub",
+                 "resources": {"requests": {"storage": "1Gi"}}}  # fmt: skip
+        target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        needed = [
+            manifest("ServiceAccount", "web", imagePullSecrets=[{"name": "registry"}]),
+            manifest("Secret", "registry"),
+            manifest("Secret", "certificate"),
+            manifest("PersistentVolumeClaim", "data", spec=claim),
+            manifest("Service", "public",
+                     spec={"type": "NodePort", "selector": {"app": "web"}, "ports": ports}),
+            manifest("Service", "peers", spec={"clusterIP": "None", "selector": {"app": "web"}}),
+            manifest("Ingress", "web",
+                     spec={"defaultBackend": backend, "tls": [{"secretName": "certificate"}]}),
+            manifest("NetworkPolicy", "web", spec={"podSelector": labels}),
+            manifest("PodDisruptionBudget", "web", spec={"selector": labels, "maxUnavailable": 1}),
+            manifest("HorizontalPodAutoscaler", "web",
+                     spec={"scaleTargetRef": target, "maxReplicas": 3}),
+        ]  # fmt: skip
+        unrelated = [
+            manifest("Service", "other", spec={"selector": {"app": "other"}, "ports": ports}),
+            manifest("RoleBinding", "web", roleRef={"kind": "ClusterRole", "name": "admin"},
+                     subjects=[{"kind": "ServiceAccount", "name": "web"}]),
+        ]  # fmt: skip
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
+                   secret_volume("extra", optional=True), secret_volume("password")]  # fmt: skip
+        self.create(*needed, *unrelated,
+                    deployment("web", serviceAccountName="web", volumes=volumes), placement())
+        self.wait_condition("DependencyMissing", "deployments/web needs secrets/password")
+        self.patch("Placement", "all", spec={"skipDependencies": ["Secret/password"]})
+        self.wait_objects(len(needed) + 1)
+        for one in (*needed, *unrelated):
+            found = self.placed(one["kind"], one["metadata"]["name"])
+            self.assertEqual(found is not None, one in needed, one)
+        self.assertEqual(self.placed("Service", "peers")["spec"]["clusterIP"], "None")
+        self.assertNotIn("volumeName", self.placed("PersistentVolumeClaim", "data")["spec"])
+        self.check_allocations_are_kept()
+
+        self.hub.call("DELETE", self.path("Placement", "all"))
+        wait_for("all Deliveries are withdrawn", lambda: not self.deliveries())
+        self.assertIsNone(self.placed("Service", "public"))
+        self.assertNotIn("deletionTimestamp",
+                         self.placed("PersistentVolumeClaim", "data")["metadata"])  # fmt: skip
+
+    def deliveries(self):
+        path = "/apis/site.tutti.dev/v1/namespaces/site-north/deliveries"
+        return {one["metadata"]["name"].partition(".")[2]: one["spec"]
+                for one in self.hub.call("GET", path)["items"]
+                if one["metadata"]["name"].startswith(f"{self.namespace}.")}  # fmt: skip
+
+    def check_allocations_are_kept(self):
+        deliveries = self.deliveries()
+        self.assertEqual(deliveries["deployments.web"]["local"], ["spec.replicas"])
+        self.assertNotRegex(json.dumps(deliveries["services.public"]), "nodePort|clusterIP|ipFam")
+        before = self.placed("Service", "public")["spec"]
+        self.patch("Service", "public", metadata={"labels": {"new": "yes"}})
+        wait_for("the update", lambda: "new" in self.placed("Service", "public")["metadata"]["labels"])
+        self.assertEqual(self.placed("Service", "public")["spec"], before)
+
+    def test_shared_dependency_outlives_one_placement(self):
+        for name in "ab":
+            self.create(deployment(name, volumes=[secret_volume("shared")]),
+                        placement(name, selector={"matchLabels": {"app": name}}))  # fmt: skip
+        self.wait_condition("DependencyMissing", "deployments/b needs secrets/shared", name="b")
+        self.create(manifest("Secret", "shared"))
+        self.assertEqual(self.wait_condition("Placed", name="b")["status"]["applied"], 2)
+        uid = self.placed("Secret", "shared")["metadata"]["uid"]
+        self.hub.call("DELETE", self.path("Placement", "a"))
+        wait_for("a is withdrawn", lambda: "deployments.a" not in self.deliveries())
+        self.assertEqual(self.placed("Secret", "shared")["metadata"]["uid"], uid)
+        self.assertNotIn("remove", self.deliveries()["secrets.shared"])
+
+    def test_custom_resources_and_roles(self):
+        self.hub.call("POST", CRDS, WIDGETS, codes=(201,))
+        wait_for("the hub serves Widgets",
+                 lambda: "items" in self.hub.call("GET", self.path("Widget"), codes=(200, 404)))
+        role = {"apiGroup": RBAC.partition("/")[0], "kind": "Role", "name": "app:reader"}
+        self.create(manifest("Widget", "one", size=1), manifest("Role", "app:reader"),
+                    manifest("RoleBinding", "app:reader", roleRef=role),
+                    placement(kinds=["Widget.example.com", "RoleBinding"]))  # fmt: skip
+        self.wait_condition("Refused", "does not serve Widget in example.com/v1")
+        self.site.call("POST", CRDS, WIDGETS, codes=(201,))
+        wait_for("the site serves Widgets",
+                 lambda: "items" in self.site.call("GET", self.path("Widget"), codes=(200, 404)))
+        self.patch("Widget", "one", size=2)
+        self.wait_objects(3)
+        self.assertEqual(self.placed("Widget", "one")["size"], 2)
+        self.assertIsNotNone(self.placed("Role", "app:reader"))
+        broken = {"conditions": [{"type": "Ready", "status": "False", "message": "no parts"}]}
+        self.site.call("PATCH", f"{self.path('Widget', 'one')}/status", {"status": broken}, MERGE)
+        self.wait_condition("Placing", "widgets--example-com/one: no parts")
+
+    def test_changed_job_is_replaced(self):
+        def job(image):
+            spec = {"suspend": True, "ttlSecondsAfterFinished": 1,
+                    "template": template("once", image, restartPolicy="Never")}  # fmt: skip
+            return manifest("Job", "once", spec=spec)
+
+        def image():
+            found = self.placed("Job", "once")
+            return found and found["spec"]["template"]["spec"]["containers"][0]["image"]
+
+        self.create(job("once:1"), placement(kinds=["Job"]))
+        self.wait_objects(1)
+        self.assertNotIn("ttlSecondsAfterFinished", self.placed("Job", "once")["spec"])
+        uid = self.hub.call("GET", self.path("Job", "once"))["metadata"]["uid"]
+        self.assertNotIn(uid, json.dumps(self.placed("Job", "once")))
+        override = {"sites": {}, "kind": "Job", "spec": job("once:2")["spec"]}
+        self.patch("Placement", "all", spec={"overrides": [override]})
+        wait_for("the Job is replaced", lambda: image() == "once:2")
+
+    def application(self, database, version):
+        """Returns the resources of a Stack that holds a template Stack and its Placement."""
+        web = deployment("web", image="web:${parameters.version}",
+                         volumes=[secret_volume("password")])  # fmt: skip
+        text = manifest("ConfigMap", "text", data={"a": "${db.metadata.name} $${HOME}"})
+        shop = stack("shop", {"name": "db", "object": database},
+                     {"name": "web", "object": web, "dependsOn": ["db"]},
+                     {"name": "text", "object": text, "deletionPolicy": "Retain"},
+                     suspend=True, parameters={"version": version})  # fmt: skip
+        everywhere = placement(kinds=["Stack"], expandStacks=True)
+        return [{"name": "shop", "object": shop},
+                {"name": "all", "object": everywhere, "dependsOn": ["shop"]}]  # fmt: skip
+
+    def unhealthy_database(self):
+        return deployment("db", replicas=1)
+
+    def test_expanded_stack_decides_the_readiness_of_its_parent(self):
+        def web_image():
+            return self.placed("Deployment", "web")["spec"]["template"]["spec"]["containers"][0]
+
+        self.create(manifest("Secret", "password"),
+                    stack("root", *self.application(deployment("db"), "1")))  # fmt: skip
+        self.wait_condition("Synced", kind="Stack", name="root")
+        self.assertEqual(web_image()["image"], "web:1")
+        self.assertEqual(self.placed("ConfigMap", "text")["data"], {"a": "db ${HOME}"})
+        self.assertIsNotNone(self.placed("Secret", "password"))
+        self.assertEqual(self.hub.call("GET", self.path("Deployment"))["items"], [])
+
+        bad = self.application(self.unhealthy_database(), "2")
+        self.patch("Stack", "root", spec={"resources": bad})
+        root = self.wait_condition("Progressing", "north: deployments/db: has pods that are not",
+                                   kind="Stack", name="root")  # fmt: skip
+        self.assertEqual(root["status"]["lastReadyGeneration"], 1)
+        self.assertEqual(web_image()["image"], "web:1", "web waits for db")
+
+        self.patch("Stack", "root", spec={"resources": self.application(deployment("db"), "3")})
+        self.wait_condition("Synced", kind="Stack", name="root")
+        self.assertEqual(web_image()["image"], "web:3")
+        self.hub.call("DELETE", self.path("Stack", "root"))
+        wait_for("all Deliveries are withdrawn", lambda: not self.deliveries())
+        self.assertIsNone(self.placed("Deployment", "db"))
+        self.assertIsNotNone(self.placed("ConfigMap", "text"))
+
+    def test_templates_need_no_nodes_on_the_hub(self):
+        everywhere = {"name": "all", "object": placement(replicas=0), "dependsOn": ["web"]}
+        self.create(stack("root", {"name": "web", "object": deployment("web", 2)}, everywhere))
+        self.wait_condition("Synced", kind="Stack", name="root")
+        self.assertIsNotNone(self.placed("Deployment", "web"))
+
+    def test_stack_that_cannot_be_expanded(self):
+        self.create(manifest("Secret", "password", stringData={"a": "b"}))
+        copy = manifest("Secret", "copy", data={"a": "${secret/password:data.a}"})
+        self.create(stack("shop", {"name": "copy", "object": copy}, suspend=True),
+                    placement(kinds=["Stack"], expandStacks=True))  # fmt: skip
+        self.wait_condition("PlacementFailed", "resource copy uses ${secret/password:data.a}")
+        self.assertEqual(self.deliveries(), {})
+
+    def test_dependencies_are_read_as_the_service_account(self):
+        rules = [{"verbs": ["place"], "apiGroups": ["site.tutti.dev"], "resources": ["sites"]},
+                 {"verbs": ["get"], "apiGroups": ["", "apps"],
+                  "resources": ["secrets", "deployments"]}]  # fmt: skip
+        account = {"kind": "ServiceAccount", "name": "placer", "namespace": self.namespace}
+        role = {"metadata": {"name": "placer"}, "rules": rules}
+        self.hub.call("POST", f"/apis/{RBAC}/clusterroles", role, codes=(201,))
+        self.hub.call("POST", f"/apis/{RBAC}/clusterrolebindings",
+                      {"metadata": {"name": "placer"}, "subjects": [account],
+                       "roleRef": {"kind": "ClusterRole", "name": "placer"}}, codes=(201,))
+        volumes = [{"name": "private", "configMap": {"name": "private"}}]
+        self.create(manifest("ServiceAccount", "placer"), manifest("ConfigMap", "private"),
+                    deployment("web", volumes=volumes), placement(serviceAccountName="placer"))
+        self.wait_condition("Paused", "delivering configmaps requires permission to get them")
+        self.assertEqual(self.deliveries(), {})
+        rules.append({"verbs": ["get"], "apiGroups": [""], "resources": ["configmaps"],
+                      "resourceNames": ["private"]})  # fmt: skip
+        self.hub.call("PUT", f"/apis/{RBAC}/clusterroles/placer", role)
+        self.wait_objects(2)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
