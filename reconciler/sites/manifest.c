@@ -54,17 +54,24 @@ static bool copy_members(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *fr
     return ok;
 }
 
+/* Copies all members except metadata and status. The common ones come first and in a fixed order,
+ * because Deliveries are compared as text. */
 static bool copy_content(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from)
 {
+    static const char *const common[] = {"apiVersion", "kind",      "spec", "data",
+                                         "binaryData", "immutable", "type", NULL};
     yyjson_val *key, *value;
     size_t index, count;
-    bool ok = to != NULL;
+    bool ok = copy_members(doc, to, from, common);
     yyjson_obj_foreach(from, index, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        ok = ok && (tt_str_eq_c(name, "metadata") || tt_str_eq_c(name, "status") ||
-                    yyjson_mut_obj_add(to, yyjson_val_mut_copy(doc, key),
-                                       yyjson_val_mut_copy(doc, value)));
+        bool is_done = tt_str_eq_c(name, "metadata") || tt_str_eq_c(name, "status");
+        for (size_t i = 0; common[i] != NULL; i++) {
+            is_done |= tt_str_eq_c(name, common[i]);
+        }
+        ok = ok && (is_done || yyjson_mut_obj_add(to, yyjson_val_mut_copy(doc, key),
+                                                  yyjson_val_mut_copy(doc, value)));
     }
     return ok;
 }

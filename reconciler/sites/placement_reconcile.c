@@ -558,6 +558,17 @@ static int list_observed(struct placement_pass *run, yyjson_val *placement, stru
     return TT_OK;
 }
 
+static bool selects_any(struct placement_pass *run, yyjson_val *placement)
+{
+    for (size_t i = 0; i < run->rows.workloads.count; i++) {
+        tt_arena_reset(run->scratch);
+        if (tt_placement_selects(run->scratch, placement, run->rows.workloads.items[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int update_statuses(struct placement_pass *run, struct tt_err *err)
 {
     const struct tally_sites sites = {run->rows.sites.views, run->rows.sites.count, &run->clock,
@@ -567,6 +578,8 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
         const struct tt_view *placement = &run->rows.placements.views[i];
         r = tally_count(&run->tallies[i], &sites, placement->root, err);
         if (r == TT_OK) {
+            run->tallies[i].has_no_site =
+                run->tallies[i].sites == 0 && selects_any(run, placement->root);
             r = list_observed(run, placement->root, &run->tallies[i], err);
         }
         r = r == TT_OK ? tally_update_status(&run->tallies[i], run->pass, placement, run->held, err)

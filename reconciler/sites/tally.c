@@ -222,6 +222,11 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     if (tally->unknown != NULL) {
         return (struct tt_condition){"Ready", "False", "SiteNotFound", tt_str_c(tally->unknown)};
     }
+    if (tally->has_no_site) {
+        return (struct tt_condition){
+            "Ready", "False", "SiteNotFound",
+            TT_STR("spec.sites selects no site, so no site runs the objects")};
+    }
     if (tally->unreachable != NULL) {
         return (struct tt_condition){"Ready", "Unknown", "SiteUnreachable",
                                      tt_str_c(tally->unreachable)};

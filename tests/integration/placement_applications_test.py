@@ -182,7 +182,8 @@ class Applications(unittest.TestCase):
         self.assertNotRegex(json.dumps(deliveries["services.public"]), "nodePort|clusterIP|ipFam")
         before = self.placed("Service", "public")["spec"]
         self.patch("Service", "public", metadata={"labels": {"new": "yes"}})
-        wait_for("the update", lambda: "new" in self.placed("Service", "public")["metadata"]["labels"])
+        wait_for("the Service is updated",
+                 lambda: "new" in self.placed("Service", "public")["metadata"]["labels"])
         self.assertEqual(self.placed("Service", "public")["spec"], before)
 
     def test_shared_dependency_outlives_one_placement(self):
@@ -285,6 +286,8 @@ class Applications(unittest.TestCase):
         self.create(stack("root", {"name": "web", "object": deployment("web", 2)}, everywhere))
         self.wait_condition("Synced", kind="Stack", name="root")
         self.assertIsNotNone(self.placed("Deployment", "web"))
+        self.create(placement("nowhere", sites={"matchLabels": {"no": "site"}}))
+        self.wait_condition("SiteNotFound", "selects no site", name="nowhere")
 
     def test_stack_that_cannot_be_expanded(self):
         self.create(manifest("Secret", "password", stringData={"a": "b"}))
