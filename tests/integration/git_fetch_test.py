@@ -177,6 +177,18 @@ class Hostile(Case):
         self.fetch("TT_ETOOLARGE", "download limit", key="other")
         self.assertEqual(len(self.caches()), 1)
 
+    def test_bounds_memory(self):
+        def announce_a_huge_pack(handler):
+            body = self.server.requests[-1][2]
+            if b"want " in body:
+                header = b"PACK" + (2).to_bytes(4, "big") + (30_000_000).to_bytes(4, "big")
+                handler.respond(200, body=b"000dpackfile\n0011\1" + header + b"0000")
+            else:
+                handler.run_backend(body)
+
+        self.server.intercept = announce_a_huge_pack
+        self.fetch("TT_ETOOLARGE", "memory")
+
     def test_applies_the_egress_policy(self):
         self.start(f"{self.server.egress},169.254.169.254,2852039166,ssh://169.254.169.254")
         self.fetch("TT_EFORBIDDEN", "add http://127.0.0.1:1 to", url="http://127.0.0.1:1/a")
@@ -310,6 +322,15 @@ class Ssh(Case):
         self.fetch("TT_ETLS", "host key", identity=identity,
                    known_hosts=f"[127.0.0.1]:{port} {other_key}")  # fmt: skip
         self.fetch("TT_EUNAUTHORIZED", "SSH key", identity=other_identity, known_hosts=known_hosts)
+
+    def test_reports_an_unreachable_host(self):
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            host = f"127.0.0.1:{closed.getsockname()[1]}"
+            self.start(f"ssh://{host},http://{host}")
+            self.fetch("TT_EUNAVAILABLE", "Connection refused", url=f"ssh://git@{host}/a",
+                       identity="x", known_hosts="x")  # fmt: skip
+            self.fetch("TT_EUNAVAILABLE", "git failed: Failed to connect", url=f"http://{host}/a")
 
 
 if __name__ == "__main__":

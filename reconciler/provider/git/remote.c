@@ -76,6 +76,8 @@ static const struct {
      "URL, which usually ends in .git"},
     {" certificate ", TT_ETLS, UNTRUSTED},
     {"SSL CA cert", TT_ETLS, UNTRUSTED},
+    {" ca cert file", TT_ETLS, UNTRUSTED},
+    {" trust anchors", TT_ETLS, UNTRUSTED},
     {"couldn't find remote ref", TT_ENOTFOUND,
      "the branch or tag does not exist, or the repository is empty"},
     {"not our ref", TT_ENOTFOUND, NO_COMMIT},
@@ -275,6 +277,7 @@ int git_remote_resolve(struct git_remote *remote, struct tt_err *err)
     if (status != 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "cannot resolve %s: %s", host, gai_strerror(status));
     }
+    TT_ASSERT(found != NULL);
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
         if (tt_address_is_metadata(at->ai_addr)) {
             freeaddrinfo(found);
@@ -291,16 +294,21 @@ static bool contains(struct tt_str text, struct tt_str part)
     return part.len > 0 && tt_str_find_str(text, part) >= 0;
 }
 
-/* Returns the first line that Git or ssh wrote about the failure, without the URL. The remote's own
- * output is skipped. */
-static struct tt_str find_detail(struct tt_str log)
+/* Returns the line of `log` that describes the failure, without the URL. Over HTTP, the remote's own
+ * text is skipped, because it may be the response of a service other than Git. Over SSH, Git adds
+ * nothing useful to the first message of ssh or the remote. */
+static struct tt_str find_detail(const struct git_remote *remote, struct tt_str log)
 {
     for (struct tt_str line; tt_str_cut(&log, '\n', &line);) {
         ptrdiff_t url_end = tt_str_find_str(line, TT_STR("/': "));
-        if (tt_str_starts(line, TT_STR("fatal: ")) || tt_str_starts(line, TT_STR("error: ")) ||
-            tt_str_starts(line, TT_STR("ssh: "))) {
-            return tt_str_trim(
-                tt_str_skip(line, (size_t)(url_end >= 0 ? url_end + 3 : tt_str_find(line, ' '))));
+        if (tt_str_starts(line, TT_STR("fatal: ")) || tt_str_starts(line, TT_STR("error: "))) {
+            return tt_str_skip(line, url_end >= 0 ? (size_t)url_end + 4 : sizeof "fatal:");
+        }
+        line = tt_str_trim(
+            tt_str_skip(line, tt_str_starts(line, TT_STR("remote:")) ? sizeof "remote:" : 0));
+        if (remote->url.transport == TT_GIT_SSH && contains(line, TT_STR(" ")) &&
+            !tt_str_starts(line, TT_STR("warning: "))) {
+            return line;
         }
     }
     return TT_STR("no error message");
@@ -320,6 +328,6 @@ int git_remote_explain(const struct git_remote *remote, struct tt_str log, struc
     TT_AUTO_BUF struct tt_buf detail = {.ptr = NULL};
     tt_buf_init(&detail, DETAIL_SIZE_MAX);
     (void)tt_buf_printable(&detail, has_secret ? TT_STR("the error message contains credentials")
-                                               : find_detail(log));
+                                               : find_detail(remote, log));
     return TT_FAIL(err, TT_EUNAVAILABLE, "git failed: %.*s", TT_STR_ARG(tt_buf_view(&detail)));
 }
