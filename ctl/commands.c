@@ -26,6 +26,7 @@ struct table {
     X(NULL, ctl_render_commands)                                                                   \
     X(NULL, ctl_rollback_commands)                                                                 \
     X(NULL, ctl_import_containers_commands)                                                        \
+    X(NULL, ctl_sync_commands)                                                                     \
     X("Terraform", ctl_terraform_commands)                                                         \
     X(NULL, ctl_import_commands)                                                                   \
     X("Managing resources", ctl_apply_commands)                                                    \

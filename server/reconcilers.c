@@ -7,6 +7,7 @@
 #include "reconciler/cost/cost.h"
 #include "reconciler/engine/metrics.h"
 #include "reconciler/events/events.h"
+#include "reconciler/gitops/gitops.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/secrets/secrets.h"
@@ -17,7 +18,7 @@
 static const struct tt_domain *const domains[] = {
     &tt_containers_domain,  &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
     &tt_terraform_domain,   &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
-    &tt_autoscaling_domain, &tt_secrets_domain,  &tt_events_domain,
+    &tt_autoscaling_domain, &tt_secrets_domain,  &tt_events_domain,         &tt_gitops_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 
@@ -191,6 +192,8 @@ void server_reconcilers_write_metrics(const struct server_reconcilers *reconcile
     }
     tt_engines_write_metrics(engines, TT_ENGINE_COUNT, buf);
     tt_effects_write_metrics(reconcilers->effects, tt_clock_ms(tt_clock_real()), buf);
+    tt_gitops_write_metrics(server_reconcilers_find(reconcilers, TT_STR(TT_GITOPS_CONTROLLER)),
+                            buf);
 }
 
 void server_reconcilers_fini(struct server_reconcilers *reconcilers)

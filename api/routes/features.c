@@ -50,6 +50,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_ca_feature,
     &api_revoke_feature,
     &api_plan_feature,
+    &api_git_webhook_feature,
     &api_terraform_feature,
     &api_cost_feature,
     &api_compliance_feature,

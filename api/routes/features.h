@@ -42,5 +42,6 @@ extern const struct api_feature api_cost_feature;
  * to do. */
 int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *version,
                              struct tt_bytes **ret_command, struct tt_err *err) TT_MUST_USE;
+extern const struct api_feature api_git_webhook_feature;
 
 #endif

@@ -170,6 +170,21 @@ bool tt_http_accepts_gzip(const struct tt_http_exchange *ex)
     return ex->accepts_gzip;
 }
 
+/* Reports whether the request is a notification of a Git host, which authenticates by a header that
+ * may sign the body. */
+static bool is_notification(const struct tt_http_exchange *ex)
+{
+    return tt_str_starts(ex->request.path, TT_STR("/tutti/v1/hooks/"));
+}
+
+/* Reports whether a header is kept although the server does not keep all: an attribute of a
+ * CloudEvent, or a credential of a notification. */
+static bool is_kept(const struct tt_http_exchange *ex, struct tt_str name)
+{
+    return tt_str_starts(name, TT_STR("ce-")) ||
+           (tt_str_starts(name, TT_STR("x-")) && is_notification(ex));
+}
+
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
 {
     if (!count_header(ex, name.len, value.len)) {
@@ -195,8 +210,8 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
         ex->expect_continue = tt_str_eq_nocase(value, TT_STR("100-continue"));
     } else if (tt_str_starts(name, TT_STR("x-vault-"))) {
         header_vault(ex, name, value);
-    } else if (tt_str_starts(name, TT_STR("ce-")) && !ex->server->keeps_headers) {
-        append_header(ex, &ex->headers, name, value); /* the attributes of a CloudEvent */
+    } else if (!ex->server->keeps_headers && is_kept(ex, name)) {
+        append_header(ex, &ex->headers, name, value);
     }
 }
 
@@ -217,12 +232,17 @@ static void reject_body(struct tt_http_exchange *ex)
             : "the request's body is too large");
 }
 
+enum { NOTIFICATION_SIZE_MAX = 256 << 10 }; /* a push event lists its commits and their files */
+
 static size_t body_size_max(const struct tt_http_exchange *ex)
 {
     const struct tt_http_limits *limits = &ex->server->limits;
     const struct http_share *share = ex->conn->account->share;
     bool is_large = limits->large_path && share == &ex->server->auth_share &&
                     tt_str_starts(ex->request.path, tt_str_c(limits->large_path));
+    if (share->body_size_max < NOTIFICATION_SIZE_MAX && !ex->is_allowed && is_notification(ex)) {
+        return tt_size_min(NOTIFICATION_SIZE_MAX, limits->body_size_max);
+    }
     return is_large         ? limits->large_body_size_max
            : ex->is_allowed ? limits->body_size_max
                             : share->body_size_max;

@@ -59,6 +59,7 @@ extern const struct tt_area kinds_area_workflow;
 extern const struct tt_area kinds_area_site;
 extern const struct tt_area kinds_area_cost;
 extern const struct tt_area kinds_area_secrets;
+extern const struct tt_area kinds_area_gitops;
 extern const struct tt_area kinds_area_policy;
 extern const struct tt_area kinds_area_events;
 

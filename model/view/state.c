@@ -183,6 +183,7 @@ static enum tt_view_state kind_state(struct tt_str group, struct tt_str kind, yy
         {"apps", "StatefulSet", workload_state},
         {"batch", "CronJob", suspendable_state},
         {"batch", "Job", suspendable_state},
+        {"delivery.tutti.dev", "GitRepository", suspendable_state},
         {"infra.tutti.dev", "Server", server_state},
         {"infra.tutti.dev", "Stack", suspendable_state},
         {"workflow.tutti.dev", "Execution", execution_state},

@@ -292,6 +292,8 @@ CASES = [
          spec(apiVersion="v1", kind="ConfigMap", topic="absent")),
     Case("Subscription", "orphan", 'Topic "absent" does not exist',
          spec(topic="absent", target={"pull": True})),
+    Case("GitRepository", "remote", "--egress",
+         spec(url="https://git.example.com/shop.git", serviceAccountName="default")),
     Case("Budget", "unpriced", "no PriceBook", spec(amount=100)),
     Case("Schedule", "holidays", "ConfigMap none are ignored", spec(
         timeZone="UTC", windows=[{"start": "00:00", "end": "24:00"}],

@@ -18,6 +18,10 @@ const area: Area = {
   nav: [
     { section: 'Run', order: 10, label: 'Stacks', icon: 'layers', to: `/objects/${INFRA}/stacks` },
     {
+      section: 'Run', order: 15, label: 'Git repositories', icon: 'fork',
+      to: '/objects/delivery.tutti.dev/v1/gitrepositories',
+    },
+    {
       section: 'Run', order: 20, label: 'Workloads', icon: 'box',
       ...lists(['apps/v1', 'Deployments'], ['apps/v1', 'StatefulSets'], ['batch/v1', 'Jobs'],
         ['core/v1', 'Pods'], ['core/v1', 'Services']),

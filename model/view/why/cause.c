@@ -618,6 +618,32 @@ static void find_in_pool(yyjson_val *pool, const struct cause_lookup *lookup,
     }
 }
 
+/* Points to the Approval that a GitRepository waits for, or to a Stack that is not ready. */
+static void find_in_repository(yyjson_val *repository, const struct cause_lookup *lookup,
+                               struct tt_cause *cause)
+{
+    struct tt_str approval = tt_json_get_str(repository, "status.approval");
+    bool is_applied = tt_str_eq(tt_json_get_str(repository, "status.fetchedCommit"),
+                                tt_json_get_str(repository, "status.appliedCommit"));
+    yyjson_val *name;
+    size_t i, n;
+    tt_cause_readiness(repository, &cause->text);
+    if (cause->text.len > 0 && approval.len > 0) {
+        cause->next = finder_sibling(repository, "workflow.tutti.dev/v1", "Approval", approval);
+        return;
+    }
+    yyjson_arr_foreach(tt_json_get(repository, "status.stacks"), i, n, name)
+    {
+        if (cause->text.len == 0 || !is_applied ||
+            finder_blocked_by(
+                lookup,
+                finder_sibling(repository, "infra.tutti.dev/v1", "Stack", tt_json_str_of(name)),
+                cause)) {
+            return;
+        }
+    }
+}
+
 /* ---- dispatch ---- */
 
 static const struct finder finders[] = {
@@ -631,6 +657,7 @@ static const struct finder finders[] = {
     {"apps", "Deployment", find_in_deployment, NULL},
     {"infra.tutti.dev", "Stack", find_in_stack, NULL},
     {"infra.tutti.dev", "ServerPool", find_in_pool, NULL},
+    {"delivery.tutti.dev", "GitRepository", find_in_repository, NULL},
     {.kind = NULL},
 };
 

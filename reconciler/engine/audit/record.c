@@ -19,6 +19,8 @@ struct tt_pass_read {
     struct tt_pass_read *next;
     struct tt_str key;  /* SECRETS alone: too many to name */
     struct tt_str user; /* "": the controller itself */
+    const char *verb;   /* of an action; NULL for a read */
+    struct tt_str detail;
 };
 
 static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
@@ -70,6 +72,20 @@ void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str 
     }
 }
 
+void tt_pass_audit_action(struct tt_pass *pass, const char *verb, struct tt_str key,
+                          const char *detail)
+{
+    struct tt_pass_read *action = tt_arena_alloc(pass->arena, sizeof *action);
+    if (action != NULL) { /* a full arena also fails the writes */
+        *action = (struct tt_pass_read){.next = pass->reads,
+                                        .key = keep(pass, key),
+                                        .user = pass_audit_user(pass),
+                                        .verb = verb,
+                                        .detail = tt_str_c(detail)};
+        pass->reads = action;
+    }
+}
+
 static void on_effect_secret(void *ctx, struct tt_str ns, struct tt_str name)
 {
     struct tt_pass *pass = ctx;
@@ -112,6 +128,13 @@ static struct tt_str verb_of(const struct tt_pass_write *write)
     return write->kind == TT_OP_DELETE ? TT_STR("delete")
            : write->mod_revision == 0  ? TT_STR("create")
                                        : TT_STR("update");
+}
+
+static struct tt_str verb_of_read(const struct tt_pass_read *read)
+{
+    return read->verb != NULL                      ? tt_str_c(read->verb)
+           : tt_str_eq(read->key, TT_STR(SECRETS)) ? TT_STR("list")
+                                                   : TT_STR("get");
 }
 
 /* Appends copies of `event` for the failed validations that did not fit their write's event. */
@@ -163,9 +186,10 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         event.is_system = write->user.len == 0 || is_report;
         tt_audit_event_encode(events, &event);
     }
-    event.diff = event.detail = TT_STR("");
+    event.diff = TT_STR("");
     for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
-        event.verb = tt_str_eq(read->key, TT_STR(SECRETS)) ? TT_STR("list") : TT_STR("get");
+        event.verb = verb_of_read(read);
+        event.detail = read->detail;
         event.key = read->key;
         event.on_behalf_of = read->user;
         event.is_system = read->user.len == 0;

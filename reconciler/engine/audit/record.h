@@ -18,6 +18,10 @@ void tt_pass_audit_read(struct tt_pass *pass, struct tt_str key);
 /* Notes that the pass uses the Secret ns/name, if it exists, on behalf of `user`, who may be "". */
 void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
                           struct tt_str user);
+/* Adds a record that the pass performs the static `verb` for the object `key`, on behalf of
+ * pass->deputy. `detail` is in the pass's arena, or NULL if that is full. */
+void tt_pass_audit_action(struct tt_pass *pass, const char *verb, struct tt_str key,
+                          const char *detail);
 
 /* Notes the Secrets that an effector will read for `request`, an effect of the object `about`. */
 void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson_val *request);

@@ -1,0 +1,65 @@
+/* A GitRepository applies commits as a ServiceAccount and sends a Secret's credentials to the URL
+ * in its spec. Whoever writes the spec must therefore be allowed to impersonate the ServiceAccount
+ * and to read the Secrets. Failure: 403 with the missing permission. */
+#include "api/admission/deputy.h"
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/owners.h"
+#include "model/kinds/gitops/repository.h"
+
+static int repository_create(struct tt_admission *admission, struct tt_object *object,
+                             struct tt_err *err)
+{
+    static const char *const fields[] = {"spec.secretRef.name", "spec.webhook.secretRef.name"};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
+                                          tt_object_namespace(object),
+                                          tt_json_mut_get_str(object->root, fields[i])};
+        if (ref.name.len > 0 && !admission_writer_may(admission, "get", &ref)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "%s requires permission to get secrets \"%.*s\" in %.*s", fields[i],
+                           TT_STR_ARG(ref.name), TT_STR_ARG(ref.ns));
+        }
+    }
+    return admission_run_as(admission, object, NULL, NULL, err);
+}
+
+/* Authorizes a client's deletion of the GitRepository if that also deletes the applied objects. */
+static int authorize_deletion(struct tt_admission *admission, const struct tt_object *object,
+                              struct tt_err *err)
+{
+    bool cascades = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Delete");
+    return cascades && admission->subject != NULL
+               ? admission_run_as(admission, object, NULL, NULL, err)
+               : TT_OK;
+}
+
+static int repository_update(struct tt_admission *admission, struct tt_object *object,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    if (!tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                       yyjson_mut_obj_get(old->root, "spec"))) {
+        return repository_create(admission, object, err);
+    }
+    return admission_has_new_owners(object, old) ? authorize_deletion(admission, object, err)
+                                                 : TT_OK;
+}
+
+/* Turns an orphan deletion into deletionPolicy: Retain, as for a Stack. */
+static int repository_delete(struct tt_admission *admission, struct tt_object *object,
+                             const struct tt_delete_options *options, struct tt_err *err)
+{
+    if (!options->orphan || tt_object_is_deleting(object)) {
+        return authorize_deletion(admission, object, err);
+    }
+    return tt_json_set_str(object->doc, object->root, "spec.deletionPolicy", TT_STR("Retain"))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the request");
+}
+
+const struct tt_admission_plugin admission_git_repository_plugin = {
+    .name = "GitRepository",
+    .resources = {ADMISSION_RESOURCE(TT_GITOPS_GROUP, TT_GITOPS_PLURAL)},
+    .on_create = repository_create,
+    .on_update = repository_update,
+    .on_delete = repository_delete,
+};

@@ -1,0 +1,203 @@
+/* A slot goes from free to reserved, running and done. A fetch that is released while it runs keeps
+ * its slot until the cancellation completes, so that spec changes cannot multiply processes. */
+#include "reconciler/gitops/fetches.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+
+void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_env *env)
+{
+    fetches->config = (struct tt_git_config){.cache_dir = tt_xasprintf("%s/git", env->data_dir),
+                                             .egress_hosts = env->egress_hosts,
+                                             .sandbox = env->sandbox,
+                                             .fetches_max = GITOPS_FETCHES_MAX};
+    tt_list_init(&fetches->queue);
+}
+
+void gitops_fetches_fini(struct gitops_fetches *fetches)
+{
+    tt_free((void *)(uintptr_t)fetches->config.cache_dir);
+}
+
+static void close_fetcher(struct tt_timer *timer)
+{
+    struct gitops_fetches *fetches = TT_CONTAINER_OF(timer, struct gitops_fetches, closer);
+    tt_git_fetcher_close(TT_TAKE(fetches->fetcher));
+    tt_timer_close(timer, NULL);
+}
+
+void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
+                           struct tt_poke *wake)
+{
+    fetches->loop = loop;
+    fetches->wake = wake;
+    if (loop != NULL) {
+        tt_timer_init(&fetches->closer, loop, close_fetcher);
+    } else if (fetches->running_count == 0) {
+        close_fetcher(&fetches->closer);
+    }
+}
+
+static struct tt_str namespace_of(const struct gitops_fetch_owner *owner)
+{
+    return tt_str_head(owner->key, (size_t)tt_str_find(owner->key, '/'));
+}
+
+/* Gives the owner a slot, and returns false if none is available. An owner whose cancelled fetch is
+ * still running may get a second one. */
+static bool take_slot(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
+{
+    struct tt_str ns = namespace_of(owner);
+    struct gitops_fetch *vacant = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < GITOPS_FETCHES_MAX; i++) {
+        struct gitops_fetch *slot = &fetches->slots[i];
+        vacant = slot->state == FETCH_FREE ? slot : vacant;
+        count += slot->state != FETCH_FREE && tt_str_eq_c(ns, slot->ns);
+    }
+    if (vacant == NULL || count >= GITOPS_NAMESPACE_FETCHES_MAX) {
+        return false;
+    }
+    *vacant = (struct gitops_fetch){.fetches = fetches, .owner = owner, .state = FETCH_RESERVED};
+    (void)snprintf(vacant->ns, sizeof vacant->ns, "%.*s", TT_STR_ARG(ns)); /* a DNS label fits */
+    owner->fetch = vacant;
+    return true;
+}
+
+static void leave_queue(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
+{
+    if (!tt_list_empty(&owner->link)) {
+        tt_list_remove(&owner->link);
+        tt_list_init(&owner->link);
+        fetches->waiting_count--;
+    }
+}
+
+static void request_pass(struct gitops_fetch *fetch)
+{
+    fetch->needs_pass = true;
+    if (fetch->fetches->wake != NULL) {
+        tt_poke_fire(fetch->fetches->wake);
+    }
+}
+
+/* Frees the slot and passes it to the first waiting owner whose namespace may have it. */
+static void free_slot(struct gitops_fetch *fetch)
+{
+    struct gitops_fetches *fetches = fetch->fetches;
+    tt_git_manifests_free(fetch->manifests);
+    tt_free(fetch->error);
+    *fetch = (struct gitops_fetch){.state = FETCH_FREE};
+    for (struct tt_list *at = fetches->queue.next; at != &fetches->queue; at = at->next) {
+        struct gitops_fetch_owner *owner = TT_CONTAINER_OF(at, struct gitops_fetch_owner, link);
+        if (take_slot(fetches, owner)) {
+            leave_queue(fetches, owner);
+            request_pass(owner->fetch);
+            return;
+        }
+    }
+}
+
+bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
+{
+    if (owner->fetch == NULL && tt_list_empty(&owner->link) && !take_slot(fetches, owner)) {
+        tt_list_push_back(&fetches->queue, &owner->link);
+        fetches->waiting_count++;
+    }
+    return owner->fetch != NULL && owner->fetch->state == FETCH_RESERVED;
+}
+
+static void complete(struct gitops_fetch *fetch, enum gitops_fetch_result result)
+{
+    fetch->state = FETCH_DONE;
+    fetch->result = result;
+    fetch->fetches->result_counts[result]++;
+    request_pass(fetch);
+}
+
+void gitops_fetch_fail(struct gitops_fetch *fetch, const char *message)
+{
+    fetch->error = tt_xstrdup(message);
+    complete(fetch, FETCH_FAILED);
+}
+
+static void on_fetched(void *ctx, const struct tt_git_outcome *outcome)
+{
+    struct gitops_fetch *fetch = ctx;
+    struct gitops_fetches *fetches = fetch->fetches;
+    fetches->running_count--;
+    tt_histogram_observe(&fetches->duration, tt_clock_ns(tt_clock_real()) - fetch->started_ns);
+    fetch->manifests = outcome->manifests;
+    fetch->commit = outcome->commit;
+    fetch->is_rewritten = outcome->is_rewritten;
+    if (fetch->owner == NULL) {
+        free_slot(fetch);
+    } else if (outcome->code != TT_OK) {
+        gitops_fetch_fail(fetch, outcome->message);
+    } else {
+        complete(fetch, outcome->is_unchanged ? FETCH_UNCHANGED : FETCH_CHANGED);
+    }
+    if (fetches->loop == NULL && fetches->running_count == 0) {
+        tt_timer_start(&fetches->closer, 0, 0); /* the fetcher cannot be closed from here */
+    }
+}
+
+void gitops_fetch_start(struct gitops_fetch *fetch, struct tt_git_request *request)
+{
+    struct gitops_fetches *fetches = fetch->fetches;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (fetches->loop == NULL) {
+        gitops_fetch_fail(fetch, "the server is stopping");
+        return;
+    }
+    if (fetches->fetcher == NULL) {
+        fetches->fetcher = tt_git_fetcher_new(fetches->loop, &fetches->config);
+    }
+    request->done = on_fetched;
+    request->ctx = fetch;
+    if (tt_git_fetch_start(fetches->fetcher, request, &fetch->call, &err) != TT_OK) {
+        gitops_fetch_fail(fetch, tt_err_cause(&err));
+        return;
+    }
+    fetch->state = FETCH_RUNNING;
+    fetch->started_ns = tt_clock_ns(tt_clock_real());
+    fetches->running_count++;
+}
+
+void gitops_fetch_release(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
+{
+    struct gitops_fetch *fetch = TT_TAKE(owner->fetch);
+    leave_queue(fetches, owner);
+    if (fetch == NULL) {
+        return;
+    }
+    fetch->owner = NULL;
+    fetch->needs_pass = false;
+    if (fetch->state == FETCH_RUNNING) {
+        tt_git_fetch_cancel(fetch->call);
+    } else {
+        free_slot(fetch);
+    }
+}
+
+void gitops_fetches_write_metrics(const struct gitops_fetches *fetches, struct tt_buf *buf)
+{
+    static const char *const results[FETCH_RESULT_COUNT] = {"changed", "unchanged", "failed"};
+    static const struct tt_metric total = {"tutti_git_fetches_total", "counter",
+                                           "Fetches of GitRepositories that have ended.", "result"};
+    static const struct tt_metric current = {"tutti_git_pending_fetches", "gauge",
+                                             "Fetches that run or wait for a slot.", "state"};
+    static const struct tt_metric duration = {"tutti_git_fetch_duration_seconds", "histogram",
+                                              "Duration of a fetch, including parsing.", NULL};
+    tt_metric_begin(buf, &total);
+    for (size_t i = 0; i < FETCH_RESULT_COUNT; i++) {
+        tt_metric_write(buf, &total, results[i], fetches->result_counts[i]);
+    }
+    tt_metric_begin(buf, &current);
+    tt_metric_write(buf, &current, "running", fetches->running_count);
+    tt_metric_write(buf, &current, "waiting", fetches->waiting_count);
+    tt_metric_begin(buf, &duration);
+    tt_metric_write_histogram(buf, &duration, NULL, &fetches->duration);
+}

@@ -1,0 +1,73 @@
+/* Schedules the fetches of all GitRepositories. A fetch occupies a slot until it is released, so
+ * the slots also bound the manifests in memory. A namespace has a few slots at most, and owners
+ * that find none wait in order.
+ *
+ * Ownership: an owner holds at most one fetch, until gitops_fetch_release.
+ * Thread: the engine's loop; any thread may write the metrics.
+ * Errors: in the fetch's result. */
+#ifndef RECONCILER_GITOPS_FETCHES_H
+#define RECONCILER_GITOPS_FETCHES_H
+
+#include "base/metrics.h"
+#include "base/poke.h"
+#include "reconciler/engine/domain.h"
+#include "reconciler/provider/git/fetch.h"
+
+enum { GITOPS_FETCHES_MAX = 32, GITOPS_NAMESPACE_FETCHES_MAX = 4, GITOPS_NS_SIZE = 64 };
+
+enum gitops_fetch_state { FETCH_FREE, FETCH_RESERVED, FETCH_RUNNING, FETCH_DONE };
+enum gitops_fetch_result { FETCH_CHANGED, FETCH_UNCHANGED, FETCH_FAILED, FETCH_RESULT_COUNT };
+
+struct gitops_fetch_owner {
+    struct tt_str key;          /* borrowed; NAMESPACE/NAME */
+    struct tt_list link;        /* in the queue; self-linked otherwise */
+    struct gitops_fetch *fetch; /* NULL: it has no slot */
+};
+
+struct gitops_fetch {
+    struct gitops_fetches *fetches;
+    struct gitops_fetch_owner *owner; /* NULL once released; it may still be running */
+    enum gitops_fetch_state state;
+    char ns[GITOPS_NS_SIZE];
+    bool needs_pass; /* its state has changed outside a pass */
+    struct tt_git_fetch *call;
+    uint64_t started_ns;
+    /* Set when done. */
+    enum gitops_fetch_result result;
+    char *error; /* owned */
+    struct tt_git_commit commit;
+    bool is_rewritten;
+    struct tt_git_manifests *manifests; /* owned; set for FETCH_CHANGED */
+};
+
+struct gitops_fetches {
+    struct tt_git_config config; /* owns cache_dir */
+    struct tt_loop *loop;        /* NULL while detached */
+    struct tt_poke *wake;
+    struct tt_git_fetcher *fetcher; /* NULL before the first fetch */
+    struct tt_timer closer;
+    struct gitops_fetch slots[GITOPS_FETCHES_MAX];
+    struct tt_list queue;
+    _Atomic uint64_t running_count, waiting_count, result_counts[FETCH_RESULT_COUNT];
+    struct tt_histogram duration;
+};
+
+/* Initializes a zeroed struct. */
+void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_env *env);
+/* Frees the remaining memory after the loop has ended. */
+void gitops_fetches_fini(struct gitops_fetches *fetches);
+/* Starts on `loop`, or stops if that is NULL, in which case all owners must have released their
+ * fetches. Fires `wake` whenever it sets needs_pass. */
+void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
+                           struct tt_poke *wake);
+void gitops_fetches_write_metrics(const struct gitops_fetches *fetches, struct tt_buf *buf);
+/* Reports whether the owner has a reserved slot. If none is free, queues the owner for one. */
+bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner);
+/* Starts a reserved fetch, which may be done on return. Sets request->done and request->ctx. */
+void gitops_fetch_start(struct gitops_fetch *fetch, struct tt_git_request *request);
+/* Completes a reserved fetch with an error instead of starting it. */
+void gitops_fetch_fail(struct gitops_fetch *fetch, const char *message);
+/* Gives up the owner's slot or its place in the queue, and cancels a running fetch. */
+void gitops_fetch_release(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner);
+
+#endif

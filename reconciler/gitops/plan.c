@@ -1,0 +1,192 @@
+/* Plans the Stacks of a commit as `tuttictl plan` would for the ServiceAccount, and keeps the
+ * action and the name of each changed object. Field values are dropped, because the users who can
+ * read a GitRepository may not be allowed to read its objects.
+ *
+ * Failure: one rejected change fails the whole commit, before any Stack is written. */
+#include "model/stack/plan.h"
+
+#include "api/admission/plugins/stack.h"
+#include "base/hash.h"
+#include "lib/json/build.h"
+#include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/pass_convert.h"
+#include "reconciler/gitops/repository.h"
+
+enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, LISTED_MAX = 100, SUMMARY_SIZE_MAX = 256 };
+
+static const struct action {
+    const char *name, *label;
+    bool deletes;
+} actions[] = {{"create", "add", false},
+               {"update", "change", false},
+               {"replace", "replace", true},
+               {"delete", "destroy", true},
+               {"release", "release", false}};
+enum { ACTION_COUNT = sizeof actions / sizeof actions[0] };
+
+struct planner {
+    struct sync *sync;
+    struct tt_identity identity;
+    struct tt_object_ref stack; /* the one being planned */
+    yyjson_mut_doc *doc;        /* in the rollout's arena */
+    size_t counts[ACTION_COUNT];
+};
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    struct tt_pass *pass = ((struct planner *)ctx)->sync->pass;
+    tt_pass_audit_read(pass, item->key);
+    return tt_item_json(pass->seal, item, arena, ret_text);
+}
+
+static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err)
+{
+    return tt_pass_convert(((struct planner *)ctx)->sync->pass, kind, arena, text, err);
+}
+
+/* Authorizes a read. The ServiceAccount needs no permission on the GitRepository's own Stack. */
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    struct planner *planner = ctx;
+    return tt_is_same_object(ref, &planner->stack) ||
+                   admission_allows_verb(&planner->identity.admission, "get", ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount requires permission to get %.*s",
+                         TT_STR_ARG(ref->resource));
+}
+
+/* Admits the Stack as a write of the ServiceAccount, which also checks its removals. */
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
+{
+    struct planner *planner = ctx;
+    struct tt_object object = *write->object;
+    return admission_stack_edit(&planner->identity.admission, &object, write->old, write->edit,
+                                err);
+}
+
+/* Counts a line of the plan and lists it if there is room. Returns false if the arena is full. */
+static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t action)
+{
+    struct gitops_rollout *rollout = planner->sync->repository->rollout;
+    const struct tt_str texts[] = {
+        tt_str_c(actions[action].name), tt_json_mut_get_text(line, "kind"),
+        tt_json_mut_get_text(line, "namespace"), tt_json_mut_get_text(line, "name")};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        rollout->digest = tt_fnv1a_str(tt_fnv1a_str(rollout->digest, texts[i]), TT_STR("/"));
+    }
+    planner->counts[action]++;
+    rollout->deletes |= actions[action].deletes;
+    if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
+        if (!actions[action].deletes) {
+            return true;
+        }
+        (void)yyjson_mut_arr_remove_last(rollout->changes);
+    }
+    yyjson_mut_val *change =
+        TT_JSON_BUILD(planner->doc, "{action: %, kind: %, namespace: %?, name: %}", TT_IN(texts[0]),
+                      TT_IN(texts[1]), TT_IN(texts[2]), TT_IN(texts[3]));
+    return actions[action].deletes ? yyjson_mut_arr_prepend(rollout->changes, change)
+                                   : yyjson_mut_arr_append(rollout->changes, change);
+}
+
+static bool add_changes(struct planner *planner, size_t part, yyjson_mut_val *plan,
+                        struct tt_buf *why)
+{
+    yyjson_mut_val *line;
+    size_t i, n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(plan, "changes"), i, n, line)
+    {
+        struct tt_str action = tt_json_mut_get_text(line, "action");
+        if (tt_str_eq_c(action, "refuse")) {
+            yyjson_mut_val *outer = yyjson_mut_arr_get_first(yyjson_mut_obj_get(line, "within"));
+            gitops_explain(&planner->sync->repository->rollout->rendering, part,
+                           outer != NULL ? tt_json_mut_str_of(outer)
+                                         : tt_json_mut_get_text(line, "resource"),
+                           tt_json_mut_get_text(line, "why"), why);
+            return false;
+        }
+        bool is_own_stack = yyjson_mut_obj_get(line, "stack") == NULL;
+        for (size_t a = 0; !is_own_stack && a < ACTION_COUNT; a++) {
+            if (tt_str_eq_c(action, actions[a].name) && !add_change(planner, line, a)) {
+                tt_buf_c(why, "the plan is too large");
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
+{
+    struct tt_pass *pass = planner->sync->pass;
+    const struct gitops_rendering *rendering = &planner->sync->repository->rollout->rendering;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    char name[GITOPS_NAME_SIZE];
+    yyjson_doc *objects = NULL;
+    yyjson_mut_val *plan = NULL;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_arena_hold_secret(arena);
+    planner->stack = gitops_stack_ref(planner->sync, part, name);
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    const char *text = tt_arena_printf(arena,
+                                       "[{\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":"
+                                       "\"Stack\",\"metadata\":{\"name\":\"%s\"},\"spec\":%.*s}]",
+                                       name, TT_STR_ARG(rendering->specs[part]));
+    int r = doc != NULL && text != NULL ? tt_json_read(arena, tt_str_c(text), &objects, &cause)
+                                        : TT_TOO_LARGE(&cause, "the plan");
+    const struct tt_plan_source source = {.version = pass->version,
+                                          .kinds = pass->kinds,
+                                          .ns = planner->stack.ns,
+                                          .objects = yyjson_doc_get_root(objects),
+                                          .replaces = true,
+                                          .now_ms = pass->now_ms,
+                                          .text = text_of,
+                                          .convert = convert,
+                                          .may_read = may_read,
+                                          .admit = admit,
+                                          .ctx = planner};
+    if (r != TT_OK || tt_plan_create(&source, doc, &plan, &cause) != TT_OK) {
+        gitops_explain(rendering, part, TT_STR(""), tt_str_c(tt_err_cause(&cause)), why);
+        return false;
+    }
+    return add_changes(planner, part, plan, why);
+}
+
+static struct tt_str summarize(const struct planner *planner, struct tt_arena *arena)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, SUMMARY_SIZE_MAX);
+    for (size_t a = 0; a < ACTION_COUNT; a++) {
+        if (planner->counts[a] > 0) {
+            tt_buf_printf(&text, "%s%zu to %s", text.len > 0 ? ", " : "", planner->counts[a],
+                          actions[a].label);
+        }
+    }
+    return text.len > 0 ? tt_str_c(tt_arena_strndup(arena, text.ptr, text.len))
+                        : TT_STR("no object changes");
+}
+
+bool gitops_plan(struct sync *sync, struct tt_buf *why)
+{
+    struct gitops_rollout *rollout = sync->repository->rollout;
+    struct planner planner = {.sync = sync, .doc = tt_json_new(rollout->arena)};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    rollout->changes = yyjson_mut_arr(planner.doc);
+    rollout->digest = TT_FNV_OFFSET_BASIS;
+    if (gitops_identity(sync, &planner.identity, &cause) != TT_OK) {
+        tt_buf_c(why, tt_err_cause(&cause));
+        return false;
+    }
+    bool ok = true;
+    sync->pass->deputy = planner.identity.deputy;
+    for (size_t part = 0; ok && part < rollout->rendering.part_count; part++) {
+        ok = !rollout->needs_write[part] || plan_part(&planner, part, why);
+    }
+    sync->pass->deputy = NULL;
+    rollout->summary = summarize(&planner, rollout->arena);
+    return ok;
+}

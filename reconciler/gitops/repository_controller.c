@@ -1,0 +1,569 @@
+/* The GitRepository controller keeps the manifests of a directory applied through Stacks.
+ *
+ *   fetch → render and compare → plan → Approval → write each Stack that differs → verdict
+ *
+ * It starts fetches itself instead of through effects, because a fetch changes nothing outside the
+ * server, and an effect would write a row for every poll (ADR 0474). The manifests are dropped at
+ * the verdict, which only a pass without a pending Stack or Approval reaches. They are fetched
+ * again when the commit, the spec, a Stack's spec or the Approval changes.
+ *
+ * Failure: whatever fails before the first Stack is written changes nothing. It is reported in the
+ * Ready condition and retried with a backoff of up to spec.interval. */
+#include "reconciler/gitops/gitops.h"
+
+#include "base/duration.h"
+#include "base/hash.h"
+#include "base/intmath.h"
+#include "base/map.h"
+#include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/gitops/repository.h"
+
+enum { REPOSITORIES_MAX = 1 << 20, ROLLOUT_CHUNK = 64 << 10, ROLLOUT_SIZE_MAX = 96 << 20 };
+enum {
+    RETRY_MS = 2000,
+    RETRY_DOUBLINGS_MAX = 16,
+    RETRY_COST_FACTOR = 20,      /* a failing commit gets at most 5% of the engine's time */
+    ROLLOUT_TIMEOUT_MS = 120000, /* frees the slot of a rollout whose commits keep failing */
+    DELETION_RETRY_MS = 10000,
+    REQUEST_SIZE_MAX = 128,
+    WHY_SIZE_MAX = 128 << 10,
+    NS_PER_MS = 1000000,
+};
+#define FINALIZER "delivery.tutti.dev/stacks"
+
+struct repository_controller {
+    struct tt_controller base;
+    struct tt_map *repositories; /* key → struct repository */
+    struct gitops_fetches fetches;
+    struct tt_rbac *rbac;
+};
+
+static struct repository_controller *self_of(struct tt_controller *base)
+{
+    return TT_CONTAINER_OF(base, struct repository_controller, base);
+}
+
+/* Replaces the owned string *slot with a copy of `text`, or with NULL. */
+static void set_text(char **slot, const char *text)
+{
+    char *copy = text != NULL ? tt_xstrdup(text) : NULL;
+    tt_free(*slot);
+    *slot = copy;
+}
+
+/* Drops the fetch and its manifests. */
+static void release(struct repository *repository)
+{
+    if (repository->rollout != NULL) {
+        tt_arena_free(TT_TAKE(repository->rollout)->arena);
+    }
+    gitops_fetch_release(repository->fetches, &repository->owner);
+}
+
+/* Forgets everything that was derived from the spec. */
+static void forget_results(struct repository *repository)
+{
+    release(repository);
+    set_text(&repository->started_request, NULL);
+    set_text(&repository->handled_request, NULL);
+    set_text(&repository->fetch_error, NULL);
+    set_text(&repository->message, NULL);
+    repository->fetched[0] = repository->applied[0] = '\0';
+    repository->reason = NULL;
+    repository->is_final = false;
+    repository->due_ms = 0;
+    repository->failure_count = 0;
+}
+
+static void repository_free(void *value)
+{
+    struct repository *repository = value;
+    forget_results(repository);
+    for (size_t i = 0; i < repository->stack_count; i++) {
+        tt_free(repository->stacks[i].message);
+    }
+    tt_free(repository->stacks);
+    tt_free((void *)(uintptr_t)repository->owner.key.ptr);
+    tt_free(repository);
+}
+
+static uint64_t duration_ms(const struct tt_view *view, const char *path)
+{
+    int64_t ns = 0;
+    (void)tt_duration_parse(tt_view_str(view, path), &ns); /* validated at admission */
+    return ns >= NS_PER_MS ? (uint64_t)ns / NS_PER_MS : 1;
+}
+
+/* Returns a hash of the stored objects on which a verdict depends. */
+static uint64_t hash_inputs(const struct sync *sync)
+{
+    uint64_t hash = gitops_approval_revision(sync);
+    for (size_t i = 0; i < sync->repository->stack_count; i++) {
+        const struct gitops_stack *stack = &sync->repository->stacks[i];
+        const uint64_t values[] = {stack->create_revision, (uint64_t)stack->generation,
+                                   stack->author, stack->is_owned, stack->is_deleting};
+        hash = tt_fnv1a(hash, values, sizeof values);
+    }
+    return hash;
+}
+
+/* ---- verdicts ---- */
+
+/* Ends the current fetch and schedules the next one. */
+static void finish(struct sync *sync, bool is_failure)
+{
+    struct repository *repository = sync->repository;
+    uint64_t delay_ms = duration_ms(sync->view, "spec.interval");
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    if (is_failure) {
+        uint64_t cost_ms =
+            repository->rollout != NULL ? now_ms - repository->rollout->started_ms : 0;
+        uint64_t doublings = tt_u64_min(repository->failure_count, RETRY_DOUBLINGS_MAX);
+        delay_ms = tt_u64_max(tt_u64_min(delay_ms, (uint64_t)RETRY_MS << doublings),
+                              tt_u64_min(cost_ms * RETRY_COST_FACTOR, ROLLOUT_TIMEOUT_MS));
+    }
+    repository->failure_count = is_failure ? repository->failure_count + 1 : 0;
+    repository->due_ms = sync->pass->monotonic_ms + delay_ms;
+    set_text(&repository->handled_request, repository->started_request);
+    release(repository);
+}
+
+/* Records why the fetched commit is not applied, or that it is if `reason` is NULL. A verdict that
+ * is not final may change with permissions or other objects, so it is retried. */
+static void conclude(struct sync *sync, const char *reason, struct tt_str why, bool is_final)
+{
+    struct repository *repository = sync->repository;
+    tt_free(repository->message);
+    repository->message = tt_str_xdup(tt_utf8_head(why, GITOPS_MESSAGE_SIZE));
+    repository->reason = reason;
+    repository->is_final = is_final;
+    repository->inputs = hash_inputs(sync);
+    if (reason == NULL) {
+        memcpy(repository->applied, repository->fetched, sizeof repository->applied);
+    }
+    finish(sync, !is_final);
+}
+
+/* Concludes that the commit cannot be applied, which also makes an earlier Approval obsolete. */
+static int reject(struct sync *sync, const char *reason, struct tt_str why, struct tt_err *err)
+{
+    int r = gitops_withdraw_approval(sync, err);
+    conclude(sync, reason, why, false);
+    return r;
+}
+
+static int conclude_applied(struct sync *sync, struct tt_err *err)
+{
+    const struct gitops_fetch *fetch = sync->repository->owner.fetch;
+    if (fetch->is_rewritten) {
+        tt_pass_event(sync->pass, sync->view, TT_EVENT_WARNING, "HistoryRewritten",
+                      "commit %s does not descend from the applied commit %.*s", fetch->commit.hash,
+                      TT_STR_ARG(tt_view_str(sync->view, "status.appliedCommit")));
+    }
+    int r = gitops_withdraw_approval(sync, err);
+    conclude(sync, NULL, TT_STR(""), true);
+    return r;
+}
+
+/* ---- applying a commit ---- */
+
+/* Renders and plans the fetched commit. Leaves repository->rollout NULL if that fails. */
+static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *err)
+{
+    struct repository *repository = sync->repository;
+    struct tt_arena *arena = tt_arena_new(ROLLOUT_CHUNK, ROLLOUT_SIZE_MAX);
+    struct gitops_rollout *rollout = tt_arena_alloc(arena, sizeof *rollout);
+    struct tt_err cause;
+    tt_err_init(&cause);
+    TT_ASSERT(rollout != NULL); /* fits in a fresh arena */
+    tt_arena_hold_secret(arena);
+    *rollout = (struct gitops_rollout){.arena = arena,
+                                       .token = tt_rng_u64(&sync->pass->rng) | 1,
+                                       .started_ms = tt_clock_ms(tt_clock_real())};
+    repository->rollout = rollout;
+    int r = gitops_compare(sync, &cause);
+    if (r != TT_OK) {
+        return reject(sync, r == TT_EINVALID ? "InvalidManifest" : "PlanFailed",
+                      tt_str_c(tt_err_cause(&cause)), err);
+    }
+    bool needs_plan = memchr(rollout->needs_write, true, sizeof rollout->needs_write) != NULL;
+    if (!needs_plan || gitops_plan(sync, why)) {
+        return TT_OK;
+    }
+    if (sync->pass->is_pending) { /* the pass is repeated after a conversion webhook */
+        tt_arena_free(TT_TAKE(repository->rollout)->arena);
+        return TT_OK;
+    }
+    return reject(sync, "PlanFailed", tt_buf_view(why), err);
+}
+
+/* Returns the first part that remains to be written, or SIZE_MAX. Sets *ret_is_stale if another
+ * writer has changed a Stack since the plan. */
+static size_t next_part(const struct sync *sync, bool *ret_is_stale)
+{
+    const struct gitops_rollout *rollout = sync->repository->rollout;
+    size_t next = SIZE_MAX;
+    *ret_is_stale = false;
+    for (size_t part = rollout->rendering.part_count; part-- > 0;) {
+        const struct gitops_stack stack = gitops_stack_at(sync->repository, part);
+        if (stack.token == rollout->token) {
+            *ret_is_stale |= !gitops_has_author(sync, &stack) ||
+                             stack.generation > rollout->planned_generations[part] + 1;
+        } else {
+            *ret_is_stale |= stack.generation != rollout->planned_generations[part];
+            next = rollout->needs_write[part] ? part : next;
+        }
+    }
+    return next;
+}
+
+/* Writes the Stack of `part` once the plan is approved. */
+static int apply_part(struct sync *sync, size_t part, struct tt_buf *why, struct tt_err *err)
+{
+    enum gitops_decision decision = GITOPS_PROCEED;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = gitops_check_approval(sync, &decision, why, &cause);
+    if (r == TT_OK && decision == GITOPS_PROCEED) {
+        r = gitops_write_stack(sync, part, &cause);
+    }
+    if (r != TT_OK) {
+        gitops_explain(&sync->repository->rollout->rendering, part, TT_STR(""),
+                       tt_str_c(tt_err_cause(&cause)), why);
+        return reject(sync, "ApplyFailed", tt_buf_view(why), err);
+    }
+    if (decision == GITOPS_PENDING || decision == GITOPS_REJECTED) {
+        conclude(sync, decision == GITOPS_PENDING ? "AwaitingApproval" : "ApprovalRejected",
+                 tt_buf_view(why), true);
+    }
+    return TT_OK;
+}
+
+static int apply_commit(struct sync *sync, struct tt_err *err)
+{
+    struct repository *repository = sync->repository;
+    bool is_stale = false;
+    TT_AUTO_BUF struct tt_buf why;
+    tt_buf_init(&why, WHY_SIZE_MAX);
+    int r = repository->rollout == NULL ? begin_rollout(sync, &why, err) : TT_OK;
+    if (r != TT_OK || repository->rollout == NULL) {
+        return r;
+    }
+    size_t part = next_part(sync, &is_stale);
+    if (is_stale) {
+        return reject(sync, "ApplyFailed", TT_STR("another client changed a Stack: retrying"), err);
+    }
+    if (part == SIZE_MAX) {
+        return conclude_applied(sync, err);
+    }
+    if (tt_clock_ms(tt_clock_real()) - repository->rollout->started_ms > ROLLOUT_TIMEOUT_MS) {
+        return reject(sync, "ApplyFailed", TT_STR("timed out writing the Stacks: retrying"), err);
+    }
+    return apply_part(sync, part, &why, err);
+}
+
+static int handle_result(struct sync *sync, struct tt_err *err)
+{
+    struct repository *repository = sync->repository;
+    const struct gitops_fetch *fetch = repository->owner.fetch;
+    set_text(&repository->fetch_error, fetch->error);
+    if (fetch->result != FETCH_CHANGED) {
+        finish(sync, fetch->result == FETCH_FAILED);
+        return TT_OK;
+    }
+    memcpy(repository->fetched, fetch->commit.hash, sizeof repository->fetched);
+    return apply_commit(sync, err);
+}
+
+/* ---- fetching ---- */
+
+static int read_credentials(const struct sync *sync, struct tt_git_credentials *ret,
+                            struct tt_err *err)
+{
+    const struct {
+        const char *key;
+        struct tt_str *value;
+    } entries[] = {{"username", &ret->username},        {"password", &ret->password},
+                   {"bearerToken", &ret->bearer_token}, {"ca.crt", &ret->ca},
+                   {"identity", &ret->identity},        {"known_hosts", &ret->known_hosts}};
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), sync->view->ref.ns,
+                                      tt_view_str(sync->view, "spec.secretRef.name")};
+    struct tt_view secret;
+    if (ref.name.len == 0) {
+        return TT_OK;
+    }
+    if (tt_pass_get(sync->pass, &ref, &secret, NULL) != TT_OK || secret.root == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the Secret %.*s does not exist or cannot be decrypted",
+                       TT_STR_ARG(ref.name));
+    }
+    tt_pass_audit_secret(sync->pass, ref.ns, ref.name, TT_STR(""));
+    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
+        struct tt_str text =
+            tt_json_str_of(yyjson_obj_get(yyjson_obj_get(secret.root, "data"), entries[i].key));
+        char *bytes = text.len > 0 ? tt_arena_alloc(sync->pass->arena, text.len) : NULL;
+        ptrdiff_t size = bytes != NULL ? tt_base64_decode(text, bytes, text.len) : -1;
+        *entries[i].value = size > 0 ? tt_str(bytes, (size_t)size) : TT_STR("");
+    }
+    return TT_OK;
+}
+
+static void start_fetch(struct sync *sync, struct tt_str requested)
+{
+    struct repository *repository = sync->repository;
+    const struct tt_view *view = sync->view;
+    struct tt_git_request request = {.cache_key = tt_view_uid(view),
+                                     .url = tt_view_str(view, "spec.url"),
+                                     .ref = gitops_ref(view),
+                                     .path = tt_view_str(view, "spec.path"),
+                                     .timeout_ms = (uint32_t)duration_ms(view, "spec.timeout")};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_free(repository->started_request);
+    repository->started_request = tt_str_xdup(requested);
+    if (repository->is_final) {
+        request.known_commit = tt_str_c(repository->fetched);
+    }
+    if (repository->applied[0] != '\0') {
+        request.ancestor = tt_str_c(repository->applied);
+    } else if (tt_str_eq(gitops_source(sync), tt_view_str(view, "status.appliedSource"))) {
+        request.ancestor = tt_view_str(view, "status.appliedCommit");
+    }
+    if (read_credentials(sync, &request.credentials, &cause) == TT_OK) {
+        gitops_fetch_start(repository->owner.fetch, &request);
+    } else {
+        gitops_fetch_fail(repository->owner.fetch, tt_err_cause(&cause));
+    }
+}
+
+/* Starts a fetch if one is due and a slot is free, and otherwise schedules the next pass. */
+static void schedule_fetch(struct sync *sync)
+{
+    struct repository *repository = sync->repository;
+    struct tt_pass *pass = sync->pass;
+    yyjson_val *annotations = tt_json_get(sync->view->root, "metadata.annotations");
+    struct tt_str requested = tt_utf8_head(
+        tt_json_str_of(yyjson_obj_get(annotations, TT_GITOPS_REQUESTED_AT)), REQUEST_SIZE_MAX);
+    uint64_t inputs = hash_inputs(sync), at_ms = 0;
+    if (repository->inputs != inputs) {
+        repository->inputs = inputs;
+        repository->is_final = false;
+        repository->due_ms = 0;
+    }
+    /* The webhook relies on a request that is dated into the future to cover further pushes, so a
+     * fetch that starts sooner does not handle it. */
+    bool is_early = tt_time_parse(requested, &at_ms) && at_ms > pass->now_ms &&
+                    at_ms <= pass->now_ms + (uint64_t)2 * TT_GITOPS_REQUEST_GAP_MS;
+    if (!tt_str_eq_c(requested, repository->started_request)) {
+        uint64_t due_ms = is_early ? pass->monotonic_ms + (at_ms - pass->now_ms) : 0;
+        repository->due_ms = tt_u64_min(repository->due_ms, due_ms);
+    }
+    if (repository->due_ms > pass->monotonic_ms) {
+        tt_pass_requeue_after(pass, repository->due_ms - pass->monotonic_ms);
+    } else if (gitops_fetch_reserve(repository->fetches, &repository->owner)) {
+        start_fetch(sync, is_early ? TT_STR("") : requested);
+    }
+}
+
+/* ---- the pass ---- */
+
+static int reconcile_active(struct sync *sync, struct tt_err *err)
+{
+    struct gitops_fetch_owner *owner = &sync->repository->owner;
+    if (owner->fetch != NULL && owner->fetch->state == FETCH_DONE) {
+        int r = handle_result(sync, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (owner->fetch == NULL || owner->fetch->state == FETCH_RESERVED) {
+        schedule_fetch(sync);
+    }
+    return gitops_write_status(sync, NULL, TT_STR(""), err);
+}
+
+static bool is_namespace_terminating(const struct sync *sync)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""),
+                                      sync->view->ref.ns};
+    struct tt_view view;
+    return tt_pass_get(sync->pass, &ref, &view, NULL) == TT_OK && tt_view_is_deleting(&view);
+}
+
+/* Deletes the Stacks one by one if the deletion policy demands it, and then the finalizer. */
+static int reconcile_deletion(struct sync *sync, struct tt_err *err)
+{
+    const struct repository *repository = sync->repository;
+    /* The namespace controller deletes the Stacks itself, and the ServiceAccount before them. */
+    bool deletes = tt_str_eq_c(tt_view_str(sync->view, "spec.deletionPolicy"), "Delete") &&
+                   !is_namespace_terminating(sync);
+    bool is_done = true;
+    struct tt_object object;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    sync->pass->is_essential = true;
+    for (size_t part = 0; deletes && part < repository->stack_count; part++) {
+        const struct gitops_stack *stack = &repository->stacks[part];
+        is_done = is_done && !stack->is_owned;
+        if (!stack->is_owned || stack->is_deleting) {
+            continue;
+        }
+        if (gitops_delete_stack(sync, part, &cause) == TT_OK) {
+            break;
+        }
+        tt_pass_requeue_after(sync->pass, DELETION_RETRY_MS);
+        const char *message = tt_arena_printf(
+            sync->pass->arena, "%s; to keep the objects instead, set spec.deletionPolicy to Retain",
+            tt_err_cause(&cause));
+        return gitops_write_status(sync, "DeletionBlocked", tt_str_c(message), err);
+    }
+    if (!is_done) {
+        return gitops_write_status(sync, GITOPS_PROGRESSING, TT_STR("deleting the Stacks"), err);
+    }
+    int r = tt_pass_edit(sync->pass, sync->view, &object, err);
+    return r == TT_OK ? tt_pass_remove_finalizer(sync->pass, sync->view, &object, FINALIZER, err)
+                      : r;
+}
+
+/* Finds or creates the leader's state for the current spec of the GitRepository. */
+static int load_repository(struct repository_controller *self, struct sync *sync,
+                           struct tt_err *err)
+{
+    struct tt_str key = sync->pass->key;
+    struct repository *repository = tt_map_get(self->repositories, key);
+    if (repository == NULL) {
+        repository = TT_NEW(struct repository);
+        repository->owner.key = tt_str(tt_str_xdup(key), key.len);
+        repository->fetches = &self->fetches;
+        tt_list_init(&repository->owner.link);
+        int r = tt_map_set(self->repositories, key, repository, err);
+        if (r != TT_OK) {
+            repository_free(repository);
+            return r;
+        }
+    }
+    int64_t generation = tt_view_i64(sync->view, "metadata.generation", 0);
+    if (repository->generation != generation || tt_view_is_deleting(sync->view) ||
+        repository->create_revision != sync->view->item->create_revision) {
+        forget_results(repository);
+        repository->generation = generation;
+        repository->create_revision = sync->view->item->create_revision;
+    }
+    sync->repository = repository;
+    int r = gitops_read_stacks(sync, err);
+    if (r != TT_OK) {
+        release(repository);
+    }
+    return r;
+}
+
+static int reconcile_repository(struct tt_controller *base, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
+{
+    struct repository_controller *self = self_of(base);
+    struct sync sync = {.pass = pass, .view = view, .rbac = &self->rbac};
+    if (view->item == NULL) {
+        (void)tt_map_remove(self->repositories, pass->key); /* may be absent */
+        return TT_OK;
+    }
+    int r = load_repository(self, &sync, err);
+    if (r != TT_OK || (r = tt_pass_edit_status(pass, view, &sync.status, err)) != TT_OK) {
+        return r;
+    }
+    if (tt_view_is_deleting(view)) {
+        if (self->fetches.fetcher != NULL) {
+            tt_git_fetcher_remove_cache(self->fetches.fetcher, tt_view_uid(view));
+        }
+        return reconcile_deletion(&sync, err);
+    }
+    if (!yyjson_is_true(tt_json_get(view->root, "spec.suspend"))) {
+        return reconcile_active(&sync, err);
+    }
+    r = gitops_withdraw_approval(&sync, err);
+    return r == TT_OK
+               ? gitops_write_status(&sync, "Suspended",
+                                     TT_STR("spec.suspend is true: no commit is applied"), err)
+               : r;
+}
+
+/* ---- the controller ---- */
+
+/* Enqueues the GitRepository of a changed Stack by its name, which avoids decrypting it. */
+static void observe(struct tt_controller *base, const struct tt_change *change,
+                    const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_str prefix = TT_STR(TT_GITOPS_STACK_PREFIX);
+    (void)base, (void)change; /* the key suffices */
+    if (tt_str_eq(ref->resource, TT_STR(TT_STACK_PLURAL)) && tt_str_starts(ref->name, prefix) &&
+        tt_str_eq(ref->group, TT_STR(TT_STACK_GROUP))) {
+        tt_observe_object(observer, ref->ns,
+                          tt_gitops_without_part(tt_str_skip(ref->name, prefix.len)));
+    }
+}
+
+static void poll_fetches(struct tt_controller *base, struct tt_version *version,
+                         struct tt_observer *observer)
+{
+    (void)version; /* fetches are not stored */
+    for (size_t i = 0; i < GITOPS_FETCHES_MAX; i++) {
+        struct gitops_fetch *fetch = &self_of(base)->fetches.slots[i];
+        if (fetch->needs_pass) {
+            fetch->needs_pass = false;
+            tt_observe_add(observer, fetch->owner->key, 0);
+        }
+    }
+}
+
+static void reset(struct tt_controller *base)
+{
+    struct repository_controller *self = self_of(base);
+    tt_map_free(self->repositories);
+    self->repositories = tt_map_new(REPOSITORIES_MAX, repository_free);
+}
+
+static void attach(struct tt_controller *base, struct tt_loop *loop, struct tt_poke *wake)
+{
+    reset(base);
+    gitops_fetches_attach(&self_of(base)->fetches, loop, wake);
+}
+
+static void free_controller(struct tt_controller *base)
+{
+    struct repository_controller *self = self_of(base);
+    tt_map_free(self->repositories);
+    gitops_fetches_fini(&self->fetches);
+    tt_rbac_unref(self->rbac);
+    tt_free(self);
+}
+
+static const struct tt_controller declaration = {
+    .name = TT_GITOPS_CONTROLLER,
+    .component = "gitops-controller",
+    .is_pausable = true,
+    .needs_all_kinds = true,
+    .resource = {.group = TT_GITOPS_GROUP, .plural = TT_GITOPS_PLURAL, .kind = "GitRepository"},
+    .owns = {{.group = GITOPS_APPROVAL_GROUP, .plural = "approvals"}},
+    .observe = observe,
+    .poll = poll_fetches,
+    .attach = attach,
+    .reconcile_object = reconcile_repository,
+    .reconciles_missing = true,
+    .finalizer = FINALIZER,
+    .reset = reset,
+    .free = free_controller,
+};
+
+struct tt_controller *tt_git_repository_controller_new(const struct tt_domain_env *env)
+{
+    struct repository_controller *self = TT_NEW(struct repository_controller);
+    tt_controller_init(&self->base, &declaration);
+    gitops_fetches_init(&self->fetches, env);
+    reset(&self->base);
+    return &self->base;
+}
+
+void tt_gitops_write_metrics(const struct tt_controller *controller, struct tt_buf *buf)
+{
+    gitops_fetches_write_metrics(
+        &TT_CONTAINER_OF(controller, const struct repository_controller, base)->fetches, buf);
+}

@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+"""GitRepositories under faults: leader changes, large directories, rollbacks, and the situations of
+public bug reports of Flux and Argo CD."""
+import json
+import threading
+
+from cluster import HANG_S, run_tests, wait_for
+from gitops_test import CANARY, MERGE, RBAC, Base, config, manifest, stack
+
+
+def deployment(replicas):
+    labels, pod = {"app": "web"}, {"containers": [{"name": "web", "image": "web"}]}
+    return manifest("Deployment", "web", "apps/v1", spec={
+        "replicas": replicas, "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": pod}})  # fmt: skip
+
+
+class LeaderTest(Base):
+    SERVERS = 3
+
+    def read(self, path):
+        return self.cluster.call("GET", path, codes=(200, 404))
+
+    def change_leader(self):
+        leader = self.cluster.leader()
+        leader.kill()
+        self.cluster.leader()
+        leader.start(wait=True)
+
+    def generations(self):
+        return [item["metadata"]["generation"] for item in self.get(self.stacks)["items"]]
+
+    def test_a_new_leader_continues(self):
+        files = {f"{i}.json": config(f"c{i}", "x" * 100_000) for i in range(10)}
+        status = self.start(files, "AwaitingApproval", requireApproval=True)
+        self.change_leader()
+        self.assertEqual(self.sync("AwaitingApproval")["approval"], status["approval"])
+        self.decide(status)
+        self.change_leader()
+        self.assertEqual(len(self.wait("Synced")["stacks"]), 3)
+        self.change_leader()
+        self.sync()
+        self.assertEqual(self.generations(), [1, 1, 1])
+        self.patch(requireApproval=False)
+        uids = {i["metadata"]["uid"] for i in self.get(f"{self.core}/configmaps")["items"]}
+        self.push({"0.json": None, "1.json": None, "new.json": config("a", "x" * 100_000)})
+        self.assertEqual(self.generations(), [2, 1, 1])  # no object has moved to another Stack
+        after = {i["metadata"]["uid"] for i in self.get(f"{self.core}/configmaps")["items"]}
+        self.assertEqual((len(uids - after), len(after - uids)), (2, 1))
+        self.change_leader()  # the next leader must notice a force-push without a cache
+        self.push({"new.json": config("a")}, "AwaitingApproval", parent="")
+
+
+class FaultTest(Base):
+    def test_a_failed_commit_is_rolled_back_and_abandons_nothing(self):
+        """fluxcd/kustomize-controller#209"""
+        self.start({"a.json": config("a"), "b.json": config("b")}, progressDeadlineSeconds=2)
+        files = {"a.json": config("a", "2"), "b.json": None, "c.json": config("c")}
+        self.push({**files, "web.json": deployment(1)}, "RolledBack")
+        self.assertEqual(self.configs(), {"a": "1", "b": "1"})
+        self.assertIn("RolledBack", self.cluster.ctl("get", "gitrepo", "-n", self.ns))
+        self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns, code=2)
+        self.patch(progressDeadlineSeconds=600, suspend=True)
+        self.git.commit({"web.json": None})
+        self.patch(suspend=False)
+        self.wait_configs({"a": "2", "c": "1"})
+
+    def test_slow_repositories_do_not_block_other_namespaces(self):
+        own, released = self.ns, threading.Event()
+        self.addCleanup(released.set)
+        self.slow.intercept = lambda _: released.wait()
+        self.use_namespace("slow")
+        self.addCleanup(self.cluster.call, "DELETE", self.base)
+        for i in range(40):
+            self.create(f"r{i}", url=f"{self.slow.url}/r{i}.git", timeout="5m")
+        wait_for("hanging fetches", lambda: len(self.slow.requests) >= 4, HANG_S)
+        self.use_namespace(own + "-b")
+        self.start({"a.json": config("a")})
+        self.assertEqual(len(self.slow.requests), 4)
+
+    def test_an_edit_of_the_stack_is_reverted(self):
+        self.start({"a.json": config("a")})
+        resources = json.loads(stack("x", config("b")))["spec"]["resources"]
+        path = f"{self.stacks}/git-app"
+        self.cluster.call("PATCH", path, {"spec": {"resources": resources}}, MERGE)
+        wait_for("the revert", lambda: self.get(path)["metadata"]["generation"] == 3, HANG_S)
+        self.wait_configs({"a": "1"})
+        self.assertIn("deployer", self.get(path)["status"]["author"]["username"])
+
+    def test_adopted_and_marked_objects_are_not_pruned(self):
+        self.post(f"{self.core}/configmaps", "old", data={"value": "0"})
+        marked = config("kept", metadata={"annotations": {"delivery.tutti.dev/prune": "Disabled"}})
+        files = {"old.json": config("old"), "kept.json": marked, "b.json": config("b")}
+        self.start({"a.json": config("a"), **files}, adopt=True)
+        self.push({"old.json": config("old", "2")})
+        self.push(dict.fromkeys(files))
+        self.wait_configs({"a": "1", "old": "2", "kept": "1"})
+
+    def test_disabling_pruning_covers_earlier_removals(self):
+        self.start({"a.json": config("a"), "b.json": config("b")})
+        self.git.commit({"b.json": None})
+        self.patch(prune=False)
+        self.wait("Synced")
+        self.assertEqual(self.push({"c.json": config("c")})["plan"]["summary"],
+                         "1 to add, 1 to release")  # fmt: skip
+        self.assertEqual(self.configs(), {"a": "1", "b": "1", "c": "1"})
+
+    def test_a_protected_resource_blocks_removal_and_deletion(self):
+        nested = stack("inner", config("b"), resource={"protect": True})
+        self.start({"a.json": config("a"), "s.json": nested}, deletionPolicy="Delete")
+        self.assertIn("protected", self.push({"s.json": None}, "PlanFailed")["message"])
+        self.cluster.call("DELETE", f"{self.base}/app")
+        self.assertIn("protected", self.wait("DeletionBlocked")["message"])
+        self.patch(deletionPolicy="Retain")
+        wait_for("the deletion", lambda: not self.get(f"{self.base}/app"), HANG_S)
+        self.assertEqual(self.configs(), {"a": "1", "b": "1"})
+
+    def test_a_foreign_stack_is_left_alone(self):
+        self.cluster.call("POST", self.stacks, stack("git-app", config("b")), codes=(201,))
+        status = self.start({"a.json": config("a")}, "PlanFailed")
+        self.assertIn("lacks the label", status["message"])
+
+    def test_copied_metadata_causes_no_pruning_and_commits_touch_only_their_objects(self):
+        """fluxcd/kustomize-controller#192, #315 and #403"""
+        self.start({"a.json": config("a"), "b.json": config("b")})
+        original = self.get(f"{self.core}/configmaps/a")
+        metadata = {"name": "copy", "annotations": original["metadata"]["annotations"]}
+        self.post(f"{self.core}/configmaps", "copy", metadata=metadata, data={"value": "1"})
+        self.push({"b.json": None})
+        self.wait_configs({"a": "1", "copy": "1"})
+        self.assertEqual(self.get(f"{self.core}/configmaps/a"), original)
+
+    def test_a_definition_and_its_objects_are_removed_together(self):
+        """fluxcd/kustomize-controller#90"""
+        self.post(f"{RBAC}/clusterrolebindings", self.ns,
+                  roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                  subjects=[{"kind": "ServiceAccount", "name": "deployer", "namespace": self.ns}])
+        version = {"name": "v1", "served": True, "storage": True,
+                   "schema": {"openAPIV3Schema": {"type": "object"}}}  # fmt: skip
+        definition = manifest("CustomResourceDefinition", "gadgets.example.com",
+                              "apiextensions.k8s.io/v1", spec={
+            "group": "example.com", "scope": "Namespaced", "versions": [version],
+            "names": {"kind": "Gadget", "plural": "gadgets"}})  # fmt: skip
+        self.start({"a.json": config("a"), "crd.json": definition})
+        self.push({"g.json": manifest("Gadget", "g", "example.com/v1")})
+        self.push({"g.json": None, "crd.json": None})
+        self.assertIsNone(
+            self.get("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/gadgets.example.com"))
+
+    def test_a_namespace_is_deleted_with_its_repository(self):
+        """fluxcd/kustomize-controller#1314"""
+        self.start({"a.json": config("a")}, deletionPolicy="Delete")
+        self.cluster.call("DELETE", self.core)
+        wait_for("the deletion of the namespace", lambda: not self.get(self.core), HANG_S)
+
+    def test_an_autoscaler_stays_in_sync_in_another_api_version(self):
+        """argoproj/argo-cd#1079"""
+        spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
+                "maxReplicas": 2}  # fmt: skip
+        metrics = [{"type": "Resource", "resource": {"name": name, "target": {
+            "type": "Utilization", "averageUtilization": 50}}} for name in ("memory", "cpu")]
+        path = f"/apis/autoscaling/v2/namespaces/{self.ns}/horizontalpodautoscalers/web"
+        self.start({"web.json": deployment(0), "hpa.json": manifest(
+            "HorizontalPodAutoscaler", "web", "autoscaling/v1", spec=spec)})  # fmt: skip
+        uid = self.get(path)["metadata"]["uid"]
+        self.push({"hpa.json": manifest("HorizontalPodAutoscaler", "web", "autoscaling/v2",
+                                        spec={**spec, "metrics": metrics})})  # fmt: skip
+        self.assertEqual(self.get(path)["metadata"]["uid"], uid)
+        self.assertEqual(self.push({"a.json": config("a")})["plan"]["summary"], "1 to add")
+
+    def test_an_invalid_secret_is_not_quoted(self):
+        """argoproj/argo-cd#16193"""
+        self.start({"a.json": config("a")})
+        for members in ({"stringData": {"a": CANARY, "b": 8675309}}, {"data": {"a": CANARY}},
+                        {"stringData": CANARY}, {"stringData": {"a": [CANARY]}}):  # fmt: skip
+            status = self.push({"s.json": manifest("Secret", "s", **members)}, "PlanFailed")
+            self.assertRegex(status["message"], "s.json:1: ")
+            self.assertNotRegex(status["message"], f"{CANARY}|8675309")
+        text = f"apiVersion: v1\nkind: Secret\nstringData: {{a: *{CANARY}, b: !{CANARY} [\n"
+        status = self.push({"s.json": None, "s.yaml": text}, "InvalidManifest")
+        self.assertNotIn(CANARY, status["message"])
+
+    def test_bad_secrets_and_large_notifications_are_rejected(self):
+        """argoproj/argo-cd#1142, #6423 and GHSA-jmvp-698c-4x3w"""
+        self.git.commit({"a.json": config("a")})
+        self.create(secretRef={"name": "s"}, webhook={"secretRef": {"name": "s"}})
+        self.assertIn("the Secret s does not exist", self.wait("FetchFailed")["message"])
+        self.assertEqual(self.notify({"X-Gitlab-Token": ""}), 401)
+        data = {"token": "", "username": "a:b", "password": f"a\n{CANARY}", "bearerToken": "\r"}
+        self.post(f"{self.core}/secrets", "s", stringData=data)
+        self.assertNotIn(CANARY, self.sync("FetchFailed")["message"])
+        self.assertEqual(self.notify({"X-Gitlab-Token": ""}), 401)
+        self.assertEqual(self.notify({"Content-Length": str(1 << 20)}, ""), 413)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)

@@ -1,0 +1,316 @@
+#!/usr/bin/env python3
+"""GitRepositories: applying and pruning, bad commits, permissions, Approvals and webhooks."""
+import base64
+import hashlib
+import hmac
+import json
+import tempfile
+import unittest
+
+from cluster import HANG_S, Cluster, run_tests, wait_for
+from git_server import GitServer
+
+MERGE = {"Content-Type": "application/merge-patch+json"}
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+REQUESTED_AT = "delivery.tutti.dev/requested-at"
+CANARY = "hunter2-canary"
+
+
+def manifest(kind, name, version="v1", **members):
+    metadata = {"name": name, **members.pop("metadata", {})}
+    return json.dumps({"apiVersion": version, "kind": kind, "metadata": metadata, **members})
+
+
+def config(name, value="1", **members):
+    return manifest("ConfigMap", name, data={"value": value}, **members)
+
+
+def stack(name, *objects, resource=None, **spec):
+    resources = [{"name": f"r{i}", "object": json.loads(text), **(resource or {})}
+                 for i, text in enumerate(objects)]  # fmt: skip
+    return manifest("Stack", name, "infra.tutti.dev/v1", spec={"resources": resources, **spec})
+
+
+def ready_of(repository):
+    return next(iter(repository["status"].get("conditions", [])), {})
+
+
+class Base(unittest.TestCase):
+    """Gives each test a Git repository and a namespace whose ServiceAccount "deployer" may edit."""
+
+    SERVERS = 1
+
+    @classmethod
+    def setUpClass(cls):
+        directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tutti-test-"))
+        cls.server = cls.enterClassContext(GitServer(directory))
+        cls.slow = cls.enterClassContext(GitServer(directory))
+        options = ("--egress", f"{cls.server.egress},{cls.slow.egress}")
+        cls.cluster = cls.enterClassContext(Cluster(cls.SERVERS, options=options))
+
+    def setUp(self):
+        self.use_namespace("t" + hashlib.sha256(self.id().encode()).hexdigest()[:8])
+        self.git = self.server.create(self.ns)
+        self.request_count = 0
+        self.reader = self.enterContext(self.cluster.client())
+
+    def use_namespace(self, name):
+        self.ns, self.core = name, f"/api/v1/namespaces/{name}"
+        self.base = f"/apis/delivery.tutti.dev/v1/namespaces/{name}/gitrepositories"
+        self.stacks = f"/apis/infra.tutti.dev/v1/namespaces/{name}/stacks"
+        self.approvals = f"/apis/workflow.tutti.dev/v1/namespaces/{name}/approvals"
+        self.post("/api/v1/namespaces", name)
+        self.post(f"{self.core}/serviceaccounts", "deployer")
+        self.grant("deployer", "edit", kind="ServiceAccount", namespace=name)
+
+    def post(self, path, name, codes=(201,), headers=None, **members):
+        body = {"metadata": {"name": name}, **members}
+        return self.cluster.call("POST", path, body, headers, codes)
+
+    def read(self, path):
+        response = self.reader.call("GET", path)  # polling with new connections would be costly
+        self.assertIn(response.code, (200, 404), response.text)
+        return response.json
+
+    def get(self, path):
+        """Returns the object, or None if it does not exist."""
+        found = self.read(path)
+        return found if found["kind"] != "Status" else None
+
+    def grant(self, name, role, **subject):
+        self.post(f"{RBAC}/namespaces/{self.ns}/rolebindings", name,
+                  roleRef={"kind": "ClusterRole", "name": role},
+                  subjects=[{"kind": "User", "name": name, **subject}])  # fmt: skip
+
+    def create(self, name="app", codes=(201,), headers=None, **spec):
+        spec = {"url": self.git.url, "serviceAccountName": "deployer", "interval": "24h", **spec}
+        return self.post(self.base, name, codes, headers, spec=spec)
+
+    def patch(self, codes=(200,), headers=None, **spec):
+        headers = {**MERGE, **(headers or {})}
+        return self.cluster.call("PATCH", f"{self.base}/app", {"spec": spec}, headers, codes)
+
+    def wait(self, reason, commit=None, request=None):
+        """Waits for the Ready condition's reason, and returns the status with its message."""
+        seen = {}
+
+        def reached():
+            repository = self.get(f"{self.base}/app")
+            status = repository["status"]
+            seen.update(status, message=ready_of(repository).get("message"))
+            return (status.get("observedGeneration") == repository["metadata"]["generation"]
+                    and ready_of(repository).get("reason") == reason
+                    and commit in (None, status.get("fetchedCommit"))
+                    and request in (None, status.get("lastHandledReconcileAt"))
+                    and {**status, "message": seen["message"]})  # fmt: skip
+
+        try:
+            return wait_for(f"the reason {reason}", reached, HANG_S, 0.05)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {seen}") from None
+
+    def sync(self, reason="Synced"):
+        self.request_count += 1
+        body = {"metadata": {"annotations": {REQUESTED_AT: str(self.request_count)}}}
+        self.cluster.call("PATCH", f"{self.base}/app", body, MERGE)
+        return self.wait(reason, request=str(self.request_count))
+
+    def push(self, files, reason="Synced", **options):
+        self.commit = self.git.commit(files, **options)
+        return self.sync(reason)
+
+    def start(self, files, reason="Synced", **spec):
+        self.commit = self.git.commit(files)
+        self.create(**spec)
+        return self.wait(reason, self.commit)
+
+    def configs(self):
+        items = self.get(f"{self.core}/configmaps")["items"]
+        return {i["metadata"]["name"]: i["data"]["value"] for i in items if "value" in i["data"]}
+
+    def wait_configs(self, expected):
+        wait_for(f"the ConfigMaps {expected}", lambda: self.configs() == expected, HANG_S, 0.05)
+
+    def decide(self, status, decision="Approved", codes=(200,), headers=None):
+        self.cluster.call("PATCH", f"{self.approvals}/{status['approval']}/status",
+                          {"status": {"decision": decision}}, {**MERGE, **(headers or {})},
+                          codes)  # fmt: skip
+
+    def delete(self, query=""):
+        self.cluster.call("DELETE", f"{self.base}/app{query}", codes=(200, 202))
+        wait_for("the deletion", lambda: not self.get(f"{self.base}/app"), HANG_S, 0.05)
+
+    def notify(self, headers, body="{}", name="app"):
+        with self.cluster.client(user="") as client:
+            return client.call("POST", f"/tutti/v1/hooks/git/{self.ns}/{name}", body, headers).code
+
+
+class GitOpsTest(Base):
+    def test_commits_are_applied_and_pruned(self):
+        wait_for("the audit log",
+                 lambda: "items" in self.cluster.call("GET", "/tutti/v1/audit", codes=(200, 404)))
+        script = 'echo "${HOME}" $${x} ${'
+        nested = stack("inner", config("c", "${parameters.p}"), parameters={"p": "nested"})
+        files = {"d/a.json": config("a", script), "d/sub/b.json": config("b"), "d/s.json": nested}
+        self.post(f"{self.core}/configmaps", "foreign", data={"value": "mine"})
+        status = self.start({**files, "other.json": config("outside")}, path="d")
+        self.assertEqual(self.configs(), {"a": script, "b": "1", "c": "nested", "foreign": "mine"})
+        self.assertEqual(status["plan"]["summary"], "4 to add")
+        self.assertEqual((status["appliedCommit"], status["stacks"]), (self.commit, ["git-app"]))
+
+        changed = self.git.commit({"d/a.json": config("a", "2"), "d/sub/b.json": None})
+        output = self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns)
+        self.assertIn(f"Synced: commit {changed[:12]}", output)
+        self.wait_configs({"a": "2", "c": "nested", "foreign": "mine"})
+        self.assertEqual(self.wait("Synced")["plan"]["changes"][0],
+                         {"action": "delete", "kind": "ConfigMap", "namespace": self.ns,
+                          "name": "b"})  # fmt: skip
+        self.assertRegex(self.cluster.ctl("get", "gitrepo", "-n", self.ns),
+                         f"{changed[:7]} +True +Synced")  # fmt: skip
+
+        # Moving a file changes no object, so the Stack keeps the commit that last changed it.
+        status = self.push({"d/a.json": None, "d/z.json": config("a", "2")})
+        self.assertEqual(status["appliedCommit"], self.commit)
+        metadata = self.get(f"{self.stacks}/git-app")["metadata"]
+        self.assertEqual((metadata["generation"], metadata["annotations"]["tutti.dev/commit"]),
+                         (2, changed))  # fmt: skip
+
+        def recorded():
+            log = self.cluster.ctl("audit", "-n", self.ns, "-o", "json")
+            return f"commit {changed} by Ada" in log and f"commit {self.commit} of" in log
+
+        wait_for("the commits in the audit log", recorded, HANG_S, 0.1)
+        self.delete()
+        self.create(path="d", deletionPolicy="Delete")  # takes over the retained Stack
+        self.assertNotIn("plan", self.wait("Synced"))
+        self.delete("?propagationPolicy=Foreground")
+        self.assertEqual(self.configs(), {"foreign": "mine"})
+
+    def test_a_bad_commit_changes_nothing(self):
+        self.start({"d/a.json": config("a"), "d/b.json": config("b")}, path="d")
+        good = self.commit
+        self.post(f"{self.core}/configmaps", "taken", data={"value": "mine"})
+        secret = manifest("Secret", "s", data={"password": CANARY})
+        typo = "# a comment\n---\n" + manifest("ConfigMap", "x", date={})
+        for text, reason, message in (
+            ("a: b\nc: [\n", "InvalidManifest", r"d/b.yaml:\d: "),
+            (manifest("Gadget", "g"), "InvalidManifest", "d/b.yaml:1: unknown kind Gadget"),
+            (config("a"), "InvalidManifest", "d/b.yaml:1: .* already defined at d/a.json:1"),
+            (typo, "PlanFailed", "d/b.yaml:3: .*date"),
+            (config("taken"), "PlanFailed", "d/b.yaml:1: .*adopt"),
+            (stack("inner", secret), "PlanFailed", "d/b.yaml:1: "),
+        ):
+            status = self.push({"d/b.json": None, "d/b.yaml": text}, reason)
+            self.assertRegex(status["message"], message)
+            self.assertNotIn(CANARY, json.dumps(status))
+            self.assertEqual(status["appliedCommit"], good)
+            self.assertEqual(status["fetchedCommit"], self.commit)
+        self.push({"d/a.json": None, "d/b.yaml": None, "README": "x"}, "InvalidManifest")
+        self.patch(url=f"{self.server.url}/absent.git")
+        self.wait("FetchFailed")
+        self.assertEqual(self.configs(), {"a": "1", "b": "1", "taken": "mine"})
+        self.assertEqual(self.get(f"{self.stacks}/git-app")["metadata"]["generation"], 1)
+
+    def test_a_force_push_deletes_only_after_approval(self):
+        self.start({"a.json": config("a"), "b.json": config("b")})
+        status = self.push({"a.json": config("a", "2")}, "AwaitingApproval", parent="")
+        self.assertIn("the history was rewritten: 1 to change, 1 to destroy", status["message"])
+        self.assertEqual(self.configs(), {"a": "1", "b": "1"})
+        self.decide(status)
+        self.wait_configs({"a": "2"})
+
+    def test_an_approval_is_bound_to_its_commit_and_spec(self):
+        self.grant("eve", "tutti:approver")
+        first = self.start({"a.json": config("a")}, "AwaitingApproval", requireApproval=True,
+                           approvers=["tutti:admins"])  # fmt: skip
+        self.decide(first, codes=(403,), headers={"Impersonate-User": "eve"})
+        second = self.push({"a.json": config("a", "2")}, "AwaitingApproval")
+        self.patch(driftPolicy="Report")
+        third = self.wait("AwaitingApproval")
+        for obsolete in (first, second):
+            self.decide(obsolete, codes=(404,))
+        self.assertIn(f"Approval {self.ns}/{third['approval']}",
+                      self.cluster.ctl("why", "gitrepository/app", "-n", self.ns, code=None))
+        self.decide(third, "Rejected")
+        self.wait("ApprovalRejected")
+        self.assertEqual(self.configs(), {})
+        self.cluster.call("DELETE", f"{self.approvals}/{third['approval']}")
+        self.decide(self.wait("AwaitingApproval"))
+        self.assertIn("admin", self.wait("Synced")["plan"]["approvedBy"])
+        self.assertEqual((self.configs(), self.get(self.approvals)["items"]), ({"a": "2"}, []))
+
+    def test_a_commit_can_do_no_more_than_the_service_account(self):
+        self.start({"a.json": config("a")})
+        author = self.get(f"{self.stacks}/git-app")["status"]["author"]["username"]
+        self.assertEqual(author, f"system:serviceaccount:{self.ns}:deployer")
+        elsewhere = config("x", metadata={"namespace": "default"})
+        binding = manifest("ClusterRoleBinding", self.ns, "rbac.authorization.k8s.io/v1",
+                           roleRef={"kind": "ClusterRole", "name": "cluster-admin"})  # fmt: skip
+        placement = manifest("Placement", "p", "site.tutti.dev/v1",
+                             spec={"selector": {}, "sites": {}})  # fmt: skip
+        for text in (elsewhere, stack("inner", binding), placement):
+            status = self.push({"x.json": text}, "PlanFailed")
+            self.assertRegex(status["message"], "x.json:1: .*permission")
+        forged = json.loads(stack("inner", config("b")))
+        forged["status"] = {"author": {"username": "admin", "groups": ["tutti:admins"]}}
+        self.git.commit({"x.json": json.dumps(forged)})
+        self.sync()
+        self.assertEqual(self.get(f"{self.stacks}/inner")["status"]["author"]["username"], author)
+
+    def test_the_writer_needs_the_service_account_and_the_secrets(self):
+        self.grant("eve", "tutti:pipeline")  # may patch, and read Secrets, but not impersonate
+        rules = [{"apiGroups": ["*"], "resources": ["gitrepositories", "serviceaccounts"],
+                  "verbs": ["*"]}]  # fmt: skip
+        self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
+        self.grant("bob", self.ns)
+        eve, bob = {"Impersonate-User": "eve"}, {"Impersonate-User": "bob"}
+        for spec in ({"secretRef": {"name": "s"}}, {"webhook": {"secretRef": {"name": "s"}}}):
+            self.assertIn("get secrets", self.create(codes=(403,), headers=bob, **spec)["message"])
+        self.create(secretRef={"name": "s"}, suspend=True)
+        self.wait("Suspended")
+        self.assertIn("get secrets", self.patch((403,), bob, url=f"{self.slow.url}/x")["message"])
+        self.assertIn("impersonate", self.patch((403,), eve, path="other")["message"])
+        for spec in ({"url": "file:///etc"}, {"url": f"https://me:{CANARY}@example.com/x"},
+                     {"path": "../x"}, {"ref": {"branch": "a", "tag": "b"}}, {"interval": "1ms"},
+                     {"prune": False, "deletionPolicy": "Delete"}):  # fmt: skip
+            self.assertNotIn(CANARY, json.dumps(self.patch((422,), **spec)))
+        self.create("app-part-2", codes=(422,))
+
+    def test_webhooks(self):
+        self.post(f"{self.core}/secrets", "hook", stringData={"token": CANARY + "\n"})
+        self.start({"a.json": config("a")}, webhook={"secretRef": {"name": "hook"}})
+        body = json.dumps({"commits": ["x" * 100] * 1000})
+        signature = "sha256=" + hmac.new(CANARY.encode(), body.encode(), "sha256").hexdigest()
+        for headers in ({}, {"X-Gitlab-Token": "wrong"}, {"X-Hub-Signature-256": signature}):
+            self.assertEqual(self.notify(headers), 401)
+        self.assertEqual(self.notify({"X-Gitlab-Token": CANARY}, name="absent"), 401)
+        self.assertNotIn("annotations", self.get(f"{self.base}/app")["metadata"])
+        for headers in ({"X-Hub-Signature-256": signature}, {"X-Signature": signature},
+                        {"X-Gitlab-Token": CANARY}):  # fmt: skip
+            value = next(iter(headers))
+            self.git.commit({"a.json": config("a", value)})
+            self.assertEqual(self.notify(headers, body), 202)
+            self.wait_configs({"a": value})
+
+    def test_polls_of_an_unchanged_repository_write_nothing(self):
+        data = {"password": base64.b64encode(CANARY.encode()).decode()}
+        files = {"a.json": config("a", metadata={"creationTimestamp": None}),
+                 "s.json": manifest("Secret", "s", data=data)}  # fmt: skip
+        self.start(files, interval="1s")
+        self.git.commit({"b.json": config("b")})
+        self.wait_configs({"a": "1", "b": "1"})
+        self.wait("Synced", self.git.git("rev-parse", "main"))
+        before = self.get(f"{self.base}/app")
+        self.server.requests.clear()
+        wait_for("two polls", lambda: sum(f"{self.ns}.git/info" in r[0]
+                                          for r in self.server.requests) >= 2, HANG_S, 0.1)
+        self.assertEqual(self.get(f"{self.base}/app"), before)
+        self.patch(suspend=True)
+        visible = json.dumps([before, self.get(f"{self.core}/events")]) + self.cluster.ctl(
+            "audit", "export", code=None) + self.cluster.first[0].log()  # fmt: skip
+        for value in (CANARY, data["password"]):
+            self.assertNotIn(value, visible)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
