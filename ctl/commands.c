@@ -16,6 +16,7 @@ struct table {
     X(NULL, ctl_logs_commands)                                                                     \
     X(NULL, ctl_session_commands)                                                                  \
     X(NULL, ctl_top_commands)                                                                      \
+    X(NULL, ctl_kpi_commands)                                                                      \
     X(NULL, ctl_why_commands)                                                                      \
     X(NULL, ctl_console_commands)                                                                  \
     X(NULL, ctl_wait_commands)                                                                     \

@@ -10,6 +10,7 @@
 #include "model/cost/ledger.h"
 #include "model/cost/scaling.h"
 #include "model/kinds/infra/node_pool.h"
+#include "model/kpi/report.h"
 #include "model/object/condition.h"
 
 enum {
@@ -28,6 +29,7 @@ enum total {
     POOL_NODES,
     BOUNDS,
     BUDGETS,
+    KPIS,
     FINDINGS,
     UNPRICED,
     OMITTED,
@@ -52,6 +54,7 @@ static const struct {
                 {"Safety", "Override", "Budget", "Schedule", "Idle"}},
     [BUDGETS] = {{"tutti_budgets", "gauge", "Budgets.", "state"},
                  {"WithinBudget", "AtRisk", "Exceeded"}},
+    [KPIS] = {{"tutti_kpis", "gauge", "KPIs.", "status"}, {"Met", "Missed", "NoData"}},
     [FINDINGS] = {{"tutti_idle_findings", "gauge", "Findings of IdlePolicies.", "step"},
                   {"Reported", "Stopped", "AwaitingApproval", "Deleting", "Kept"}},
     [UNPRICED] = {{"tutti_unpriced_targets", "gauge", "Running targets without a price.", NULL},
@@ -302,6 +305,31 @@ static void read_source(const struct server_cost_metrics *metrics, struct update
     tt_arena_free(arena);
 }
 
+static void add_kpi(void *ctx, const struct tt_kpi_result *result)
+{
+    add(ctx, KPIS, tt_str_c(tt_kpi_status_names[result->statuses[0]]), 1);
+}
+
+static void read_kpis(const struct server_cost_metrics *metrics, struct update *update,
+                      struct tt_version *version, const atomic_bool *is_cancelled)
+{
+    struct tt_kpi_query query = {.version = version,
+                                 .now_ms = tt_clock_wall_ms(metrics->config.clock),
+                                 .day_count = 1,
+                                 .is_declared_only = true,
+                                 .may_read_costs = true,
+                                 .each = add_kpi,
+                                 .ctx = update};
+    TT_AUTO(tt_scan) scan = tt_kpi_scan_new(version, TT_KPI_OBJECTS, "");
+    struct tt_object_ref ref;
+    for (const struct tt_item *item; !*is_cancelled && (item = tt_scan_next(scan)) != NULL;) {
+        if (tt_key_parse(item->key, &ref) && !tt_str_eq(ref.ns, query.ns)) {
+            query.ns = ref.ns;
+            add(update, OMITTED, TT_STR(""), (int64_t)tt_kpi_evaluate(&query));
+        }
+    }
+}
+
 /* ---- rendering ---- */
 
 static void write_total(const struct update *update, enum total total, struct tt_buf *buf)
@@ -348,6 +376,7 @@ void server_cost_metrics_update(struct server_cost_metrics *metrics, struct tt_v
     for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
         read_source(metrics, &update, &sources[i], version, is_cancelled);
     }
+    read_kpis(metrics, &update, version, is_cancelled);
     struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     render(&update, &text);

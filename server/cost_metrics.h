@@ -1,5 +1,6 @@
-/* The metrics of autoscalers, budgets, idle resources and the cost ledger, derived from stored
- * state (docs/reference/metrics.md, ADR 0389). state_metrics.h decides when they are updated.
+/* The metrics of autoscalers, budgets, KPIs, idle resources and the cost ledger, derived from
+ * stored state (docs/reference/metrics.md, ADR 0389). state_metrics.h decides when they are
+ * updated.
  *
  * Ownership: borrows the config's seal.
  * Thread: one at a time for updates; any for server_cost_metrics_write.

@@ -9,6 +9,7 @@
 #include "reconciler/events/events.h"
 #include "reconciler/gitops/gitops.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/kpi/kpi.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/secrets/secrets.h"
 #include "reconciler/sites/sites.h"
@@ -19,6 +20,7 @@ static const struct tt_domain *const domains[] = {
     &tt_containers_domain,  &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
     &tt_terraform_domain,   &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
     &tt_autoscaling_domain, &tt_secrets_domain,  &tt_events_domain,         &tt_gitops_domain,
+    &tt_kpi_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 

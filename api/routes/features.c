@@ -53,6 +53,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_git_webhook_feature,
     &api_terraform_feature,
     &api_cost_feature,
+    &api_kpi_feature,
     &api_compliance_feature,
     &api_metrics_feature,
     &api_audit_feature,

@@ -20,7 +20,7 @@
 #define TT_LEDGER_PREFIX       "t/" TT_LEDGER_TABLE "/"
 #define TT_HOUR_MS             UINT64_C(3600000)
 #define TT_DAY_MS              (24 * TT_HOUR_MS)
-#define TT_LEDGER_RETENTION_MS (93 * TT_DAY_MS)
+#define TT_LEDGER_RETENTION_MS (400 * TT_DAY_MS)
 enum { TT_LEDGER_SPANS_MAX = 32 /* in a stored account */ };
 
 enum tt_cost_class {

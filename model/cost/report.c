@@ -14,7 +14,7 @@ enum {
     GROUPS_MAX = 100000,
     ARENA_MAX = 64 << 20,
     KEY_SIZE_MAX = 1024,
-    POINTS_MAX = 96, /* more than the days of TT_LEDGER_RETENTION_MS */
+    POINTS_MAX = 402, /* more than the days of TT_LEDGER_RETENTION_MS */
     HOURLY_POINTS_MAX = 72,
 };
 #define IDLE     "(idle)"

@@ -3,10 +3,23 @@
 
 /* Lookups are linear, so the areas with the most requests come first. */
 const struct tt_area *const kinds_areas[] = {
-    &kinds_area_core,     &kinds_area_workloads,   &kinds_area_network,    &kinds_area_storage,
-    &kinds_area_auth,     &kinds_area_autoscaling, &kinds_area_extensions, &kinds_area_infra,
-    &kinds_area_workflow, &kinds_area_site,        &kinds_area_cost,       &kinds_area_secrets,
-    &kinds_area_policy,   &kinds_area_events,      &kinds_area_gitops,     NULL,
+    &kinds_area_core,
+    &kinds_area_workloads,
+    &kinds_area_network,
+    &kinds_area_storage,
+    &kinds_area_auth,
+    &kinds_area_autoscaling,
+    &kinds_area_extensions,
+    &kinds_area_infra,
+    &kinds_area_workflow,
+    &kinds_area_site,
+    &kinds_area_cost,
+    &kinds_area_secrets,
+    &kinds_area_policy,
+    &kinds_area_events,
+    &kinds_area_gitops,
+    &kinds_area_kpi,
+    NULL,
 };
 
 static const struct tt_kind_hooks no_hooks = {TT_KIND("", "", "")};

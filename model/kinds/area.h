@@ -58,6 +58,7 @@ extern const struct tt_area kinds_area_infra;
 extern const struct tt_area kinds_area_workflow;
 extern const struct tt_area kinds_area_site;
 extern const struct tt_area kinds_area_cost;
+extern const struct tt_area kinds_area_kpi;
 extern const struct tt_area kinds_area_secrets;
 extern const struct tt_area kinds_area_gitops;
 extern const struct tt_area kinds_area_policy;

@@ -45,9 +45,13 @@ class Overview(ConsoleTest):
                   execution("invoice-1042", "billing",
                             {"Type": "Fail", "Error": "CardDeclined", "Cause": MARKUP}),
                   execution("invoice-1041", "billing", {"Type": "Succeed"}),
-                  manifest(FLOW, "Approval", "refund", "billing", spec={"title": "Refund"}))
+                  manifest(FLOW, "Approval", "refund", "billing", spec={"title": "Refund"}),
+                  manifest("delivery.tutti.dev/v1", "KPI", "stable", "billing",
+                           spec={"metric": "ChangeFailureRate", "target": "15%"}))
         why = f"/apis/{INFRA}/namespaces/shop/stacks/storefront/why"
         wait_for("the pods", lambda: cls.cluster.call("GET", why)["chain"][-1]["more"] == 2)
+        kpi = "/tutti/v1/kpi?namespace=billing&names=stable"
+        wait_for("the KPI", lambda: cls.cluster.call("GET", kpi)["items"][0]["status"] == "Met")
 
     def test_find_why_a_stack_is_stuck(self):
         browser = self.browser
@@ -59,6 +63,8 @@ class Overview(ConsoleTest):
         browser.wait_text("leader", ".overview-server")
         self.assertIn("invoice-1042", browser.text(".overview-entry:first-child"))  # worst first
         self.assertNotIn("Deployment", browser.text(".overview-title"))  # the Stack stands for it
+        browser.wait_text("On target", ".overview-kpis")
+        self.assertRegex(browser.text(".overview-kpis"), r"billing\s+Change failure rate stable")
         browser.check_page("overview")
         browser.activate("Inspect Stack storefront")
         browser.wait_text("Root cause", ".panel")
@@ -76,6 +82,9 @@ class Overview(ConsoleTest):
         self.sign_in("reader")
         browser.wait_text("in the namespace billing")
         browser.wait_text("invoice-1042")
+        browser.wait_text("at most 15%", ".overview-kpis")
+        self.assertRegex(browser.text(".overview-kpis"), r"Lead time\s+no data")
+        browser.find(".overview-trend[aria-label='Data on 1 of 30 days']")
         self.apply(execution("invoice-1043", "billing", {"Type": "Fail"}))
         browser.wait_text("invoice-1043")
         self.cluster.call("DELETE", f"/apis/{FLOW}/namespaces/billing/executions/invoice-1043")

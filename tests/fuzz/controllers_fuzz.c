@@ -16,6 +16,7 @@
 #include "reconciler/core/core.h"
 #include "reconciler/events/events.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/kpi/kpi.h"
 #include "reconciler/secrets/secrets.h"
 #include "reconciler/sites/sites.h"
 #include "reconciler/terraform/terraform.h"
@@ -441,9 +442,9 @@ static void run_controllers(struct fuzz *fuzz)
 static void add_controllers(struct world *world, const struct tt_domain_env *env)
 {
     static const struct tt_domain *const domains[] = {
-        &tt_containers_domain,  &tt_core_domain,     &tt_infrastructure_domain,
-        &tt_terraform_domain,   &tt_workflow_domain, &tt_sites_domain,
-        &tt_autoscaling_domain, &tt_secrets_domain,  &tt_events_domain};
+        &tt_containers_domain, &tt_core_domain,  &tt_infrastructure_domain, &tt_terraform_domain,
+        &tt_workflow_domain,   &tt_sites_domain, &tt_autoscaling_domain,    &tt_secrets_domain,
+        &tt_events_domain,     &tt_kpi_domain};
     for (size_t d = 0; d < sizeof domains / sizeof domains[0]; d++) {
         for (size_t i = 0; i < domains[d]->controller_count; i++) {
             const struct tt_controller_entry *entry = &domains[d]->controllers[i];

@@ -19,8 +19,8 @@ NOT_READY = 3  # the exit code
 # Kinds whose objects only hold data or rules, so that nothing can block them. Admission keeps the
 # versions of a StateMachineAlias from being deleted.
 DATA = """
-Activator AddressPool ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange
-NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
+Activator AddressPool ClusterRole ConfigMap ControllerRevision Event IngressClass KPI Lease
+LimitRange NetworkIsolation NetworkPolicy PodTemplate PlanPolicy PolicyException
 PriceBook PriorityClass Role RuntimeClass ScalingBound
 ServiceAccount StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
 Topic VirtualHost

@@ -5,6 +5,7 @@ import { Async, Page, plural, shellQuote } from '../../ui';
 import { Attention, attentionOf } from './Attention';
 import { ControlPlane, Kinds } from './Health';
 import { Indicators } from './Indicators';
+import { Kpis } from './Kpis';
 import type { Diagnosis, Drift, Summary } from './types';
 import './overview.css';
 
@@ -71,6 +72,7 @@ export default function Overview() {
               {hasControlPlane && <ControlPlane diagnosis={diagnosis} error={doctor.error} />}
             </div>
           </div>
+          {data.namespaces.length > 0 && <Kpis namespace={scope} />}
         </>}
       </Async>
     </Page>

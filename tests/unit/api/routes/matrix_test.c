@@ -252,6 +252,7 @@ static const struct resource_row resource_rows[] = {
     {"rbac.authorization.k8s.io/roles", "", "glw", "glw", "", ""},
     {"site.tutti.dev/deliveries", "", "", "", "", ""},
     {"site.tutti.dev/deliveries/status", "", "", "", "", ""},
+    {"delivery.tutti.dev/kpis", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/budgets", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/budgets/status", "", "glw", "glw", "", ""},
     {"cost.tutti.dev/idlepolicies", "", "glw", "glw", "", ""},
