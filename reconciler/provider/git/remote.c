@@ -294,9 +294,9 @@ static bool contains(struct tt_str text, struct tt_str part)
     return part.len > 0 && tt_str_find_str(text, part) >= 0;
 }
 
-/* Returns the line of `log` that describes the failure, without the URL. Over HTTP, the remote's own
- * text is skipped, because it may be the response of a service other than Git. Over SSH, Git adds
- * nothing useful to the first message of ssh or the remote. */
+/* Returns the line of `log` that describes the failure, without the URL. Over HTTP, the remote's
+ * own text is skipped, because it may be the response of a service other than Git. Over SSH, Git
+ * adds nothing useful to the first message of ssh or the remote. */
 static struct tt_str find_detail(const struct git_remote *remote, struct tt_str log)
 {
     for (struct tt_str line; tt_str_cut(&log, '\n', &line);) {
