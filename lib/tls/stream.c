@@ -228,8 +228,8 @@ static void fail(struct tt_tls_stream *stream, bool deliver_alert)
     tt_stream_finish(stream);
 }
 
-/* Empties the thread's error queue, which SSL_get_error requires. ERR_clear_error alone visits every
- * slot even if the queue is empty. */
+/* Empties the thread's error queue, which SSL_get_error requires. ERR_clear_error alone visits
+ * every slot even if the queue is empty. */
 static void clear_errors(void)
 {
     if (ERR_peek_error() != 0) {

@@ -58,10 +58,8 @@ struct leadership_msg {
 };
 
 enum {
-    CLOCK_STEP_MS_MIN = 500, /* smaller differences between the clocks are not steps */
     CLOCK_CHECK_MS = 1000,
-    CLOCK_RECHECK_MS = 25, /* for CLOCK_UNSTEADY_MS after a step */
-    CLOCK_UNSTEADY_MS = 5000,
+    CLOCK_RECHECK_MS = 25, /* for a while after a step */
 };
 
 struct run {
@@ -189,7 +187,7 @@ static void committed(struct tt_propose_op *op)
     if (code == TT_OK && run->event_pass != NULL) {
         tt_recorder_record(engine->recorder, run->event_pass);
     }
-    if (run->requeue_after_ms > 0) { /* see follow_wall_clock */
+    if (run->requeue_after_ms > 0) { /* see engine_follow_wall_clock */
         run->requeue_after_ms -=
             tt_u64_min(engine->stepped_ms - run->stepped_ms, run->requeue_after_ms - 1);
     }
@@ -464,27 +462,6 @@ static bool can_run(const struct tt_engine *engine, const struct lane *lane)
            (!engine->is_listing || !tt_controller_has_cache(lane->controller));
 }
 
-/* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
- * when it is set or the host resumes. Most delays end at a wall time, and an early pass is
- * harmless. */
-static void follow_wall_clock(struct tt_engine *engine)
-{
-    uint64_t now = now_ms(engine);
-    int64_t offset_ms = (int64_t)tt_clock_wall_ms(engine->config.clock) - (int64_t)now;
-    int64_t step_ms = offset_ms - engine->clock_offset_ms;
-    if (step_ms > -CLOCK_STEP_MS_MIN && step_ms < CLOCK_STEP_MS_MIN) {
-        return;
-    }
-    engine->clock_offset_ms = offset_ms;
-    if (step_ms > 0) {
-        engine->stepped_ms += (uint64_t)step_ms;
-        engine->unsteady_until_ms = now + CLOCK_UNSTEADY_MS;
-        for (size_t i = 0; i < engine->config.controller_count; i++) {
-            tt_key_queue_advance(engine->lanes[i].queue, (uint64_t)step_ms, now);
-        }
-    }
-}
-
 static void arm_timer(struct tt_engine *engine)
 {
     uint64_t now = now_ms(engine);
@@ -545,7 +522,7 @@ static void dispatch(struct tt_engine *engine)
     size_t count = engine->config.controller_count + 1;
     uint64_t now = now_ms(engine), until_ms = now + TIME_SLICE_MS;
     size_t idle = 0; /* consecutive lanes without work */
-    follow_wall_clock(engine);
+    engine_follow_wall_clock(engine);
     while (engine->term != 0 && idle < count && now < until_ms) {
         bool has_run = engine->next_lane + 1 < count
                            ? step(engine, &engine->lanes[engine->next_lane], now)

@@ -78,5 +78,9 @@ void engine_resync(struct tt_engine *engine);
 void engine_list_step(struct tt_engine *engine);
 /* Observes the changes up to the newest version, or starts a listing if one is due. */
 void engine_follow(struct tt_engine *engine);
+/* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
+ * when it is set or the host resumes. Most delays end at a wall time, and an early pass is
+ * harmless. */
+void engine_follow_wall_clock(struct tt_engine *engine);
 
 #endif

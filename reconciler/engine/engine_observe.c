@@ -6,7 +6,11 @@
 #include "reconciler/engine/effects/effects.h"
 #include "store/pause.h"
 
-enum { LIST_STEP = 256 }; /* rows listed before yielding: a few milliseconds */
+enum {
+    LIST_STEP = 256,          /* rows listed before yielding: a few milliseconds */
+    CLOCK_STEP_MS_MIN = 500,  /* smaller differences between the clocks are not steps */
+    CLOCK_UNSTEADY_MS = 5000, /* further steps are expected for this long after one */
+};
 
 /* Offers an open effect to the effect dispatcher, or enqueues the key that requested a finished
  * effect. */
@@ -196,4 +200,22 @@ void engine_follow(struct tt_engine *engine)
     }
     engine->cursor = cursor;
     poll_controllers(engine, now);
+}
+
+void engine_follow_wall_clock(struct tt_engine *engine)
+{
+    uint64_t now = now_ms(engine);
+    int64_t offset_ms = (int64_t)tt_clock_wall_ms(engine->config.clock) - (int64_t)now;
+    int64_t step_ms = offset_ms - engine->clock_offset_ms;
+    if (step_ms > -CLOCK_STEP_MS_MIN && step_ms < CLOCK_STEP_MS_MIN) {
+        return;
+    }
+    engine->clock_offset_ms = offset_ms;
+    if (step_ms > 0) {
+        engine->stepped_ms += (uint64_t)step_ms;
+        engine->unsteady_until_ms = now + CLOCK_UNSTEADY_MS;
+        for (size_t i = 0; i < engine->config.controller_count; i++) {
+            tt_key_queue_advance(engine->lanes[i].queue, (uint64_t)step_ms, now);
+        }
+    }
 }
