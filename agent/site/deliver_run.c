@@ -35,6 +35,7 @@ struct run {
     struct tt_str live;           /* the object that a write replaces; in the arena */
     struct tt_str ns, name;       /* of the object */
     const char *state;            /* status.state to report; static */
+    const char *denial;           /* message of a 403, during discovery; in the arena */
     uint64_t report_hash;         /* hash of the whole report */
     char message[MESSAGE_MAX];    /* reason for a rejection or ReplicaFailure */
     char health[TT_MISSING_SIZE]; /* why the object is not ready */
@@ -264,18 +265,23 @@ static void create_namespace(struct run *run)
     send_or_end(run, run->order.config->local, &request);
 }
 
+static void reject_as_not_served(struct run *run)
+{
+    yyjson_val *object = tt_json_get(run->delivery, "spec.object");
+    const char *why = tt_arena_printf(run->arena, "the site does not serve %.*s in %.*s: %s",
+                                      TT_STR_ARG(tt_json_get_str(object, "kind")),
+                                      TT_STR_ARG(tt_json_get_str(object, "apiVersion")),
+                                      is_kind(run, "infra.tutti.dev", "stacks")
+                                          ? "set spec.expandStacks in the Placement"
+                                          : "install its CustomResourceDefinition there");
+    reject(run, why != NULL ? why : "the site does not serve this kind");
+}
+
 /* Handles a 404 for a creation, which means that the namespace or the kind is missing. */
 static void handle_not_found(struct run *run, const struct tt_err *err)
 {
-    yyjson_val *object = tt_json_get(run->delivery, "spec.object");
     if (strstr(tt_err_cause(err), "namespaces \"") == NULL) {
-        const char *why = tt_arena_printf(run->arena, "the site does not serve %.*s in %.*s: %s",
-                                          TT_STR_ARG(tt_json_get_str(object, "kind")),
-                                          TT_STR_ARG(tt_json_get_str(object, "apiVersion")),
-                                          is_kind(run, "infra.tutti.dev", "stacks")
-                                              ? "set spec.expandStacks in the Placement"
-                                              : "install its CustomResourceDefinition there");
-        reject(run, why != NULL ? why : tt_err_cause(err));
+        reject_as_not_served(run);
     } else if (run->has_new_namespace) {
         end(run, DELIVER_RETRY);
     } else {
@@ -480,9 +486,53 @@ static void decide(struct run *run, struct tt_str live)
     act(run, action, input.live, body);
 }
 
+/* Reports whether a discovery document lacks the run's resource. */
+static bool lacks_resource(const struct run *run, struct tt_str discovery)
+{
+    yyjson_val *resources = yyjson_obj_get(parse(run, discovery), "resources"), *resource;
+    size_t index, count;
+    yyjson_arr_foreach(resources, index, count, resource)
+    {
+        if (tt_str_eq_c(tt_json_get_str(resource, "name"), run->resource.resource)) {
+            return false;
+        }
+    }
+    return yyjson_is_arr(resources);
+}
+
+static void discovered(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct run *run = ctx;
+    if (status == 0) {
+        end(run, DELIVER_RETRY);
+    } else if (status != 404 && (err != NULL || !lacks_resource(run, response))) {
+        reject(run, run->denial);
+    } else if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+        report_status(run, "Removed");
+    } else {
+        reject_as_not_served(run);
+    }
+}
+
+/* Finds out whether a 403 hides a kind that the site does not serve. A server authorizes a request
+ * before it routes it, so the 403 alone would suggest a permission that cannot help. */
+static void discover(struct run *run, const struct tt_err *denial)
+{
+    TT_AUTO_FREE char *path =
+        tt_xasprintf("/apis/%s/%s", run->resource.group, run->resource.version);
+    const struct request request = {
+        .method = "GET", .path = tt_str_c(path), .done = discovered, .ctx = run};
+    const char *cause = tt_arena_printf(run->arena, "%s", tt_err_cause(denial));
+    run->denial = cause != NULL ? cause : "the site agent may not read the object";
+    send_or_end(run, run->order.config->local, &request);
+}
+
 static void read_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
-    if (status == 404 || check_response(ctx, status, err)) {
+    const struct run *run = ctx;
+    if (status == 403 && run->resource.group[0] != '\0') {
+        discover(ctx, err);
+    } else if (status == 404 || check_response(ctx, status, err)) {
         decide(ctx, status == 404 ? TT_STR("") : response);
     }
 }

@@ -198,6 +198,9 @@ class Kubernetes(SiteCase):
         self.wait_placement("native", "Refused", "does not serve")
         self.place("healthy", replicas=1, containers=[{"name": "web", "image": "web:1"}])
         self.wait_placement("healthy", "Placed")
+        self.hub.call("DELETE", f"{GROUP}/namespaces/shop/placements/native")
+        wait_for("the Delivery of the Stack is removed", lambda: "native" not in json.dumps(
+            self.hub.call("GET", f"{GROUP}/namespaces/site-kube/deliveries")))  # fmt: skip
 
     def test_restart_and_expired_watch(self):
         self.start()
