@@ -84,7 +84,10 @@ class Kubernetes(SiteCase):
             "spec": {"type": "NodePort", "selector": {"app": "web"}, "ports": [{"port": 80}]}},
             codes=(201,))  # fmt: skip
         sources = [{"configMapRef": {"name": "web"}}, {"secretRef": {"name": "web"}}]
-        self.place("web", replicas=2, containers=[{
+        volumes = [{"name": "a", "secret": {"secretName": "web"}}, {"name": "b"}]
+        self.place("web", replicas=2, volumes=volumes, containers=[{
+            "env": [{"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}],
+            "readinessProbe": {"httpGet": {"port": 80}},
             "name": "web", "image": "web:1", "envFrom": sources, "ports": [{"containerPort": 80}],
             "resources": {"requests": {"cpu": "0.5", "memory": "1024Mi"}}}])  # fmt: skip
         self.wait_placement("web", "Placed")
@@ -158,11 +161,12 @@ class Kubernetes(SiteCase):
                              headers={"Connection": "Upgrade", "Upgrade": "SPDY/3.1"})  # fmt: skip
         self.assertIn('pods "absent" not found', session.json["message"])
 
-        self.assert_delivers("prefixed")
-        self.ca = f"{self.hub.pki}/ca.crt"  # a second agent reaches the site through the proxy
+        server = f"{url(self.hub)}{SITES}/{self.name}/proxy"  # a second agent uses the proxy
+        self.name, self.out, self.ca = "via", f"{self.hub.dir}/via", f"{self.hub.pki}/ca.crt"
+        self.must_join("--certificate-only", "--out", f"{self.out}/hub")
         self.start_with({"client-certificate": f"{self.hub.pki}/admin.crt",
-                         "client-key": f"{self.hub.pki}/admin.key"},
-                        f"{url(self.hub)}{SITES}/{self.name}/proxy")  # fmt: skip
+                         "client-key": f"{self.hub.pki}/admin.key"}, server)  # fmt: skip
+        self.assert_delivers("prefixed")
         wait_for("it watches", lambda: any(e["verb"] == "watch" and "impersonatedUser" in e
                                            for e in self.requests()))  # fmt: skip
 
@@ -191,7 +195,7 @@ class Kubernetes(SiteCase):
                 "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}}]}})
         self.apply(f"{GROUP}/namespaces/shop/placements/native", {
             "apiVersion": "site.tutti.dev/v1", "kind": "Placement", "metadata": {"name": "native"},
-            "spec": {"kinds": ["Stack"], "selector": {}, "sites": {}}})  # fmt: skip
+            "spec": {"kinds": ["Stack"], "selector": {}, "sites": {}, "siteNames": ["kube"]}})
         self.wait_placement("denied", "Refused", 'cannot get resource "deployments"', "default")
         self.wait_placement("over", "Refused", "exceeded quota: none", "full")
         self.wait_placement("hooked", "Refused", 'failed calling webhook "down.example.com"')

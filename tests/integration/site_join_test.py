@@ -107,7 +107,7 @@ class SiteCase(unittest.TestCase):
             ("apps/v1", "Deployment", {"replicas": 0, "selector": {"matchLabels": labels},
                                        "template": {"metadata": {"labels": labels}, "spec": pod}}),
             ("site.tutti.dev/v1", "Placement", {"selector": {"matchLabels": labels}, "sites": {},
-                                                "replicas": replicas}),
+                                                "siteNames": [self.name], "replicas": replicas}),
         ):  # fmt: skip
             self.apply(f"/apis/{group}/namespaces/{namespace}/{kind.lower()}s/{name}",
                        {"apiVersion": group, "kind": kind, "spec": spec,
