@@ -29,7 +29,7 @@ READERS = {
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
          "model/kinds/infra/node_pool", "model/kinds/policy",
          "model/kinds/storage/volume", "model/cost", "reconciler/cost",
-         "reconciler/events", "model/events", "model/kpi",
+         "reconciler/events", "model/events", "model/kpi", "model/kinds/kpi/metric",
          "reconciler/secrets", "model/kinds/secrets/credential",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions",
          "model/kinds/autoscaling/vpa", "reconciler/autoscaling"],

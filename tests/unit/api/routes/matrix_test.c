@@ -82,6 +82,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/workflows/validate", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/workflows/test", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/kpi", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/metrics/nodes/*", TT_HTTP_POST, "nrAsa"}, /* the handler admits only the node */
     {"/tutti/v1/manifests/parse", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/plan", TT_HTTP_POST, "nrAsa"},
