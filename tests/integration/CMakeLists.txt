@@ -172,7 +172,8 @@ tt_integration_test(versions 10)
 
 # Sites
 tt_integration_test(cuts 130)
-tt_integration_test(placement_applications 60)
+tt_integration_test(placement_applications 30)
+tt_integration_test(placement_kubernetes 90 FULL NEEDS etcd)
 tt_integration_test(sites 60)
 tt_integration_test(site_join 15)
 tt_integration_test(kubernetes_site 150 FULL NEEDS etcd)

@@ -99,7 +99,7 @@ class Applications(unittest.TestCase):
     def placed(self, kind, name):
         """Returns the object at the site, or None."""
         found = self.site.call("GET", self.path(kind, name), codes=(200, 404))
-        return found if found["kind"] != "Status" else None
+        return found if found["kind"] == kind else None
 
     def wait_condition(self, reason, text="", kind="Placement", name="all"):
         """Waits for a Ready condition of the current generation, and returns the object."""
@@ -251,29 +251,32 @@ class Applications(unittest.TestCase):
         return [{"name": "shop", "object": shop},
                 {"name": "all", "object": everywhere, "dependsOn": ["shop"]}]  # fmt: skip
 
-    def unhealthy_database(self):
-        return deployment("db", replicas=1)
+    def database(self, is_healthy):
+        return deployment("db", replicas=0 if is_healthy else 1)
 
     def test_expanded_stack_decides_the_readiness_of_its_parent(self):
         def web_image():
             return self.placed("Deployment", "web")["spec"]["template"]["spec"]["containers"][0]
 
         self.create(manifest("Secret", "password"),
-                    stack("root", *self.application(deployment("db"), "1")))  # fmt: skip
+                    stack("root", *self.application(self.database(True), "1")))  # fmt: skip
         self.wait_condition("Synced", kind="Stack", name="root")
         self.assertEqual(web_image()["image"], "web:1")
         self.assertEqual(self.placed("ConfigMap", "text")["data"], {"a": "db ${HOME}"})
         self.assertIsNotNone(self.placed("Secret", "password"))
         self.assertEqual(self.hub.call("GET", self.path("Deployment"))["items"], [])
 
-        bad = self.application(self.unhealthy_database(), "2")
+        bad = self.application(self.database(False), "2")
         self.patch("Stack", "root", spec={"resources": bad})
-        root = self.wait_condition("Progressing", "north: deployments/db: has pods that are not",
-                                   kind="Stack", name="root")  # fmt: skip
+        root = self.wait_condition("Progressing", "north: deployments/db: ", kind="Stack",
+                                   name="root")  # fmt: skip
+        wait_for("db is applied",
+                 lambda: self.placed("Deployment", "db")["metadata"]["generation"] > 1)
         self.assertEqual(root["status"]["lastReadyGeneration"], 1)
         self.assertEqual(web_image()["image"], "web:1", "web waits for db")
 
-        self.patch("Stack", "root", spec={"resources": self.application(deployment("db"), "3")})
+        good = self.application(self.database(True), "3")
+        self.patch("Stack", "root", spec={"resources": good})
         self.wait_condition("Synced", kind="Stack", name="root")
         self.assertEqual(web_image()["image"], "web:3")
         self.hub.call("DELETE", self.path("Stack", "root"))

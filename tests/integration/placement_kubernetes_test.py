@@ -1,0 +1,48 @@
+#!/usr/bin/env python3
+"""Runs the tests of placement_applications_test.py against a real Kubernetes site.
+
+Usage: placement_kubernetes_test.py [unittest arguments]
+"""
+import subprocess
+import sys
+
+import placement_applications_test as applications
+from cluster import HANG_S, SKIP, run_tests
+from kube_peer import find_programs
+from kube_site import MISSING, KubernetesSite
+from link import url
+
+
+class Kubernetes(applications.Applications):
+    @classmethod
+    def start_site(cls):
+        site = cls.enterClassContext(
+            KubernetesSite(find_programs(), f"{cls.hub.dir}/kubernetes", missing_image="missing"))
+        subprocess.run([f"{cls.hub.build}/tuttictl", "site", "join", "--hub", url(cls.hub),
+                        "--name", "north", "--kubeconfig", site.kubeconfig, "--all-namespaces",
+                        "--role", "admin", "--out", f"{site.dir}/agent"],
+                       input=cls.hub.ctl("site", "invite", "north"), text=True, timeout=HANG_S,
+                       capture_output=True, check=True)  # fmt: skip
+        labels = {"rbac.authorization.k8s.io/aggregate-to-admin": "true"}
+        rules = [{"apiGroups": ["example.com"], "resources": ["widgets"], "verbs": ["*"]}]
+        site.call("POST", f"/apis/{applications.RBAC}/clusterroles",
+                  {"metadata": {"name": "widgets", "labels": labels}, "rules": rules},
+                  codes=(201,))  # fmt: skip
+        with open(f"{site.dir}/agent.log", "wb") as log:
+            agent = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", f"{cls.hub.build}/tuttid", "site", "--config",
+                 f"{site.dir}/agent/site.conf"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        cls.addClassCleanup(agent.wait, HANG_S)
+        cls.addClassCleanup(agent.terminate)
+        return site
+
+    def database(self, is_healthy):
+        """The old pod stays ready while the new one cannot pull its image."""
+        return applications.deployment("db", 1, image="db:1" if is_healthy else "db:missing")
+
+
+if __name__ == "__main__":
+    if not find_programs():
+        print(f"skipped: {MISSING}")
+        sys.exit(SKIP)
+    run_tests(__doc__)
