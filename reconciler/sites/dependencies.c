@@ -264,14 +264,33 @@ static int bind_function(struct finder *finder, struct tt_str name, bool *ret_is
         in->functions.count > 0
             ? bsearch(&name, in->functions.items, in->functions.count, sizeof *function, by_name)
             : NULL;
-    struct tt_str secret =
-        function != NULL ? tt_json_get_str(*function, "spec.secret") : TT_STR_NONE;
+    yyjson_val *manifest = function != NULL ? *function : NULL;
     *ret_is_missing = function == NULL;
     if (r == TT_OK && function == NULL) {
-        r = binder_input_error(
-            finder->binder, in->delivered_secret(in->ctx, finder->workload->site, name, &secret));
+        r = binder_input_error(finder->binder, in->delivered(in->ctx, finder->workload->site,
+                                                             "functions", name, &manifest));
     }
-    return r == TT_OK ? bind_optional(finder, "secrets", secret) : r;
+    return r == TT_OK ? bind_optional(finder, "secrets", tt_json_get_str(manifest, "spec.secret"))
+                      : r;
+}
+
+/* Keeps the pull Secrets of a ServiceAccount that the hub lacks, because the site still has it. */
+static int bind_last_pull_secrets(struct finder *finder, struct tt_str account)
+{
+    const struct placement_input *in = finder->binder->in;
+    yyjson_val *manifest = NULL, *item;
+    size_t index, count;
+    if (binder_find(finder->binder, finder->workload->site, "serviceaccounts", account) != NULL) {
+        return TT_OK; /* selected, or already handled */
+    }
+    int r =
+        binder_input_error(finder->binder, in->delivered(in->ctx, finder->workload->site,
+                                                         "serviceaccounts", account, &manifest));
+    yyjson_arr_foreach(yyjson_obj_get(manifest, "imagePullSecrets"), index, count, item)
+    {
+        r = r == TT_OK ? bind_optional(finder, "secrets", tt_json_get_str(item, "name")) : r;
+    }
+    return r;
 }
 
 /* Binds what a Stack or StateMachine names. It is optional, because the site may provide it. */
@@ -321,6 +340,18 @@ static int find_cached(struct finder *finder, struct tt_map *found)
     return r == TT_OK ? tt_map_set(found, key, finder->head, finder->binder->err) : r;
 }
 
+/* Reports whether the hub has the referenced ServiceAccount, which is then listed again as a
+ * companion. */
+static bool has_account(const struct dependency *reference)
+{
+    for (const struct dependency *one = reference->next; one != NULL; one = one->next) {
+        if (one->placed == reference->placed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int bind_all(struct finder *finder, struct tt_map *found)
 {
     struct placement_binding *workload = finder->workload;
@@ -340,7 +371,12 @@ static int bind_all(struct finder *finder, struct tt_map *found)
         return r;
     }
     for (const struct dependency *one = *finder->head; r == TT_OK && one != NULL; one = one->next) {
-        r = bind_one(finder, one);
+        if (is_type(one->placed, "serviceaccounts") && one->is_required && !has_account(one)) {
+            r = bind_last_pull_secrets(finder, one->name);
+        }
+        if (r == TT_OK) {
+            r = bind_one(finder, one);
+        }
         if (r == TT_OK && is_type(one->placed, "horizontalpodautoscalers")) {
             r = release_replicas(finder);
         }

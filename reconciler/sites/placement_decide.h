@@ -44,10 +44,10 @@ struct placement_input {
      * error means that a limit was exceeded. */
     int (*site_state)(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *workload,
                       struct placement_site_state *ret_state);
-    /* Returns the Secret name last delivered with a Function that the hub lacks; in the arena, or
-     * empty. Fails like site_state. */
-    int (*delivered_secret)(void *ctx, struct tt_str site, struct tt_str function,
-                            struct tt_str *ret_secret);
+    /* Returns the manifest that was last delivered for an object that the hub lacks; in the arena,
+     * or NULL. `type` is a tt_placed_type. Fails like site_state. */
+    int (*delivered)(void *ctx, struct tt_str site, const char *type, struct tt_str name,
+                     yyjson_val **ret_manifest);
     void *ctx;
 };
 /* A list of ranges of the objects of an expanded Stack. */

@@ -22,7 +22,7 @@ static int collect(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (tt_view_is_deleting(view)) {
         return TT_OK;
     }
-    if (to->count == PLACEMENT_ROWS_MAX) {
+    if (to->count == to->capacity) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     int r = tt_pass_view(collector->pass, view->item, &to->views[to->count], err);
@@ -40,11 +40,12 @@ static int read_more(struct tt_pass *pass, struct placement_objects *to,
     return tt_pass_each(pass, prefix, collect, &collector, err);
 }
 
-static bool begin(struct placement_objects *rows, struct tt_arena *lists)
+static bool begin(struct placement_objects *rows, struct tt_arena *lists, size_t capacity)
 {
-    rows->items = tt_arena_alloc(lists, PLACEMENT_ROWS_MAX * sizeof rows->items[0]);
-    rows->views = tt_arena_alloc(lists, PLACEMENT_ROWS_MAX * sizeof rows->views[0]);
+    rows->items = tt_arena_alloc(lists, capacity * sizeof rows->items[0]);
+    rows->views = tt_arena_alloc(lists, capacity * sizeof rows->views[0]);
     rows->count = 0;
+    rows->capacity = capacity;
     return rows->items != NULL && rows->views != NULL;
 }
 
@@ -114,8 +115,9 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
         !is_kind_placed(&rows->placements, TT_STR("infra.tutti.dev"), TT_STR("Stack"))) {
         return TT_OK;
     }
-    return begin(&rows->functions, lists) ? read_more(pass, &rows->functions, &functions, err)
-                                          : TT_TOO_LARGE(err, "the namespace's placement data");
+    return begin(&rows->functions, lists, PLACEMENT_ROWS_MAX)
+               ? read_more(pass, &rows->functions, &functions, err)
+               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
@@ -125,8 +127,10 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
     const struct tt_object_ref placements = {
         .group = TT_STR(GROUP), .resource = TT_STR("placements"), .ns = ns};
     struct placement_rows *rows = ret_rows;
-    bool ok = begin(&rows->sites, lists) && begin(&rows->placements, lists) &&
-              begin(&rows->workloads, lists) && begin(&rows->companions, lists);
+    bool ok = begin(&rows->sites, lists, PLACEMENT_ROWS_MAX) &&
+              begin(&rows->placements, lists, PLACEMENT_ROWS_MAX) &&
+              begin(&rows->workloads, lists, PLACEMENT_ROWS_MAX) &&
+              begin(&rows->companions, lists, PLACEMENT_COMPANIONS_MAX);
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
     r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;

@@ -10,13 +10,13 @@
 
 #include "reconciler/engine/pass.h"
 
-enum { PLACEMENT_ROWS_MAX = 4096 };
+enum { PLACEMENT_ROWS_MAX = 4096, PLACEMENT_COMPANIONS_MAX = 4 * PLACEMENT_ROWS_MAX };
 
 /* A list of objects, excluding those being deleted. */
 struct placement_objects {
-    yyjson_val **items;    /* capacity PLACEMENT_ROWS_MAX */
+    yyjson_val **items;    /* has `capacity` elements */
     struct tt_view *views; /* parallel to items */
-    size_t count;
+    size_t count, capacity;
 };
 struct placement_rows {
     struct placement_objects sites;      /* by name; only those whose namespace exists */
@@ -28,7 +28,7 @@ struct placement_rows {
 /* Reads all Sites, and the Placements, workloads, companions and Functions of the namespace `ns`,
  * into arrays in the arena `lists`. Skips objects that are being deleted and Sites without their
  * namespace, and reads only the kinds that the Placements need. Returns TT_ETOOLARGE if a list
- * exceeds PLACEMENT_ROWS_MAX. */
+ * exceeds its limit. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
 /* Records a read in the audit log if the object that the Placement delivers is a Secret. */

@@ -78,22 +78,19 @@ static int site_state(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson
     return r;
 }
 
-static int delivered_secret(void *ctx, struct tt_str site, struct tt_str function,
-                            struct tt_str *ret_secret)
+static int delivered(void *ctx, struct tt_str site, const char *type, struct tt_str name,
+                     yyjson_val **ret_manifest)
 {
     struct placement_pass *run = ctx;
-    struct tt_view delivery;
-    int r = peek_delivery(run, site, "functions", function, &delivery);
-    if (r != TT_OK || yyjson_is_true(tt_json_get(delivery.root, "spec.remove"))) {
+    struct tt_view view;
+    *ret_manifest = NULL;
+    int r = peek_delivery(run, site, type, name, &view);
+    if (r != TT_OK || view.item == NULL || yyjson_is_true(tt_json_get(view.root, "spec.remove"))) {
         return r;
     }
-    struct tt_str name = tt_json_get_str(delivery.root, "spec.object.spec.secret");
-    if (name.len == 0) {
-        return TT_OK;
-    }
-    const char *kept = tt_arena_strndup(run->pass->arena, name.ptr, name.len);
-    *ret_secret = tt_str(kept, name.len);
-    return kept != NULL ? TT_OK : TT_ETOOLARGE;
+    r = tt_pass_view(run->pass, view.item, &view, NULL); /* outlives the next peek */
+    *ret_manifest = r == TT_OK ? tt_json_get(view.root, "spec.object") : NULL;
+    return r;
 }
 
 static int decide(struct placement_pass *run, struct tt_err *err)
@@ -113,7 +110,7 @@ static int decide(struct placement_pass *run, struct tt_err *err)
         .functions = {run->rows.functions.items, run->rows.functions.count},
         .companions = {run->rows.companions.items, run->rows.companions.count},
         .site_state = site_state,
-        .delivered_secret = delivered_secret,
+        .delivered = delivered,
         .ctx = run};
     int r = placement_decide(&input, &run->bindings, err);
     if (r != TT_OK && run->bindings.processed < run->rows.placements.count) {
@@ -210,9 +207,9 @@ static bool is_moved(const struct placement_binding *binding)
 static bool is_delivered(const struct tt_view *view, const struct placement_binding *binding,
                          yyjson_mut_val *desired)
 {
-    yyjson_val *local = binding->local, *delivered = tt_json_get(view->root, "spec.local");
+    yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
-           (local == delivered || yyjson_equals(local, delivered)) &&
+           (local == sent || yyjson_equals(local, sent)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
            placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
 }

@@ -20,11 +20,11 @@ static bool is_observed(const struct tt_view *delivery)
            tt_view_i64(delivery, "metadata.generation", 0);
 }
 
-/* Returns the ready replicas, clamped to the site's share because its report is untrusted. */
+/* Returns the ready replicas, clamped to the site's share because its report is untrusted.
+ * Pods of the previous version count while an update waits for its turn. */
 static int64_t ready_of(const struct tally_report *report)
 {
-    int64_t ready =
-        report->is_current ? tt_view_i64(report->delivery, "status.readyReplicas", 0) : 0;
+    int64_t ready = tt_view_i64(report->delivery, "status.readyReplicas", 0);
     return ready < 0 ? 0 : ready < report->replicas ? ready : report->replicas;
 }
 

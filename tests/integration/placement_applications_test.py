@@ -163,6 +163,10 @@ class Applications(unittest.TestCase):
         self.assertEqual(self.placed("Service", "peers")["spec"]["clusterIP"], "None")
         self.assertNotIn("volumeName", self.placed("PersistentVolumeClaim", "data")["spec"])
         self.check_allocations_are_kept()
+        self.hub.call("DELETE", self.path("ServiceAccount", "web"))
+        self.wait_condition("DependencyMissing", "needs serviceaccounts/web")
+        for kept in ("serviceaccounts.web", "secrets.registry"):
+            self.assertNotIn("remove", self.deliveries()[kept])
 
         self.hub.call("DELETE", self.path("Placement", "all"))
         wait_for("all Deliveries are withdrawn", lambda: not self.deliveries())

@@ -40,12 +40,12 @@ static int get_standing(void *ctx, yyjson_val *placement, yyjson_val *site, yyjs
     return TT_OK;
 }
 
-/* Returns the Secret of a Function as it was last delivered, which is the same for all sites. */
-static int delivered_secret(void *ctx, struct tt_str site, struct tt_str function,
-                            struct tt_str *ret_secret)
+/* Returns an object as it was last delivered, which is the same for all sites. */
+static int delivered(void *ctx, struct tt_str site, const char *type, struct tt_str name,
+                     yyjson_val **ret_manifest)
 {
     (void)site;
-    *ret_secret = tt_json_str_of(named(yyjson_obj_get(ctx, "reportedSecrets"), function));
+    *ret_manifest = named(yyjson_obj_get(yyjson_obj_get(ctx, "delivered"), type), name);
     return TT_OK;
 }
 
@@ -93,7 +93,7 @@ static void check(const char *name)
         .functions = list_of(arena, yyjson_obj_get(root, "functions")),
         .companions = list_of(arena, yyjson_obj_get(root, "companions")),
         .site_state = get_standing,
-        .delivered_secret = delivered_secret,
+        .delivered = delivered,
         .ctx = root};
     if (placement_decide(&input, &assignments, &err) == TT_OK) {
         write_assignments(&assignments, &text);
