@@ -522,7 +522,10 @@ static void discover(struct run *run, const struct tt_err *denial)
         tt_xasprintf("/apis/%s/%s", run->resource.group, run->resource.version);
     const struct request request = {
         .method = "GET", .path = tt_str_c(path), .done = discovered, .ctx = run};
-    const char *cause = tt_arena_printf(run->arena, "%s", tt_err_cause(denial));
+    const char *cause = tt_arena_printf(
+        run->arena,
+        "%s; the site must grant its agent this permission (see tuttictl site join --namespaces)",
+        tt_err_cause(denial));
     run->denial = cause != NULL ? cause : "the site agent may not read the object";
     send_or_end(run, run->order.config->local, &request);
 }

@@ -1,4 +1,5 @@
 /* Tests sites that send heartbeats, become unreachable and recover. */
+#include "model/kinds/site/site_status.h"
 #include "reconciler/sites/sites.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -60,10 +61,31 @@ static void site_is_ready_while_it_sends_heartbeats(void **state)
     check_ready(world, "True HeartbeatReceived");
 }
 
+static void report_failure(struct tt_object *site)
+{
+    assert_true(tt_json_set_str(site->doc, site->root, "status.message",
+                                TT_STR(TT_SITE_API_FAILED ": Unauthorized")));
+}
+
+static void failure_of_the_api_server_is_shown_after_the_timeout(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), send_heartbeat);
+    world_settle(world);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), report_failure);
+    world_settle(world);
+    check_ready(world, "True HeartbeatReceived");
+    world->now_ms += 30001;
+    world_settle(world);
+    check_ready(world, "Unknown APIServerUnavailable");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(site_is_ready_while_it_sends_heartbeats, setup, teardown),
+        cmocka_unit_test_setup_teardown(failure_of_the_api_server_is_shown_after_the_timeout, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
