@@ -78,8 +78,7 @@ static size_t load_kpis(struct evaluator *self)
         struct declared kpi = {.window_days =
                                    (size_t)tt_json_get_i64(object, "spec.windowDays", WINDOW_DAYS)};
         struct tt_str target = tt_json_get_str(object, "spec.target");
-        if (!tt_kpi_metric_parse(tt_json_get_str(object, "spec.metric"), &kpi.metric) ||
-            !tt_kpi_target_parse(tt_kpi_metrics[kpi.metric].unit, target, &kpi.bound)) {
+        if (!tt_kpi_spec_read(object, &kpi.metric, &kpi.bound)) {
             omitted++;
             continue;
         }
@@ -212,21 +211,20 @@ static void load(struct evaluator *self)
 
 /* ---- Calculating ---- */
 
-/* Stores the value of the window that ends with each loaded day. */
+/* Stores the value of the window that ends with each of the last `day_count` days. */
 static void slide(const struct evaluator *self, enum tt_kpi_metric metric, size_t window_days,
-                  struct tt_kpi_value *ret_values)
+                  size_t day_count, struct tt_kpi_value *ret_values)
 {
     const struct measure *days = self->measures[metric];
     enum tt_kpi_unit unit = tt_kpi_metrics[metric].unit;
     struct tt_kpi_histogram histogram = {0};
-    for (size_t age = self->day_count; age-- > 0;) {
+    for (size_t age = day_count; age-- > 0;) {
         struct tt_kpi_value *value = &ret_values[age];
-        size_t end = tt_size_min(age + window_days, self->day_count);
+        size_t end = tt_size_min(age + window_days, day_count);
         double part = 0, whole = 0;
         if (unit == TT_KPI_SECONDS) {
             tt_kpi_histogram_merge(&histogram, days[age].durations, 1);
-            tt_kpi_histogram_merge(&histogram, end < self->day_count ? days[end].durations : NULL,
-                                   -1);
+            tt_kpi_histogram_merge(&histogram, end < day_count ? days[end].durations : NULL, -1);
             value->samples = tt_kpi_histogram_median(&histogram, &part);
             whole = value->samples > 0 ? 1000 : 0;
         }
@@ -289,8 +287,8 @@ static void report(struct evaluator *self, enum tt_kpi_metric metric, const stru
     result->is_forbidden = metric == TT_KPI_SAVINGS && !query->may_read_costs;
     result->open_failures = metric == TT_KPI_TIME_TO_RESTORE ? self->open_failures : 0;
     result->day_count = query->day_count;
-    slide(self, metric, 1, result->daily);
-    slide(self, metric, result->window_days, result->windows);
+    slide(self, metric, 1, tt_size_min(query->day_count, self->day_count), result->daily);
+    slide(self, metric, result->window_days, self->day_count, result->windows);
     if (kpi != NULL) {
         judge(self, kpi);
     }

@@ -56,3 +56,10 @@ bool tt_kpi_target_parse(enum tt_kpi_unit unit, struct tt_str text, double *ret_
     *ret_value = (double)ns / 1e9;
     return true;
 }
+
+bool tt_kpi_spec_read(yyjson_val *kpi, enum tt_kpi_metric *ret_metric, double *ret_target)
+{
+    return tt_kpi_metric_parse(tt_json_get_str(kpi, "spec.metric"), ret_metric) &&
+           tt_kpi_target_parse(tt_kpi_metrics[*ret_metric].unit,
+                               tt_json_get_str(kpi, "spec.target"), ret_target);
+}

@@ -6,7 +6,7 @@
 #ifndef MODEL_KINDS_KPI_METRIC_H
 #define MODEL_KINDS_KPI_METRIC_H
 
-#include "base/str.h"
+#include "lib/json/json.h"
 
 #define TT_KPI_GROUP "delivery.tutti.dev"
 
@@ -33,5 +33,7 @@ extern const struct tt_kpi_metric_info tt_kpi_metrics[TT_KPI_METRIC_COUNT];
 bool tt_kpi_metric_parse(struct tt_str name, enum tt_kpi_metric *ret_metric);
 /* Parses a target such as "3/week", "30m" or "99.9%" into a value in `unit`. */
 bool tt_kpi_target_parse(enum tt_kpi_unit unit, struct tt_str text, double *ret_value);
+/* Reads the metric and the target of a KPI object. */
+bool tt_kpi_spec_read(yyjson_val *kpi, enum tt_kpi_metric *ret_metric, double *ret_target);
 
 #endif
