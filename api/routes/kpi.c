@@ -4,7 +4,7 @@
  * costreports.cost.tutti.dev for its savings. A report on all namespaces covers the permitted ones.
  *
  * Failure: 400 for an invalid parameter, 403, 404 for a missing namespace, 413 if too large. */
-#include "api/admission/context.h"
+#include "api/auth/auth.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
@@ -18,18 +18,16 @@ enum { OUTPUT_SIZE_MAX = 16 << 20, NAMES_SIZE_MAX = 4096 };
 static bool may(struct api_request *rq, const struct tt_kpi_query *query, const char *verb,
                 const char *group, const char *resource)
 {
-    struct tt_admission admission = {.version = query->version,
-                                     .arena = rq->arena,
-                                     .subject = &rq->subject,
-                                     .rbac = api_rbac_index(rq->worker),
-                                     .kinds = rq->kinds};
+    const struct tt_auth_basis basis = {query->version, api_rbac_index(rq->worker)};
+    struct tt_rbac_grant grant = {0};
     const struct tt_rbac_request request = {.verb = tt_str_c(verb),
                                             .group = tt_str_c(group),
                                             .resource = tt_str_c(resource),
                                             .subresource = TT_STR(""),
                                             .ns = query->ns,
-                                            .name = TT_STR("")};
-    return tt_admission_allows(&admission, &request);
+                                            .name = TT_STR(""),
+                                            .every_name = true};
+    return tt_auth_allows(&rq->subject, &request, &basis, &grant);
 }
 
 /* Reports whether the caller may read the KPIs of query->ns, and sets query->may_read_costs. */
