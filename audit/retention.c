@@ -140,15 +140,15 @@ struct rows {
  * fit. */
 static void add_row(struct rows *rows, const char *prefix, struct tt_str name, uint64_t value)
 {
-    size_t prefix_size = strlen(prefix);
-    char *key = tt_arena_alloc(rows->arena, prefix_size + name.len);
+    struct tt_str head = tt_str_c(prefix);
+    char *key = tt_arena_alloc(rows->arena, head.len + name.len);
     const char *text = tt_arena_printf(rows->arena, "%" PRIu64, value);
     if (key != NULL && text != NULL && rows->count < TT_TXN_OPS_MAX) {
-        memcpy(key, prefix, prefix_size);
-        memcpy(key + prefix_size, name.ptr, name.len);
+        memcpy(key, head.ptr, head.len);
+        memcpy(key + head.len, name.ptr, name.len);
         rows->ops[rows->count++] =
             (struct tt_txn_op){.kind = value != 0 ? TT_OP_PUT : TT_OP_DELETE,
-                               .key = tt_str(key, prefix_size + name.len),
+                               .key = tt_str(key, head.len + name.len),
                                .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
     }
 }

@@ -53,7 +53,8 @@ static bool allows_empty(const struct search *search, size_t column)
 
 static bool record_matches(const struct search *search, const struct tt_audit_record *record)
 {
-    const struct audit_span span = audit_span_of(&(const struct tt_audit_head){0}, record);
+    const struct audit_span span =
+        audit_span_of(&(const struct tt_audit_head){0}, record->id, record->time_ms);
     struct tt_str values[AUDIT_COLUMN_COUNT];
     audit_columns(&record->event, values);
     bool is_match = search->query.user.len == 0;

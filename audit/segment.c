@@ -19,15 +19,14 @@ void audit_span_join(struct audit_span *span, const struct audit_span *next)
     span->last_ms = next->last_ms;
 }
 
-struct audit_span audit_span_of(const struct tt_audit_head *before,
-                                const struct tt_audit_record *record)
+struct audit_span audit_span_of(const struct tt_audit_head *before, uint64_t id, uint64_t time_ms)
 {
     struct audit_span span = {.first = before->count + 1,
                               .count = 1,
-                              .first_id = record->id,
-                              .last_id = record->id,
-                              .first_ms = record->time_ms,
-                              .last_ms = record->time_ms};
+                              .first_id = id,
+                              .last_id = id,
+                              .first_ms = time_ms,
+                              .last_ms = time_ms};
     memcpy(span.before, before->hash, sizeof span.before);
     return span;
 }
@@ -113,12 +112,12 @@ bool audit_builder_add(struct audit_builder *builder, const struct tt_audit_head
                        struct tt_str record)
 {
     struct tt_wire in = tt_wire_of(record); /* audit_block_write decodes the rest */
-    struct tt_audit_record decoded __attribute__((uninitialized));
-    if (record.len > TT_AUDIT_RECORD_SIZE_MAX || !tt_wire_varint(&in, &decoded.id) ||
-        !tt_wire_varint(&in, &decoded.time_ms)) {
+    uint64_t id, time_ms;
+    if (record.len > TT_AUDIT_RECORD_SIZE_MAX || !tt_wire_varint(&in, &id) ||
+        !tt_wire_varint(&in, &time_ms)) {
         return false;
     }
-    const struct audit_span span = audit_span_of(before, &decoded);
+    const struct audit_span span = audit_span_of(before, id, time_ms);
     audit_span_join(&builder->span, &span);
     uint8_t size[4];
     tt_le32_put(size, (uint32_t)record.len);

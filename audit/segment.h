@@ -42,8 +42,7 @@ static inline uint64_t audit_span_end(const struct audit_span *span)
 /* Extends `span`, which may be empty, by the records that follow it. */
 void audit_span_join(struct audit_span *span, const struct audit_span *next);
 /* Returns the span of the one record that follows the chain's state `before`. */
-struct audit_span audit_span_of(const struct tt_audit_head *before,
-                                const struct tt_audit_record *record);
+struct audit_span audit_span_of(const struct tt_audit_head *before, uint64_t id, uint64_t time_ms);
 
 enum audit_column {
     AUDIT_COLUMN_USER,

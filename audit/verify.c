@@ -76,7 +76,7 @@ static const char *check_block(struct verifier *v, const struct audit_block *blo
             !index_matches(v, &record, block->span.count, row)) {
             return "was edited: its records do not match its index";
         }
-        const struct audit_span next = audit_span_of(&v->head, &record);
+        const struct audit_span next = audit_span_of(&v->head, record.id, record.time_ms);
         audit_span_join(&span, &next);
         tt_audit_head_advance(&v->head, bytes);
         compare_head(v, &v->chain->head, "the replicated state");

@@ -335,9 +335,10 @@ static void read_kpis(const struct server_cost_metrics *metrics, struct update *
 static void write_total(const struct update *update, enum total total, struct tt_buf *buf)
 {
     const struct tt_metric *metric = &totals[total].metric;
+    bool is_count = total < IDLE_COST;
     tt_metric_begin(buf, metric);
     for (size_t i = 0; i < VALUES_MAX && totals[total].values[i] != NULL; i++) {
-        if (total < IDLE_COST) {
+        if (is_count) {
             tt_metric_write(buf, metric, totals[total].values[i],
                             (uint64_t)update->totals[total][i]);
         } else {

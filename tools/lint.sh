@@ -59,8 +59,8 @@ lint_cppcheck() {
     mkdir -p .cache/cppcheck
     cppcheck --quiet --error-exitcode=1 --std=c11 --platform=unix64 -j "$(nproc)" \
         --enable=warning,portability --inline-suppr --cppcheck-build-dir=.cache/cppcheck \
-        --suppressions-list=tests/lint/cppcheck.txt -D_GNU_SOURCE -D__cppcheck__ -I. \
-        --file-list=- <<<"$files"
+        --suppressions-list=tests/lint/cppcheck.txt -D_GNU_SOURCE -D__cppcheck__ -D__x86_64__ \
+        -I. --file-list=- <<<"$files"
 }
 
 # clang-tidy needs the compile commands and the generated headers, but no build.

@@ -190,8 +190,8 @@ static int wait_until_node_is_ready(const struct dev_state *state, struct tt_err
     if (r != TT_OK) {
         return r;
     }
-    return dev_tuttictl(state,
-                        DEV_ARGV("wait", "node/" DEV_NAME, "--for=condition=Ready", "--timeout=5s"),
+    const char *node = "node/" DEV_NAME;
+    return dev_tuttictl(state, DEV_ARGV("wait", node, "--for=condition=Ready", "--timeout=5s"),
                         NULL, NULL, err);
 }
 

@@ -31,10 +31,11 @@
 #define REJECT_EXTERNAL_DNS                                                                        \
     "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX        \
     "*\" } reject"
-#define REJECT_NO_ENDPOINTS(chain) "rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject"
+#define REJECT_NO_ENDPOINTS(chain) ("rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject")
 #define REJECT_EXTERNAL(chain)                                                                     \
-    "rule " chain " ct state new ip daddr . meta l4proto . th dport @no_endpoints reject"
-#define EXTERNAL(chain) "rule " chain " ip daddr . meta l4proto . th dport vmap @external_services"
+    ("rule " chain " ct state new ip daddr . meta l4proto . th dport @no_endpoints reject")
+#define EXTERNAL(chain)                                                                            \
+    ("rule " chain " ip daddr . meta l4proto . th dport vmap @external_services")
 #define ADDRESS_PORTS                                                                              \
     "map address_ports { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }"
 

@@ -106,7 +106,7 @@ int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str
      * changing it does not cause a search each time. */
     const char *current = scripts_of(section)->add;
     const struct ruleset_scripts *next = section->uses_fallback ? fallback : desired;
-    if (current == NULL || !tt_str_eq_c(next->add, current)) {
+    if (current == NULL || next == NULL || !tt_str_eq_c(next->add, current)) {
         mark_changed(ruleset, section);
     }
     set_scripts(&section->desired, desired);

@@ -370,13 +370,14 @@ size_t services_targets(const struct services *services, struct tt_str ns, struc
     size_t count = 0;
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
     for (size_t i = 0; service != NULL && i < service->ports.count && count < count_max; i++) {
-        struct endpoint_cursor cursor = {.service = service, .port = &service->ports.all[i]};
+        const struct port *candidate = &service->ports.all[i];
+        struct endpoint_cursor cursor = {.service = service, .port = candidate};
         const struct endpoint *endpoint;
-        if (!is_port(cursor.port, port)) {
+        if (!is_port(candidate, port)) {
             continue;
         }
         if (service->address != 0) {
-            out[count++] = (struct services_target){service->address, cursor.port->number, NULL};
+            out[count++] = (struct services_target){service->address, candidate->number, NULL};
             continue;
         }
         while (count < count_max && (endpoint = next_ready(&cursor)) != NULL) {

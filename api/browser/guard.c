@@ -108,7 +108,8 @@ static int check_source(const struct tt_browser_origin *origin,
                        origin->url);
     }
     struct tt_str source = tt_http_header_get(request, "origin");
-    if ((source.ptr != NULL || !is_read(request)) && !tt_str_eq_c(source, origin->url)) {
+    bool is_allowed = source.ptr != NULL ? tt_str_eq_c(source, origin->url) : is_read(request);
+    if (!is_allowed) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "the request's Origin header is not %s: open the console at that address, "
                        "or correct --console-url",

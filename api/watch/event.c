@@ -231,7 +231,8 @@ int watch_context_convert(struct watch_context *context, const struct watch_cont
                              needed_before(context, filter)};
     int r = sink->convert(sink->ctx, context->arena, texts, err);
     for (size_t i = 0; r == TT_OK && i < 2; i++) {
-        if (texts[i].len > 0 && texts[i].ptr != sides[i]->item->value.bytes.ptr) {
+        const struct tt_item *item = sides[i]->item;
+        if (item != NULL && texts[i].len > 0 && texts[i].ptr != item->value.bytes.ptr) {
             sides[i]->read = true;
             sides[i]->text = texts[i];
             sides[i]->splice = (uint32_t)filter->kind->head.len;

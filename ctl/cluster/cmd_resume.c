@@ -83,7 +83,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
     struct tt_str phase = tt_json_get_str(object, "status.phase");
     char missing[TT_MISSING_SIZE] = "";
     TT_AUTO_FREE char *whole = NULL;
-    struct tt_str detail = TT_STR("");
+    struct tt_str detail;
     enum section section = DELETIONS;
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
         detail = tt_json_get_str(object, "spec.deletionPolicy");

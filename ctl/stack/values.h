@@ -14,11 +14,13 @@ struct ctl_values {
     struct tt_option_values assignments; /* --set: NAME=VALUE */
 };
 /* Declares --values and --set for the struct ctl_values `member` of `type`. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): offsetof does not accept a member in parentheses */
 #define CTL_VALUES_OPTIONS(type, member)                                                           \
     CTL_OPTION(type, member.files, "values", 0, "FILE",                                            \
                "YAML or JSON file with values of Stack parameters (repeatable; the last wins)"),   \
         CTL_OPTION(type, member.assignments, "set", 0, "NAME=VALUE",                               \
                    "Set a Stack parameter; overrides --values (repeatable)")
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Applies the files and then the assignments to every Stack that declares the parameter. Fails if
  * no Stack declares it. Then resolves ${parameters.NAME} in the Stacks' names and namespaces. */

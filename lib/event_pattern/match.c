@@ -291,6 +291,7 @@ static bool fits(struct match *match, struct goal goal, struct place place)
 int tt_pattern_match(yyjson_mut_val *pattern, yyjson_mut_val *event,
                      struct tt_pattern_result *ret_result, struct tt_err *err)
 {
+    ret_result->field[0] = '\0';
     struct match match = {.field = ret_result->field};
     ret_result->is_match =
         fits(&match, (struct goal){TT_STR_NONE, pattern}, (struct place){.value = event});

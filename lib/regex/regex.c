@@ -458,9 +458,10 @@ static void trail_advance(struct trail *t)
     const struct step *step = &t->match.pattern->steps[last->step];
     size_t at = t->start + last->at, next = at;
     unsigned tried = last->tried++;
+    unsigned successor_count = step->kind == STEP_SPLIT ? 2 : 1;
     t->match.before = at > 0 ? (uint8_t)t->text.ptr[at - 1] : NO_CHARACTER;
     t->match.after = next_character(t->text, &next);
-    if (tried > (step->kind == STEP_SPLIT)) {
+    if (tried >= successor_count) {
         t->count--;
     } else if (step->kind == STEP_SPLIT || step->kind == STEP_JUMP) {
         trail_push(t, tried == 0 ? step->a : step->b, at);

@@ -77,7 +77,7 @@ void conv_append_texts(struct conv *c, yyjson_mut_val *object, const char *path,
 
 const char *conv_label(struct conv *c, const char *text)
 {
-    char label[STEM_SIZE_MAX];
+    char label[STEM_SIZE_MAX] = "";
     size_t size = 0;
     for (; *text != '\0' && size < sizeof label; text++) {
         char lower = (char)(*text >= 'A' && *text <= 'Z' ? *text - 'A' + 'a' : *text);

@@ -187,7 +187,7 @@ bool tt_expression_is_plain(struct tt_str text)
 
 /* ---- references ---- */
 
-static int parse(struct scanner *scanner, struct tt_expression *ret_expression);
+static int parse(struct scanner scanner, struct tt_expression *ret_expression);
 
 /* Reports whether `text` mentions a variable of the macros around it. */
 static bool has_variable(const struct scanner *outer, struct tt_str text)
@@ -207,7 +207,7 @@ static bool is_static(const struct scanner *outer, struct tt_str selector)
 {
     struct scanner scanner = {.arena = outer->arena, .text = selector, .is_selector = true};
     struct tt_expression expression = {0};
-    bool is = !has_variable(outer, selector) && parse(&scanner, &expression) == TT_OK;
+    bool is = !has_variable(outer, selector) && parse(scanner, &expression) == TT_OK;
     for (size_t i = 0; is && i < expression.operand_count; i++) {
         is = is_static_root(expression.operands[i].text, 0);
     }
@@ -373,48 +373,46 @@ static void scan_punctuation(struct scanner *scanner, char c)
     copy_to(scanner, scanner->at + 1);
 }
 
-static int parse(struct scanner *scanner, struct tt_expression *ret_expression)
+static int parse(struct scanner scanner, struct tt_expression *ret_expression)
 {
     struct variable variables[VARIABLES_MAX];
-    struct tt_str text = scanner->text;
+    struct tt_str text = scanner.text;
     TT_AUTO_BUF struct tt_buf program;
     size_t capacity = text.len / 2 < TT_OPERANDS_MAX ? text.len / 2 + 1 : TT_OPERANDS_MAX;
     tt_buf_init(&program, 2 * TT_EXPRESSION_SIZE_MAX);
     *ret_expression = (struct tt_expression){
-        .operands = tt_arena_alloc(scanner->arena, capacity * sizeof(struct tt_operand))};
-    scanner->program = &program;
-    scanner->has_types = tt_str_find_str(text, TT_STR("type(")) >= 0;
-    scanner->expression = ret_expression;
-    scanner->variables = variables;
-    scanner->is_full = ret_expression->operands == NULL || text.len > TT_EXPRESSION_SIZE_MAX;
-    while (!scanner->is_full && scanner->at < text.len) {
-        char c = text.ptr[scanner->at];
+        .operands = tt_arena_alloc(scanner.arena, capacity * sizeof(struct tt_operand))};
+    scanner.program = &program;
+    scanner.has_types = tt_str_find_str(text, TT_STR("type(")) >= 0;
+    scanner.expression = ret_expression;
+    scanner.variables = variables;
+    scanner.is_full = ret_expression->operands == NULL || text.len > TT_EXPRESSION_SIZE_MAX;
+    while (!scanner.is_full && scanner.at < text.len) {
+        char c = text.ptr[scanner.at];
         if (c == '\'' || c == '"') {
-            copy_to(scanner, tt_skip_literal(text, scanner->at));
+            copy_to(&scanner, tt_skip_literal(text, scanner.at));
         } else if (c == '.') {
-            scan_member(scanner);
-        } else if (starts_name(text, scanner->at)) {
-            scanner->is_full = ret_expression->operand_count == capacity;
-            scan_name(scanner);
+            scan_member(&scanner);
+        } else if (starts_name(text, scanner.at)) {
+            scanner.is_full = ret_expression->operand_count == capacity;
+            scan_name(&scanner);
         } else if (is_digit(c)) {
-            copy_to(scanner, word_end(text, scanner->at, ""));
+            copy_to(&scanner, word_end(text, scanner.at, ""));
         } else {
-            scan_punctuation(scanner, c);
+            scan_punctuation(&scanner, c);
         }
     }
     const char *copy =
-        tt_arena_strndup(scanner->arena, program.len > 0 ? program.ptr : "", program.len);
+        tt_arena_strndup(scanner.arena, program.len > 0 ? program.ptr : "", program.len);
     ret_expression->program = tt_str(copy, program.len);
-    scanner->program = NULL;
-    scanner->variables = NULL;
-    return scanner->is_full || copy == NULL || !tt_buf_ok(&program) ? TT_EINVALID : TT_OK;
+    return scanner.is_full || copy == NULL || !tt_buf_ok(&program) ? TT_EINVALID : TT_OK;
 }
 
 int tt_expression_parse(struct tt_arena *arena, struct tt_str text,
                         struct tt_expression *ret_expression, struct tt_err *err)
 {
     struct scanner scanner = {.arena = arena, .text = text};
-    return parse(&scanner, ret_expression) == TT_OK
+    return parse(scanner, ret_expression) == TT_OK
                ? TT_OK
                : TT_FAIL(err, TT_EINVALID,
                          "the expression exceeds %d KiB or %d references: move parts of it to "

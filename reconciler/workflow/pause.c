@@ -120,7 +120,7 @@ static int reconcile_pause(struct tt_controller *base, struct tt_pass *pass,
 {
     struct pause_controller *self = TT_CONTAINER_OF(base, struct pause_controller, base);
     struct tt_str definition = tt_view_str(view, "spec.definition");
-    struct tt_identity identity;
+    struct tt_identity identity = {0};
     struct tt_object object;
     struct tt_err cause;
     bool is_changed = false;

@@ -44,6 +44,7 @@ static void crash(void)
     }
     if (mode == 's') {
         volatile char *volatile invalid = NULL;
+        /* cppcheck-suppress nullPointer ; this mode must raise SIGSEGV */
         *invalid = mode;
     } else if (mode == 'o') {
         (void)recurse(&mode, (size_t)-1);

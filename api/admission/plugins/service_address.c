@@ -17,9 +17,12 @@ enum { CLAIMS_SIZE_MAX = 8 << 10 };
 /* Initializes `out` with the claims of `service`, which may be NULL, each followed by a comma. */
 static void list_claims(const struct tt_object *service, struct tt_buf *out)
 {
-    yyjson_mut_val *spec = service != NULL ? tt_json_mut_get(service->root, "spec") : NULL, *item;
-    size_t index, count;
     tt_buf_init(out, CLAIMS_SIZE_MAX);
+    if (service == NULL) {
+        return;
+    }
+    yyjson_mut_val *spec = tt_json_mut_get(service->root, "spec"), *item;
+    size_t index, count;
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "externalIPs"), index, count, item)
     {
         uint32_t address;

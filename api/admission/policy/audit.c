@@ -53,8 +53,8 @@ static struct tt_str keep(struct failures *failures, const struct tt_buf *buf)
 static void write_failure(struct tt_buf *out, const struct tt_policy_binding *binding,
                           const struct tt_policy_rule *rule, bool is_error)
 {
-    struct tt_str message = is_error ? TT_STR("the policy could not be evaluated")
-                                     : tt_json_get_str(rule->root, "message");
+    struct tt_str message = is_error || rule == NULL ? TT_STR("the policy could not be evaluated")
+                                                     : tt_json_get_str(rule->root, "message");
     struct tt_json_writer w;
     yyjson_val *action;
     size_t i, n;

@@ -689,7 +689,10 @@ static int handle_reissue(struct api_request *rq, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf bundle = {0};
     yyjson_mut_val *root = NULL;
     struct reissue_op *op = tt_arena_alloc(rq->arena, sizeof *op);
-    int r = op ? parse_body(rq, &root, err) : api_no_memory(err);
+    if (op == NULL) {
+        return api_no_memory(err);
+    }
+    int r = parse_body(rq, &root, err);
     if (r == TT_OK) {
         r = api_ca_bundle(rq, &bundle, err);
     }

@@ -145,8 +145,11 @@ static int handle_login(struct api_request *rq, struct tt_err *err)
                  [API_OIDC_DEVICE] = {"Device", "", "", false},
                  [API_OIDC_DEVICE_CODE] = {"DeviceCode", "deviceCode", "", true},
                  [API_OIDC_TOKEN] = {"Token", "token", "", true}};
+    if (api_signer(rq) == NULL) {
+        return api_no_signer(err);
+    }
     struct tt_str json;
-    int r = api_signer(rq) != NULL ? api_body_json(rq, &json, err) : api_no_signer(err);
+    int r = api_body_json(rq, &json, err);
     struct login *login = tt_arena_alloc(rq->arena, sizeof *login);
     if (r != TT_OK || login == NULL) {
         return r != TT_OK ? r : api_no_memory(err);

@@ -183,8 +183,11 @@ static struct tt_str keep(char **at, struct tt_str text)
 
 static int relay_to(struct api_request *rq, const struct destination *to, struct tt_err *err)
 {
+    if (to->path == NULL) {
+        return api_no_memory(err);
+    }
     struct peer *peer = NULL;
-    int r = to->path != NULL ? open_peer(rq, to, &peer, err) : api_no_memory(err);
+    int r = open_peer(rq, to, &peer, err);
     if (r != TT_OK) {
         return r;
     }

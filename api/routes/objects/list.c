@@ -440,7 +440,7 @@ static void pump(struct api_request *rq)
             return;
         }
         int r = next_chunk(rq, op, &err);
-        if (r == TT_EPENDING && convert_batch(rq, op, &err) == TT_OK) {
+        if (op->pending != NULL && convert_batch(rq, op, &err) == TT_OK) {
             return;
         }
         if (r) {
@@ -464,7 +464,7 @@ static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err
 {
     int r = next_chunk(rq, op, err);
     if (r) {
-        return r == TT_EPENDING ? convert_batch(rq, op, err) : r;
+        return op->pending != NULL ? convert_batch(rq, op, err) : r;
     }
     if (op->ended && rq->format == API_FORMAT_TABLE && op->limit > 0) {
         return wrap_table(rq, op, err);

@@ -455,7 +455,8 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
     }
     nested.depth++;
     nested.root = root;
-    nested.inputs = nested.is_unedited ? (struct impact){.level = impact->level} : *impact;
+    const struct impact level_only = {.level = impact->level};
+    nested.inputs = nested.is_unedited ? level_only : *impact;
     nested.world.graph = &graph;
     nested.world.stack = (struct tt_stack_id){resource->ref.ns, resource->ref.name};
     const struct tt_graph_source source = {.arena = pass->arena,
