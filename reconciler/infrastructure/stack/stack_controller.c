@@ -478,18 +478,38 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
     return reconcile_as_deputy(stack, err);
 }
 
-/* Removes the inventory of a Stack that no longer exists. Its objects remain. */
-static int remove_inventory(struct stack_pass *stack, struct tt_err *err)
+/* Removes the inventory that a deleted Stack has left: the rows written before the revision
+ * `before`. Its objects remain. Sets *ret_found if there are such rows. */
+static int remove_inventory(struct stack_pass *stack, uint64_t before, bool *ret_found,
+                            struct tt_err *err)
 {
     struct tt_inventory inventory;
     int r =
         tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        r = stack_forget_expired(stack, &inventory.items[i].ref, err);
-        r = r ? r
-              : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        if (entry->item->mod_revision < before) {
+            *ret_found = true;
+            r = stack_forget_expired(stack, &entry->ref, err);
+            r = r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, err);
+        }
     }
-    return r == TT_OK ? remove_records(stack, err) : r;
+    return r == TT_OK && (*ret_found || stack->view.item == NULL) ? remove_records(stack, err) : r;
+}
+
+/* Removes the inventory of an earlier Stack with the same name, which a new Stack must not inherit:
+ * it would delete objects for which its writer was never authorized. Sets *ret_found if the Stack
+ * must wait for the next pass. */
+static int remove_predecessor(struct stack_pass *stack, bool *ret_found, struct tt_err *err)
+{
+    if (tt_view_i64(&stack->view, "status.observedGeneration", 0) > 0) {
+        return TT_OK; /* an earlier pass has found nothing */
+    }
+    int r = remove_inventory(stack, stack->view.item->create_revision, ret_found, err);
+    if (*ret_found) {
+        tt_pass_requeue_after(stack->pass, 1);
+    }
+    return r;
 }
 
 static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
@@ -497,11 +517,15 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
     bool is_changed = false;
     if (stack->view.item == NULL) {
         (void)tt_map_remove(stack->caches, stack->key); /* may be absent */
-        return remove_inventory(stack, err);
+        return remove_inventory(stack, UINT64_MAX, &is_changed, err);
     }
     if (stack->view.root == NULL) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "cannot decrypt the stack: its encryption key is missing");
+    }
+    int r = remove_predecessor(stack, &is_changed, err);
+    if (r != TT_OK || is_changed) {
+        return r;
     }
     stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
     if (tt_view_is_deleting(&stack->view)) {
@@ -512,7 +536,7 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
         return stack_write_status(
             stack, TT_STR("spec.suspend is true: nothing is created, updated or deleted"), err);
     }
-    int r = add_finalizer(stack, &is_changed, err);
+    r = add_finalizer(stack, &is_changed, err);
     return r != TT_OK || is_changed ? r : reconcile_spec(stack, err);
 }
 
