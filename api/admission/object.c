@@ -265,6 +265,51 @@ static struct tt_str managing_stack(const struct tt_object *object)
     return tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION));
 }
 
+/* Returns the uid of the object's controller, or "". */
+static struct tt_str controller_uid(const struct tt_object *object)
+{
+    yyjson_mut_arr_iter owners =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(object->root, "metadata.ownerReferences"));
+    for (yyjson_mut_val *owner; (owner = yyjson_mut_arr_iter_next(&owners)) != NULL;) {
+        if (yyjson_mut_is_true(yyjson_mut_obj_get(owner, "controller"))) {
+            return tt_json_mut_get_text(owner, "uid");
+        }
+    }
+    return TT_STR("");
+}
+
+/* Reports whether the writer is the Stack `mark`, which has the form "<namespace>/<name>". */
+static bool is_written_by_stack(const struct tt_admission *admission, struct tt_str mark)
+{
+    const struct tt_deputy *deputy = admission->deputy;
+    struct tt_str ns;
+    return deputy != NULL && deputy->stack_name.len > 0 && tt_str_cut(&mark, '/', &ns) &&
+           tt_str_eq(ns, deputy->stack_ns) && tt_str_eq(mark, deputy->stack_name);
+}
+
+/* Rejects a new controller for a protected object, unless its Stack sets it. The garbage collector
+ * checks protection, but controllers delete the objects that they control without that check. */
+static int check_controller(struct tt_admission *admission, const struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_str uid = controller_uid(object);
+    if (uid.len == 0 || tt_str_eq(uid, controller_uid(old))) {
+        return TT_OK;
+    }
+    const struct tt_protection_target target = {.ref = admission_ref(old),
+                                                .stack = managing_stack(old)};
+    if (target.stack.len == 0 || is_written_by_stack(admission, target.stack)) {
+        return TT_OK;
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_protection_check(admission->version, &target, &why);
+    return r == TT_OK ? r
+                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
+                                "%s is forbidden: cannot add a controller owner reference: %s",
+                                admission_title(old, admission->arena), tt_err_cause(&why));
+}
+
 /* Rejects a change to the Stack annotation of a protected object, because a deletion finds the
  * object's protection through it. Namespaces and definitions are looked up in all inventories. */
 static int check_stack_annotation(struct tt_admission *admission, const struct tt_object *object,
@@ -300,6 +345,9 @@ int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
     }
     if (r == TT_OK) {
         r = check_stack_annotation(admission, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = check_controller(admission, object, old, err);
     }
     if (r == TT_OK) {
         r = tt_admit_own_event_update(admission, old, err);

@@ -125,6 +125,7 @@ struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_obj
  * is pending, or it is running without a timer. Returns false if the arena is full. */
 bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
                          bool is_idle) TT_MUST_USE;
+#define TT_EXECUTION_FINALIZER "workflow.tutti.dev/state"
 /* Adds (is_present) or removes the finalizer that keeps an Execution until its internal store rows
  * are deleted. Returns false if the arena is full. */
 bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) TT_MUST_USE;

@@ -22,7 +22,6 @@ enum {
      * without truncation (history.c). */
     EVENTS_SIZE_MAX = 96 << 10,
 };
-#define FINALIZER "workflow.tutti.dev/state"
 
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine)
 {
@@ -205,7 +204,7 @@ bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present)
     size_t i, count;
     yyjson_mut_arr_foreach(list, i, count, item)
     {
-        if (tt_str_eq_c(tt_json_mut_str_of(item), FINALIZER)) {
+        if (tt_str_eq_c(tt_json_mut_str_of(item), TT_EXECUTION_FINALIZER)) {
             return is_present || yyjson_mut_arr_remove(list, i) != NULL;
         }
     }
@@ -218,7 +217,7 @@ bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present)
             return false;
         }
     }
-    return yyjson_mut_arr_add_str(doc, list, FINALIZER);
+    return yyjson_mut_arr_add_str(doc, list, TT_EXECUTION_FINALIZER);
 }
 
 /* Returns spec.input as JSON text, or {} if it is unset. */

@@ -383,6 +383,9 @@ class Deputies(unittest.TestCase):
             self.forbidden("cannot remove or change the annotation", "PATCH", f"{self.maps}/here",
                            {"metadata": {"annotations": {f"{INFRA}/stack": mark}}})  # fmt: skip
         self.forbidden("is protected", "PUT", f"{self.maps}/here", a_map("here"))
+        controller = MISSING_OWNER["metadata"]["ownerReferences"][0] | {"controller": True}
+        self.forbidden("cannot add a controller", "PATCH", f"{self.maps}/here",
+                       {"metadata": {"ownerReferences": [controller]}})  # fmt: skip
         for name, target in [("map", a_map("here")), ("stack", stack("web"))]:
             self.call("POST", self.machines, machine(name, "object:delete", target))
             self.assertIn("is protected", self.finish(self.start(name, name))["cause"])
@@ -397,6 +400,19 @@ class Deputies(unittest.TestCase):
         unprotected = [resource | {"protect": False} for resource in resources]
         self.call("PATCH", f"{self.stacks}/web", {"spec": {"resources": unprotected}})
         wait_for("collection", lambda: not self.exists("/api/v1/namespaces/data/configmaps/db"))
+
+    def test_execution_keeps_its_finalizer(self):
+        """Without the finalizer, the history would stay in the store forever."""
+        self.grant("executions", rule(FLOW, "executions"))
+        self.call("POST", self.machines, machine("ask", "approval", {}))
+        execution = self.start("run", "ask", "ann")
+        wait_for("the finalizer", lambda: "finalizers" in self.call("GET", execution)["metadata"])
+        for finalizers in (None, ["example.com/own"], []):
+            patch = {"metadata": {"finalizers": finalizers}}
+            kept = self.call("PATCH", execution, patch, "ann")["metadata"]["finalizers"]
+            self.assertEqual(kept, [*(finalizers or []), f"{FLOW}/state"])
+        self.call("DELETE", execution, user="ann")
+        wait_for("the deletion", lambda: not self.exists(execution))
 
     def leave_rows(self, name, *children):
         """Leaves a suspended Stack whose inventory lists Stacks that no longer exist."""
@@ -664,6 +680,39 @@ class Deputies(unittest.TestCase):
         self.wait_reason(f"{self.stacks}/web", "Synced")
         self.grant("ns", rule("", "namespaces", resourceNames=[self.ns]), is_cluster_wide=True)
         self.forbidden("resource outside", "DELETE", f"/api/v1/namespaces/{self.ns}", user="ann")
+
+
+class RecreatedStack(unittest.TestCase):
+    def test_inventory_is_not_inherited(self):
+        """The controller is stopped, so that it never sees the name without a Stack."""
+        stacks = f"/apis/{INFRA}/v1/namespaces/default/stacks"
+        victim = "/api/v1/namespaces/kube-system/configmaps/victim"
+        with Cluster(count=1) as cluster:
+            server = cluster.leader()
+
+            def restart(*options):
+                server.kill()
+                server.options = options
+                server.start(wait=True)
+
+            def exists(path):
+                return cluster.call("GET", path, codes=(200, 404))["kind"] != "Status"
+
+            cluster.call("POST", stacks, stack("web", config_map("victim", "kube-system")),
+                         codes=(201,))  # fmt: skip
+            wait_for("the object", lambda: exists(victim))
+            restart("--controllers", "none")
+            cluster.call("PATCH", f"{stacks}/web", {"metadata": {"finalizers": None}}, MERGE)
+            cluster.call("DELETE", f"{stacks}/web?propagationPolicy=Orphan")
+            if exists(f"{stacks}/web"):
+                cluster.call("PATCH", f"{stacks}/web", {"metadata": {"finalizers": None}}, MERGE)
+            successor = stack("web")
+            successor["metadata"]["finalizers"] = [f"{INFRA}/resources"]
+            cluster.call("POST", stacks, successor, codes=(201,))
+            cluster.call("DELETE", f"{stacks}/web")
+            restart()
+            wait_for("the deletion", lambda: not exists(f"{stacks}/web"))
+            self.assertTrue(exists(victim))
 
 
 if __name__ == "__main__":

@@ -144,6 +144,19 @@ static bool fill_ttl(const struct tt_object *execution, yyjson_val *machine)
                        yyjson_mut_sint(execution->doc, ttl_s));
 }
 
+/* Restores the controller's finalizer if a client or its deputy has removed it, because nothing
+ * else deletes the execution's rows. A superuser may still force a pending deletion. */
+static bool keep_finalizer(struct tt_admission *admission, const struct tt_object *execution,
+                           const struct tt_object *old)
+{
+    const struct tt_str finalizer = TT_STR(TT_EXECUTION_FINALIZER);
+    bool is_controller = admission->subject == NULL && admission->deputy == NULL;
+    return is_controller || !tt_object_has_finalizer(old, finalizer) ||
+           tt_object_has_finalizer(execution, finalizer) ||
+           (tt_object_is_deleting(old) && admission_is_superuser(admission)) ||
+           tt_journal_set_finalizer(execution, true);
+}
+
 /* Preserves the defaulted fields when a user replaces the execution with its original manifest. A
  * redrive clears an earlier stop request. */
 static int execution_update(struct tt_admission *admission, struct tt_object *execution,
@@ -153,8 +166,7 @@ static int execution_update(struct tt_admission *admission, struct tt_object *ex
     static const char *const stops[] = {"spec.stop", "spec.stopError", "spec.stopCause"};
     bool is_redriven = tt_json_mut_get_i64(execution->root, "spec.redrive", 0) >
                        tt_json_mut_get_i64(old->root, "spec.redrive", 0);
-    bool ok = true;
-    (void)admission;
+    bool ok = keep_finalizer(admission, execution, old);
     for (size_t i = 0; is_redriven && i < sizeof stops / sizeof stops[0]; i++) {
         /* A later stop applies to the new run. */
         (void)tt_json_remove_path(execution->root, stops[i]);
