@@ -5,7 +5,8 @@
  * (model/kpi/rollout.h) and writes them, the days and the head in one transaction. The head stores
  * the pass's revision, from which the next pass knows which entries are committed.
  *
- * A new leader starts from the current objects. Their trackers show what is already counted. */
+ * A new leader starts from the current objects, whose trackers show what is already counted. While
+ * it catches up, it can also observe older versions, and skips those that the head covers. */
 #include "reconciler/kpi/kpi.h"
 
 #include <stdio.h>
@@ -34,16 +35,20 @@ struct entry {
     const struct tt_item *item; /* referenced; NULL: deleted */
     enum tt_kpi_source source;
     uint64_t since_ms, at_ms;
-    uint64_t proposed_revision; /* of the first pass that included it; 0: none */
-    size_t superseded_size;     /* its part of the queue's */
-    char id[];                  /* of the tracker */
+    uint64_t revision;      /* of the change */
+    bool is_proposed;       /* a pass has included it */
+    size_t superseded_size; /* its part of the queue's */
+    char id[];              /* of the tracker */
 };
 
 struct queue {
     struct entry *first, **end;
     struct tt_map *newest; /* id → borrowed entry */
     size_t count, superseded_size;
-    uint64_t sweep_ms; /* when to compare the trackers with their objects; 0: never */
+    uint64_t proposed_revision; /* of the last pass that wrote */
+    uint64_t head_revision;     /* as last read */
+    uint64_t foreign_revision;  /* of the last head that this queue did not write */
+    uint64_t sweep_ms;          /* when to compare the trackers with their objects; 0: never */
 };
 
 struct tracked {
@@ -99,7 +104,7 @@ static struct queue *queue_of(struct recorder *self, struct tt_str ns)
 
 /* Appends an entry. If the queue is full, a sweep corrects the tracker later. */
 static void push(struct queue *queue, enum tt_kpi_source source, struct tt_str id,
-                 const struct tt_item *item, uint64_t wall_ms)
+                 const struct tt_change *change, uint64_t wall_ms)
 {
     struct entry *entry = tt_xcalloc(1, sizeof *entry + id.len + 1);
     if (queue->count == ENTRIES_MAX || tt_map_set(queue->newest, id, entry, NULL) != TT_OK) {
@@ -107,7 +112,8 @@ static void push(struct queue *queue, enum tt_kpi_source source, struct tt_str i
         queue->sweep_ms = 1;
         return;
     }
-    entry->item = item != NULL ? tt_item_ref(item) : NULL;
+    entry->item = change->item != NULL ? tt_item_ref(change->item) : NULL;
+    entry->revision = change->revision;
     entry->source = source;
     entry->since_ms = entry->at_ms = wall_ms;
     memcpy(entry->id, id.ptr, id.len);
@@ -134,11 +140,12 @@ static void observe_object(struct queue *queue, enum tt_kpi_source source,
     char id[ID_SIZE];
     snprintf(id, sizeof id, "object:%s:%.*s", tt_kpi_sources[source].plural, TT_STR_ARG(ref->name));
     struct entry *last = tt_map_get(queue->newest, tt_str_c(id));
-    if (last != NULL && last->proposed_revision == 0 &&
+    if (last != NULL && !last->is_proposed &&
         (queue->superseded_size > SUPERSEDED_SIZE_MAX ||
          tt_observe_same_metadata(observer, change->prev, change->item))) {
         tt_item_unref(last->item);
         last->item = change->item != NULL ? tt_item_ref(change->item) : NULL;
+        last->revision = change->revision;
         last->at_ms = observer->wall_ms;
         return;
     }
@@ -146,7 +153,7 @@ static void observe_object(struct queue *queue, enum tt_kpi_source source,
         last->superseded_size = last->item->value.bytes.len;
         queue->superseded_size += last->superseded_size;
     }
-    push(queue, source, tt_str_c(id), change->item, observer->wall_ms);
+    push(queue, source, tt_str_c(id), change, observer->wall_ms);
 }
 
 static void observe(struct tt_controller *controller, const struct tt_change *change,
@@ -207,7 +214,9 @@ static void sweep(struct batch *batch, struct tt_str ns)
         if (item == NULL ||
             tt_json_get_i64(tt_kpi_parse(batch->scratch, row), tt_kpi_tracker_names[TT_KPI_PHASE],
                             0) == TT_KPI_ROLLING) {
-            push(batch->queue, source, id, item, journal->pass->now_ms);
+            const struct tt_change change = {tt_version_revision(journal->pass->version), item,
+                                             NULL};
+            push(batch->queue, source, id, &change, journal->pass->now_ms);
         }
     }
 }
@@ -313,11 +322,12 @@ static const struct entry *advance_all(struct batch *batch)
         if (tracker == NULL) {
             break;
         }
-        advance(batch, entry, tracker);
-        size += entry->item != NULL ? entry->item->value.bytes.len : 0;
-        if (entry->proposed_revision == 0) {
-            entry->proposed_revision = tt_version_revision(batch->journal->pass->version);
+        if (entry->revision > batch->queue->foreign_revision ||
+            tt_map_get(batch->queue->newest, tt_str_c(entry->id)) == entry) {
+            advance(batch, entry, tracker);
         }
+        size += entry->item != NULL ? entry->item->value.bytes.len : 0;
+        entry->is_proposed = true;
     }
     return entry;
 }
@@ -350,15 +360,23 @@ static int write_batch(struct batch *batch, struct tt_err *err)
     if (r != TT_OK || journal->pass->write_count == 0) {
         return r;
     }
-    batch->head[TT_KPI_HEAD_REVISION] = (int64_t)tt_version_revision(journal->pass->version);
+    batch->queue->proposed_revision = tt_version_revision(journal->pass->version);
+    batch->head[TT_KPI_HEAD_REVISION] = (int64_t)batch->queue->proposed_revision;
     return kpi_journal_put(journal, "head", tt_kpi_head_names, batch->head, TT_KPI_HEAD_COUNT, err);
 }
 
-/* Drops the entries that a pass at or before `revision` has included. */
+/* Drops the entries of the last pass if `revision`, that of the stored head, shows its commit. */
 static void drop_recorded(struct queue *queue, uint64_t revision)
 {
-    while (queue->first != NULL && queue->first->proposed_revision != 0 &&
-           queue->first->proposed_revision <= revision) {
+    if (revision == queue->head_revision) {
+        return;
+    }
+    queue->head_revision = revision;
+    if (revision != queue->proposed_revision) {
+        queue->foreign_revision = revision;
+        return;
+    }
+    while (queue->first != NULL && queue->first->is_proposed) {
         drop_first(queue);
     }
 }

@@ -244,6 +244,28 @@ static void test_a_new_leader_counts_everything_once(void **state)
            "WorkflowSuccessRate 75 (200)\nWorkflowDuration 2.5 (150)\nAvailability 100 (0)\n");
 }
 
+/* A server can become the leader before it has applied its predecessor's last entries. */
+static void test_a_leader_that_catches_up_counts_nothing_again(void **state)
+{
+    struct world *world = *state;
+    deploy(world, "web", 1, READY);
+    deploy(world, "web", 2, STUCK);
+    deploy(world, "web", 1, READY);
+    deploy(world, "gone", 1, READY);
+    deploy(world, "back", 1, READY);
+    put(world, "o/apps/deployments/shop/gone", NULL);
+    put(world, "o/apps/deployments/shop/back", NULL);
+    deploy(world, "back", 1, READY);
+    finish(world, "a", "Succeeded", world->now_ms);
+    assert_int_equal(flush(world), 2);
+    for (size_t i = 0; i < world->controller_count; i++) {
+        tt_controller_reset(world->controllers[i]);
+    }
+    world->cursor.next_revision = 1;
+    world_observe(world);
+    assert_int_equal(flush(world), 0);
+}
+
 static void test_an_open_failure_misses_the_time_to_restore(void **state)
 {
     struct world *world = *state;
@@ -327,6 +349,7 @@ int main(void)
         TEST(test_thirty_days_on_target),
         TEST(test_changes_within_one_batch_survive_failed_commits),
         TEST(test_a_new_leader_counts_everything_once),
+        TEST(test_a_leader_that_catches_up_counts_nothing_again),
         TEST(test_an_open_failure_misses_the_time_to_restore),
         TEST(test_availability_spans_days_and_clock_jumps),
         TEST(test_savings_come_from_the_ledger),
