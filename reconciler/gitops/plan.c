@@ -66,6 +66,15 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                                 err);
 }
 
+/* Reports whether a change can delete objects that the plan does not list, such as those that a
+ * Placement has delivered from a suspended Stack. */
+static bool may_delete(struct tt_str action, struct tt_str kind)
+{
+    return tt_str_eq_c(action, "update") &&
+           (tt_str_eq_c(kind, "Stack") || tt_str_eq_c(kind, "Placement") ||
+            tt_str_eq_c(kind, "GitRepository"));
+}
+
 /* Counts a line of the plan and lists it if there is room. Returns false if the arena is full. */
 static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t action)
 {
@@ -77,7 +86,7 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
         rollout->digest = tt_fnv1a_str(tt_fnv1a_str(rollout->digest, texts[i]), TT_STR("/"));
     }
     planner->counts[action]++;
-    rollout->deletes |= actions[action].deletes;
+    rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
     if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
         if (!actions[action].deletes) {
             return true;

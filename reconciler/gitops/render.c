@@ -432,6 +432,6 @@ void gitops_explain(const struct gitops_rendering *rendering, size_t part, struc
             shown = before(shown, tt_str_c(value_starts[i]));
         }
     }
-    tt_buf_str(out, shown);
+    tt_buf_str(out, tt_str_trim(shown));
     tt_buf_c(out, shown.len < size ? " (details hidden because of a Secret)" : "");
 }

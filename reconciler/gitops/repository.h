@@ -39,7 +39,7 @@ struct gitops_rollout {
     bool needs_write[GITOPS_PARTS_MAX];
     int64_t planned_generations[GITOPS_PARTS_MAX]; /* of the Stacks; 0: it did not exist */
     bool has_changes;                              /* a spec differs, and not only an author */
-    bool deletes;                                  /* the plan deletes or replaces an object */
+    bool deletes;                                  /* the plan may delete or replace an object */
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */
     uint64_t digest;                               /* of all changes, including unlisted ones */

@@ -187,7 +187,10 @@ static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *e
         return reject(sync, r == TT_EINVALID ? "InvalidManifest" : "PlanFailed",
                       tt_str_c(tt_err_cause(&cause)), err);
     }
-    bool needs_plan = memchr(rollout->needs_write, true, sizeof rollout->needs_write) != NULL;
+    bool needs_plan = false;
+    for (size_t part = 0; part < rollout->rendering.part_count; part++) {
+        needs_plan |= rollout->needs_write[part];
+    }
     if (!needs_plan || gitops_plan(sync, why)) {
         return TT_OK;
     }

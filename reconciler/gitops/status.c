@@ -120,10 +120,11 @@ static bool set_stacks(const struct sync *sync)
         ok = !sync->repository->stacks[part].is_owned ||
              yyjson_mut_arr_add_strcpy(sync->status.doc, names, name);
     }
-    (void)tt_json_remove_path(yyjson_mut_arr_size(names) == 0 ? sync->status.root : NULL,
-                              "status.stacks"); /* may be absent */
-    return ok && (yyjson_mut_arr_size(names) == 0 ||
-                  tt_json_set(sync->status.doc, sync->status.root, "status.stacks", names));
+    if (ok && yyjson_mut_arr_size(names) == 0) {
+        (void)tt_json_remove_path(sync->status.root, "status.stacks"); /* may be absent */
+        return true;
+    }
+    return ok && tt_json_set(sync->status.doc, sync->status.root, "status.stacks", names);
 }
 
 /* Sets the applied commit, and records a new one in the audit log. */

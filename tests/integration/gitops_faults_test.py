@@ -4,6 +4,7 @@ public bug reports of Flux and Argo CD."""
 import json
 import threading
 
+import restore_test
 from cluster import HANG_S, run_tests, wait_for
 from gitops_test import CANARY, MERGE, RBAC, Base, config, manifest, stack
 
@@ -49,6 +50,24 @@ class LeaderTest(Base):
         self.assertEqual((len(uids - after), len(after - uids)), (2, 1))
         self.change_leader()  # the next leader must notice a force-push without a cache
         self.push({"new.json": config("a")}, "AwaitingApproval", parent="")
+
+
+class RestoreTest(Base):
+    def read(self, path):
+        return self.cluster.call("GET", path, codes=(200, 404))
+
+    def test_a_restored_cluster_fetches_nothing_until_it_is_resumed(self):
+        self.start({"a.json": config("a")}, interval="1s")
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        restore_test.restore(self.cluster)
+        self.server.requests.clear()
+        self.git.commit({"a.json": config("a", "2")})
+        self.patch(interval="2s")
+        self.cluster.call("POST", self.stacks, stack("later", config("b")), codes=(201,))
+        self.wait_configs({"a": "1", "b": "1"})  # the controllers have seen the patch
+        self.assertEqual(self.server.requests, [])
+        self.cluster.call("POST", "/tutti/v1/cluster/resume")
+        self.wait_configs({"a": "2", "b": "1"})
 
 
 class FaultTest(Base):
@@ -186,7 +205,7 @@ class FaultTest(Base):
         self.create(secretRef={"name": "s"}, webhook={"secretRef": {"name": "s"}})
         self.assertIn("the Secret s does not exist", self.wait("FetchFailed")["message"])
         self.assertEqual(self.notify({"X-Gitlab-Token": ""}), 401)
-        data = {"token": "", "username": "a:b", "password": f"a\n{CANARY}", "bearerToken": "\r"}
+        data = {"token": "", "bearerToken": f"a\n{CANARY}"}
         self.post(f"{self.core}/secrets", "s", stringData=data)
         self.assertNotIn(CANARY, self.sync("FetchFailed")["message"])
         self.assertEqual(self.notify({"X-Gitlab-Token": ""}), 401)

@@ -7,7 +7,7 @@ import json
 import tempfile
 import unittest
 
-from cluster import HANG_S, Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, landlock_abi, run_tests, wait_for
 from git_server import GitServer
 
 MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -46,6 +46,7 @@ class Base(unittest.TestCase):
         cls.server = cls.enterClassContext(GitServer(directory))
         cls.slow = cls.enterClassContext(GitServer(directory))
         options = ("--egress", f"{cls.server.egress},{cls.slow.egress}")
+        options += () if landlock_abi() else ("--provider-sandbox", "best-effort")
         cls.cluster = cls.enterClassContext(Cluster(cls.SERVERS, options=options))
 
     def setUp(self):

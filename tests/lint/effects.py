@@ -23,6 +23,7 @@ READERS = {
     "": ["agent", "reconciler/containers", "reconciler/core",
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
          "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
+         "reconciler/gitops",
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "reconciler/autoscaling", "model/kinds/workloads/autoscaler_v1",
          "api/auth", "api/routes", "api/serve", "model/kinds/auth/oidc_claims",
