@@ -36,9 +36,9 @@ static struct tt_str lag_of(const struct tally_report *report, bool is_applied, 
     return !is_applied                           ? TT_STR("not applied yet")
            : ready_of(report) < report->replicas ? TT_STR("has pods that are not ready")
            : is_settled                          ? TT_STR("")
-           : health.len > 0                      ? tt_utf8_head(health, REJECTION_SIZE_MAX)
-           : report->replicas > 0                ? TT_STR("has pods that are not updated yet")
-                                                 : TT_STR("not ready");
+           : report->replicas > 0 ? TT_STR("has pods that are not updated and ready yet")
+           : health.len > 0       ? tt_utf8_head(health, REJECTION_SIZE_MAX)
+                                  : TT_STR("not ready");
 }
 
 static enum settled_state unconfirmed(const struct tally_report *report)
