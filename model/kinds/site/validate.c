@@ -4,7 +4,7 @@
 #include "model/object/strategy.h"
 #include "model/schema/validation.h"
 
-enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 32, SKIPPED_MAX = 64 };
+enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 16, SKIPPED_MAX = 64 };
 
 /* Limits the name so that the site's namespace name is valid. */
 static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
