@@ -1,9 +1,13 @@
 /* Resolves the identity of an object: its ServiceAccount, else the identity of the Stack that wrote
  * and still specifies it, else its author. Failure: an identity that no longer exists, or that
- * cannot be read, is TT_EFORBIDDEN, which pauses the object. */
+ * cannot be read, is TT_EFORBIDDEN, which pauses the object.
+ *
+ * Also implements deletions by controllers, which respect deletion protection. */
 #include "reconciler/engine/deputy.h"
 
+#include "lib/json/stored.h"
 #include "model/patch/three_way.h"
+#include "reconciler/engine/pass_convert.h"
 
 enum { NESTING_MAX = 32 };
 #define ACCOUNT     "system:serviceaccount:"
@@ -279,4 +283,57 @@ int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, s
         .stack = managing_stack(view->root),
         .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
     return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
+}
+
+/* Deletes an object unless it is protected. */
+static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struct tt_arena *scratch,
+                         int64_t grace_seconds, struct tt_err *err)
+{
+    enum { PROTECTED_RETRY_MS = 60000 };
+    const struct tt_deletion_options options = {.now_ms = pass->now_ms,
+                                                .grace_seconds = grace_seconds,
+                                                .propagation = TT_PROPAGATE_BACKGROUND};
+    struct tt_object object;
+    enum tt_deletion deletion;
+    struct tt_err why;
+    tt_err_init(&why);
+    if (tt_pass_check_protection(pass, view, &why) != TT_OK) {
+        tt_pass_event(pass, view, TT_EVENT_WARNING, "DeletionBlocked", "it is not deleted: %s",
+                      tt_err_cause(&why));
+        tt_pass_requeue_after(pass, PROTECTED_RETRY_MS);
+        return TT_OK;
+    }
+    const struct tt_kind *kind = pass_stored_kind(pass, view, scratch);
+    if (kind == NULL) {
+        return TT_FAIL(err, TT_EINVALID, "cannot delete %.*s: its kind is unknown",
+                       TT_STR_ARG(view->item->key));
+    }
+    int r = tt_object_parsed(kind, scratch, view->root, 0, &object, err);
+    if (r == TT_OK) {
+        r = tt_object_prepare_delete(&object, &options, &deletion, err);
+    }
+    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
+        return r;
+    }
+    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(pass, view, err)
+                                          : tt_pass_replace(pass, view, &object, err);
+}
+
+/* In the pass's arena, a few large objects would make every pass that deletes them fail. */
+int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
+                   struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
+    struct tt_str text;
+    yyjson_doc *doc;
+    if (!tt_item_json(pass->seal, view->item, scratch, &text)) {
+        return tt_pass_remove(pass, view, err); /* unreadable, so its finalizers are unknown */
+    }
+    int r = tt_json_read_stored(scratch, text, &doc, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "read stored %.*s", TT_STR_ARG(view->item->key));
+    }
+    const struct tt_view parsed = {
+        .item = view->item, .ref = view->ref, .root = yyjson_doc_get_root(doc), .arena = scratch};
+    return delete_parsed(pass, &parsed, scratch, grace_seconds, err);
 }

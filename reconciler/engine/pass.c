@@ -272,10 +272,7 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
     if (view->item == NULL) {
         return missing(view, err);
     }
-    const struct tt_kind *kind = tt_pass_kind(pass, &view->ref);
-    if (kind != NULL && !tt_versions_available(kind, view->item->value.bytes)) {
-        kind = tt_versions_source(kind, pass->arena, view->item->value.bytes);
-    }
+    const struct tt_kind *kind = pass_stored_kind(pass, view, pass->arena);
     if (kind != NULL && view->root != NULL && view->arena == pass->arena) {
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
     }
@@ -706,34 +703,6 @@ int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref, 
                                      .now_ms = pass->now_ms};
     int r = tt_admit_removal(&admission, ref, err);
     return r == TT_OK ? rely_on_all(pass, &admission, err) : r;
-}
-
-int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
-                   struct tt_err *err)
-{
-    if (view->item == NULL) {
-        return missing(view, err);
-    }
-    if (view->root == NULL) {
-        return tt_pass_remove(pass, view, err); /* unreadable, so its finalizers are unknown */
-    }
-    struct tt_object object;
-    enum tt_deletion deletion;
-    int r = tt_pass_edit(pass, view, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    const struct tt_deletion_options options = {.now_ms = pass->now_ms,
-                                                .grace_seconds = grace_seconds,
-                                                .propagation = TT_PROPAGATE_BACKGROUND};
-    r = tt_object_prepare_delete(&object, &options, &deletion, err);
-    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
-        return r;
-    }
-    if (deletion == TT_DELETION_REMOVE) {
-        return tt_pass_remove(pass, view, err);
-    }
-    return add_put(pass, view->item->key, view->item->mod_revision, &object, err);
 }
 
 static int row_key(struct tt_pass *pass, struct tt_str table, struct tt_str id,

@@ -2,6 +2,16 @@
 #include "reconciler/engine/pass_convert.h"
 
 #include "api/admission/convert.h"
+#include "model/crd/conversion.h"
+
+const struct tt_kind *pass_stored_kind(const struct tt_pass *pass, const struct tt_view *view,
+                                       struct tt_arena *arena)
+{
+    const struct tt_kind *kind = tt_pass_kind(pass, &view->ref);
+    return kind != NULL && !tt_versions_available(kind, view->item->value.bytes)
+               ? tt_versions_source(kind, arena, view->item->value.bytes)
+               : kind;
+}
 
 int tt_pass_convert(struct tt_pass *pass, const struct tt_kind *kind, struct tt_arena *arena,
                     struct tt_str *text, struct tt_err *err)

@@ -20,5 +20,8 @@ int tt_pass_edit_as(struct tt_pass *pass, const struct tt_view *view, const stru
  * kind uses a conversion webhook. */
 int pass_convert_written(struct tt_pass *pass, const struct tt_item *stored,
                          struct tt_object *object, struct tt_err *err) TT_MUST_USE;
+/* Returns the kind as which an existing object can be read without a conversion, or NULL. */
+const struct tt_kind *pass_stored_kind(const struct tt_pass *pass, const struct tt_view *view,
+                                       struct tt_arena *arena);
 
 #endif

@@ -414,6 +414,19 @@ class Deputies(unittest.TestCase):
         self.call("DELETE", execution, user="ann")
         wait_for("the deletion", lambda: not self.exists(execution))
 
+    def test_controllers_keep_protected_objects(self):
+        pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}
+        spec = {"completions": 0, "template": {"spec": pod}}
+        job = {"apiVersion": "batch/v1", "kind": "Job", "spec": spec}
+        resource = {"name": "kept", "protect": True, "object": job}
+        self.call("POST", self.stacks, stack("web", resource))
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        path = f"/apis/batch/v1/namespaces/{self.ns}/jobs/kept"
+        uid = self.call("PATCH", path, {"spec": {"ttlSecondsAfterFinished": 0}})["metadata"]["uid"]
+        events = f"/api/v1/namespaces/{self.ns}/events?fieldSelector=reason=DeletionBlocked"
+        wait_for("the deletion is blocked", lambda: self.call("GET", events)["items"])
+        self.assertEqual(self.call("GET", path)["metadata"]["uid"], uid)
+
     def leave_rows(self, name, *children):
         """Leaves a suspended Stack whose inventory lists Stacks that no longer exist."""
         paths = [f"{self.stacks}/{child}" for child in children]

@@ -80,7 +80,7 @@ static int delete_job(struct cronjob_pass *rec, const struct job *job, struct tt
     if (r == TT_OK) {
         r = tt_pass_delete(rec->pass, &view, -1, err);
     }
-    if (r == TT_OK) {
+    if (r == TT_OK && tt_pass_has_written(rec->pass, job->item->key)) {
         tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
                       "Deleted job %.*s", TT_STR_ARG(job->name));
     }
