@@ -20,14 +20,21 @@
  * cluster-scoped object, an owner in another namespace) keeps its object and causes an Event. */
 #include "reconciler/core/core.h"
 
+#include <stdio.h>
+
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
 enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
+/* An index entry takes ten times the memory of its reference. An object with more owners than this
+ * is therefore indexed as a possible dependent of all objects in its namespace and of all
+ * cluster-scoped ones. */
+enum { INDEXED_OWNERS_MAX = 4, SCOPE_TERM_SIZE = 80 };
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -55,6 +62,15 @@ enum owner {
     OWNER_WAITS,  /* in foreground deletion, blocked by this dependent */
     OWNER_DELETED,
 };
+
+/* Returns the index term for the possible dependents of any object in `ns`, which may be "". The
+ * term begins with NUL, which no uid contains. */
+static struct tt_str scope_term(struct tt_str ns, char out[SCOPE_TERM_SIZE])
+{
+    ns = tt_str_head(ns, SCOPE_TERM_SIZE - 2);
+    (void)snprintf(out, SCOPE_TERM_SIZE, "%c%.*s", 0, TT_STR_ARG(ns));
+    return tt_str(out, ns.len + 1);
+}
 
 /* Warns that an unresolvable reference prevents the object from being collected. */
 static void report_unresolved(struct gc_pass *rec, const struct tt_view *dependent,
@@ -260,8 +276,10 @@ static void visit_key(void *ctx, struct tt_str key)
 static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
 {
     if (tt_index_is_complete(rec->self->owners)) {
+        char term[SCOPE_TERM_SIZE];
         rec->err = err;
         tt_index_each(rec->self->owners, rec->uid, visit_key, rec);
+        tt_index_each(rec->self->owners, scope_term(rec->object.ref.ns, term), visit_key, rec);
         return rec->result;
     }
     int r = TT_OK;
@@ -344,17 +362,19 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
 
 static void index_references(struct gc_controller *self, const struct tt_view *view, bool add)
 {
-    size_t i;
-    size_t count;
-    yyjson_val *reference;
-    yyjson_arr_foreach(tt_json_get(view->root, "metadata.ownerReferences"), i, count, reference)
+    void (*apply)(struct tt_index *, struct tt_str, struct tt_str) =
+        add ? tt_index_add : tt_index_remove;
+    yyjson_val *references = tt_json_get(view->root, "metadata.ownerReferences"), *reference;
+    size_t i, count;
+    if (yyjson_arr_size(references) > INDEXED_OWNERS_MAX) {
+        char term[SCOPE_TERM_SIZE];
+        apply(self->owners, scope_term(view->ref.ns, term), view->item->key);
+        apply(self->owners, scope_term(TT_STR(""), term), view->item->key);
+        return;
+    }
+    yyjson_arr_foreach(references, i, count, reference)
     {
-        struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
-        if (add) {
-            tt_index_add(self->owners, uid, view->item->key);
-        } else {
-            tt_index_remove(self->owners, uid, view->item->key);
-        }
+        apply(self->owners, tt_json_str_of(yyjson_obj_get(reference, "uid")), view->item->key);
     }
 }
 
@@ -369,8 +389,9 @@ static struct tt_str uid_of(struct tt_observer *observer, const struct tt_item *
 }
 
 static void observe_deleted(struct gc_controller *self, const struct tt_item *prev,
-                            struct tt_observer *observer)
+                            struct tt_str ns, struct tt_observer *observer)
 {
+    char term[SCOPE_TERM_SIZE];
     struct tt_str uid = uid_of(observer, prev);
     uids_remove(self->uids, uid);
     if (uids_has(self->with_effects, uid)) {
@@ -378,12 +399,12 @@ static void observe_deleted(struct gc_controller *self, const struct tt_item *pr
         tt_observe_add(observer, uid, 0);
     }
     tt_index_each(self->owners, uid, enqueue_dependent, observer);
+    tt_observe_each(observer, self->owners, scope_term(ns, term), enqueue_dependent, 0);
 }
 
 static void observe_gc(struct tt_controller *base, const struct tt_change *change,
                        const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    (void)ref; /* every kind can own and be owned */
     struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
     struct tt_view view;
     enum { OWNERS = 1, FINALIZERS = 2 };
@@ -406,7 +427,7 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
         uids_add(self->uids, uid_of(observer, change->item));
     }
     if (change->item == NULL) {
-        observe_deleted(self, change->prev, observer);
+        observe_deleted(self, change->prev, ref->ns, observer);
     } else if ((has & FINALIZERS) != 0 &&
                (tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_FOREGROUND "\"") ||
                 tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_ORPHAN "\""))) {

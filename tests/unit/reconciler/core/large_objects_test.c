@@ -1,0 +1,123 @@
+/* Tests that large objects and objects with many owners do not exhaust the core controllers. */
+#include "reconciler/core/core.h"
+#include "tests/unit/reconciler/settle.h"
+
+enum { OWNER_COUNT = 20 };
+
+static bool exists(struct world *world, struct tt_object_ref ref)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    return view.item != NULL;
+}
+
+static void inflate(struct tt_object *policy)
+{
+    yyjson_mut_val *rules = yyjson_mut_arr(policy->doc);
+    for (size_t i = 0; i < 300000; i++) {
+        assert_non_null(yyjson_mut_arr_add_obj(policy->doc, rules));
+    }
+    assert_true(tt_json_set(policy->doc, policy->root, "spec.ingress", rules));
+}
+
+static void a_namespace_with_large_objects_is_deleted(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_namespace_controller_new());
+    for (char name[] = "a"; name[0] < 'g'; name[0]++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"podSelector\":{}}}", name);
+        world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "shop", json);
+        world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "shop", name), inflate);
+    }
+    world_delete(world, world_ref("", "namespaces", "", "shop"));
+    world_run(world);
+    world->now_ms += WORLD_SOON_MS;
+    world_run(world);
+    assert_false(exists(world, world_ref("", "namespaces", "", "shop")));
+    world_free(world);
+}
+
+/* Creates the ConfigMap "child" and its owners "0", "1", ..., which are too many for the index. */
+static struct world *world_with_owners(void)
+{
+    struct world *world = world_new();
+    TT_AUTO_BUF struct tt_buf json;
+    world_add(world, tt_gc_controller_new(OWNER_COUNT / 2));
+    tt_buf_init(&json, 1 << 16);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"child\",\"ownerReferences\":[");
+    for (int i = 0; i < OWNER_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("%d", i);
+        TT_AUTO_FREE char *owner = tt_xasprintf("{\"metadata\":{\"name\":\"%d\"}}", i);
+        const struct tt_object_ref ref = world_ref("", "configmaps", "shop", name);
+        struct tt_view view;
+        world_create(world, "v1", "ConfigMap", "shop", owner);
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+        tt_buf_printf(&json,
+                      "%s{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"name\":\"%d\","
+                      "\"uid\":\"%.*s\"}",
+                      i > 0 ? "," : "", i, TT_STR_ARG(tt_view_uid(&view)));
+    }
+    tt_buf_c(&json, "]}}");
+    tt_buf_char(&json, '\0');
+    world_create(world, "v1", "ConfigMap", "shop", json.ptr);
+    world_settle(world);
+    return world;
+}
+
+static void delete_and_orphan(struct tt_object *owner)
+{
+    const struct tt_deletion_options options = {.grace_seconds = -1,
+                                                .propagation = TT_PROPAGATE_ORPHAN};
+    enum tt_deletion deletion;
+    assert_int_equal(tt_object_prepare_delete(owner, &options, &deletion, NULL), TT_OK);
+}
+
+/* Deletes the owners, starting with the last, and returns whether the child is left. */
+static bool outlives_owners(struct world *world, bool orphans)
+{
+    for (int i = OWNER_COUNT - 1; i >= 0; i--) {
+        TT_AUTO_FREE char *name = tt_xasprintf("%d", i);
+        assert_true(exists(world, world_ref("", "configmaps", "shop", "child")));
+        const struct tt_object_ref owner = world_ref("", "configmaps", "shop", name);
+        if (orphans) {
+            world_edit(world, owner, delete_and_orphan);
+        } else {
+            world_delete(world, owner);
+        }
+        world_settle(world);
+        world->now_ms += WORLD_SOON_MS;
+        world_settle(world);
+    }
+    return exists(world, world_ref("", "configmaps", "shop", "child"));
+}
+
+static void many_owners_do_not_fill_the_index(void **state)
+{
+    struct world *world = world_with_owners();
+    (void)state;
+    assert_false(outlives_owners(world, false));
+    world_free(world);
+}
+
+static void a_dependent_with_many_owners_is_orphaned(void **state)
+{
+    struct world *world = world_with_owners();
+    (void)state;
+    assert_true(outlives_owners(world, true));
+    assert_false(exists(world, world_ref("", "configmaps", "shop", "0")));
+    world_free(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_namespace_with_large_objects_is_deleted),
+        cmocka_unit_test(many_owners_do_not_fill_the_index),
+        cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
