@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "lib/json/find.h"
+
 struct class_list {
     struct tt_pass *pass;
     const struct ingress_class *first;
@@ -47,11 +49,14 @@ int ingress_read_classes(struct tt_pass *pass, const struct ingress_class **ret_
     return r;
 }
 
-const struct ingress_class *ingress_class_of(const struct ingress_class *first, yyjson_val *ingress)
+const struct ingress_class *ingress_class_of(const struct ingress_class *first,
+                                             const struct tt_item *ingress)
 {
-    struct tt_str name = tt_json_get_str(ingress, "spec.ingressClassName");
+    struct tt_str text = ingress->value.bytes;
+    struct tt_str name = tt_json_find_str(text, TT_STR("spec"), TT_STR("ingressClassName"));
     if (name.len == 0) {
-        name = annotation_of(ingress, "kubernetes.io/ingress.class");
+        name = tt_json_find_str(tt_json_find_value(text, TT_STR("metadata")), TT_STR("annotations"),
+                                TT_STR("kubernetes.io/ingress.class"));
     }
     for (const struct ingress_class *class = first; class != NULL; class = class->next) {
         if (name.len > 0 ? tt_str_eq(class->name, name) : class->is_default) {

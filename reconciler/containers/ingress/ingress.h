@@ -24,18 +24,15 @@ struct ingress_class {
 /* Lists the IngressClasses that tutti implements; *ret_first is NULL if there is none. */
 int ingress_read_classes(struct tt_pass *pass, const struct ingress_class **ret_first,
                          struct tt_err *err) TT_MUST_USE;
-/* Returns the class of an Ingress, or NULL if it is not in the list. */
+/* Returns the class of an Ingress, or NULL if it is not in the list. Does not parse it. */
 const struct ingress_class *ingress_class_of(const struct ingress_class *first,
-                                             yyjson_val *ingress);
+                                             const struct tt_item *ingress);
 /* Returns the host of a rule, which is "*" if the rule has none or is NULL. */
 struct tt_str ingress_rule_host(yyjson_val *rule);
 /* Stores the distinct hosts of an Ingress, up to the limit, and returns their count. */
 size_t ingress_hosts(yyjson_val *ingress, struct tt_str out[INGRESS_HOSTS_MAX]);
 /* Writes the wildcard that covers `host`. Returns "" if `host` is a wildcard or a single label. */
 struct tt_str ingress_wildcard_of(struct tt_str host, char out[TT_VIRTUAL_HOST_NAME_SIZE]);
-/* Returns the Secret that the Ingress names for the host, or "". An entry that lists the host takes
- * precedence over one with a wildcard or without hosts. */
-struct tt_str ingress_secret_of(yyjson_val *ingress, struct tt_str host);
 /* Reads the VirtualHost of `host`; ret_view->item is NULL if it is absent or `host` is invalid. */
 int ingress_get_virtual_host(struct tt_pass *pass, struct tt_str host, struct tt_view *ret_view,
                              struct tt_err *err) TT_MUST_USE;

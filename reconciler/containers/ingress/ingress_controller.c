@@ -1,5 +1,6 @@
-/* Resolves Ingresses into one VirtualHost for each host name (ADR 0438). A key is either a host,
- * or "NAMESPACE/NAME" for the status of an Ingress (status.c).
+/* Resolves Ingresses into one VirtualHost for each host name (ADR 0438). A key is either
+ * "NAMESPACE/ HOST" for the claims of a namespace to a host, or "NAMESPACE/NAME" for the status of
+ * an Ingress (status.c). A pass parses only the Ingresses of its namespace, which is charged for it.
  *
  * The namespace in an existing VirtualHost keeps the host for as long as one of its Ingresses has
  * it. Age decides only among claims to a free host, because a user can add a host to an old
@@ -12,11 +13,13 @@
  *   host/HOST            the claims to a host
  *   below/WILDCARD       the claims to the hosts that a wildcard covers
  *   uses/NAMESPACE/NAME  the claims that depend on a Service or Secret of this name
+ *   uses/NAMESPACE/      the claims of Ingresses that name more than USES_MAX of them
  * It also maps owns/NAMESPACE to the names of VirtualHosts. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "lib/json/build.h"
+#include "lib/json/find.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/ingress/ingress.h"
 #include "reconciler/containers/network/derived.h"
@@ -28,6 +31,9 @@ enum {
     TEXT_SIZE = 640, /* a namespace and two names */
     NAMESPACE_HOSTS_MAX = 1000,
     NAMESPACE_CLAIMS_MAX = 10000, /* so that one namespace cannot fill the index */
+    USES_MAX = 4,                 /* an index entry takes ten times the memory of its path */
+    REFUSED_SIZE_MAX = 4 << 20,   /* of the Ingresses that one pass parses to report a refusal */
+    UNDECIDED_RETRY_MS = 5000,
     LIMIT_RETRY_MS = 60000
 };
 
@@ -46,11 +52,12 @@ struct claim {
 struct host_pass {
     struct ingress_controller *self;
     struct tt_pass *pass;
-    struct tt_str host;
+    struct tt_str ns, host;
     struct tt_view present;       /* the VirtualHost */
     struct tt_str wildcard_owner; /* namespace that owns the covering wildcard; "": none */
     struct claim *claims;         /* in order of precedence after read_claims */
     size_t count;
+    size_t refused_size;
 };
 
 static struct tt_str term_of(char out[TEXT_SIZE], const char *type, struct tt_str value)
@@ -67,10 +74,14 @@ static struct tt_str uses_term(char out[TEXT_SIZE], struct tt_str ns, struct tt_
 
 /* ---- hosts ---- */
 
+/* Collects a claim, unless it is another namespace's and the host already has an owner. */
 static void collect_claim(void *ctx, struct tt_str key)
 {
     struct host_pass *rec = ctx;
-    rec->claims[rec->count++] = (struct claim){.key = key};
+    struct tt_str ns = tt_str_head(key, (size_t)tt_str_find(key, '/'));
+    if (rec->present.item == NULL || tt_str_eq(ns, rec->ns)) {
+        rec->claims[rec->count++] = (struct claim){.key = key};
+    }
 }
 
 static int compare_claims(const void *left, const void *right)
@@ -80,13 +91,12 @@ static int compare_claims(const void *left, const void *right)
     return order != 0 ? order : tt_str_cmp(a->key, b->key);
 }
 
-/* Reads a claim in constant memory, so that other namespaces cannot make the pass fail. */
+/* Reads a claim without parsing it, so that other namespaces cannot make the pass slow or fail. */
 static int read_claim(struct host_pass *rec, const struct ingress_class *classes,
                       struct claim *claim, struct tt_err *err)
 {
     struct tt_object_ref ref = {.group = TT_STR(INGRESS_GROUP), .resource = TT_STR("ingresses")};
     TT_AUTO_BUF struct tt_buf key;
-    struct tt_view view;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     (void)tt_object_key_split(tt_str_head(claim->key, claim->key.len - rec->host.len - 1), &ref.ns,
                               &ref.name); /* every claim has a slash */
@@ -95,15 +105,12 @@ static int read_claim(struct host_pass *rec, const struct ingress_class *classes
     if (claim->item == NULL) {
         return r;
     }
-    r = tt_pass_peek(rec->pass, claim->item, &view, err);
-    if (r != TT_OK) {
-        return r;
-    }
+    struct tt_str created =
+        tt_json_find_str(claim->item->value.bytes, TT_STR("metadata"), TT_STR("creationTimestamp"));
     yyjson_val *spec = rec->present.item != NULL ? tt_json_get(rec->present.root, "spec") : NULL;
     claim->ns = ref.ns;
-    claim->class = ingress_class_of(classes, view.root);
-    (void)snprintf(claim->created, sizeof claim->created, "%.*s",
-                   TT_STR_ARG(tt_view_str(&view, "metadata.creationTimestamp")));
+    claim->class = ingress_class_of(classes, claim->item);
+    (void)snprintf(claim->created, sizeof claim->created, "%.*s", TT_STR_ARG(created));
     if (claim->class != NULL && tt_str_eq(tt_json_get_str(spec, "namespace"), ref.ns)) {
         claim->rank = tt_str_eq(tt_json_get_str(spec, "className"), claim->class->name) ? 2 : 1;
     }
@@ -113,13 +120,14 @@ static int read_claim(struct host_pass *rec, const struct ingress_class *classes
 static int read_claims(struct host_pass *rec, struct tt_err *err)
 {
     const struct ingress_class *classes;
-    char text[TT_VIRTUAL_HOST_NAME_SIZE];
+    char text[TT_VIRTUAL_HOST_NAME_SIZE], term[TEXT_SIZE];
     struct tt_view wildcard;
     int r = ingress_read_classes(rec->pass, &classes, err);
     if (r == TT_OK) {
         r = ingress_get_virtual_host(rec->pass, rec->host, &rec->present, err);
     }
     if (r == TT_OK) {
+        tt_index_each(rec->self->claims, term_of(term, "host", rec->host), collect_claim, rec);
         r = ingress_get_virtual_host(rec->pass, ingress_wildcard_of(rec->host, text), &wildcard,
                                      err);
     }
@@ -133,15 +141,23 @@ static int read_claims(struct host_pass *rec, struct tt_err *err)
     return r;
 }
 
+/* Reports whether another namespace than that of the pass owns the host. */
+static bool is_foreign(const struct host_pass *rec)
+{
+    return rec->present.item != NULL &&
+           !tt_str_eq(tt_view_str(&rec->present, "spec.namespace"), rec->ns);
+}
+
 /* Returns why a claim is refused, or NULL. `owner` is the first accepted claim, or NULL. */
 static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
                               const struct claim *owner)
 {
     char term[TEXT_SIZE];
+    if (is_foreign(rec) || (owner != NULL && !tt_str_eq(claim->ns, owner->ns))) {
+        return "another namespace owns it";
+    }
     if (owner != NULL) {
-        return !tt_str_eq(claim->ns, owner->ns) ? "another namespace owns it"
-               : claim->class != owner->class   ? "an Ingress of another class has it"
-                                                : NULL;
+        return claim->class != owner->class ? "an Ingress of another class has it" : NULL;
     }
     if (claim->rank > 0) {
         return NULL;
@@ -180,6 +196,17 @@ static int write_virtual_host(struct host_pass *rec, const struct claim *owner,
     return write_derived(rec->pass, &ref, root, members, err);
 }
 
+static void report_refusal(struct host_pass *rec, const struct claim *claim, const char *refusal)
+{
+    struct tt_view view;
+    if (tt_str_eq(claim->ns, rec->ns) && rec->refused_size < REFUSED_SIZE_MAX &&
+        tt_pass_peek(rec->pass, claim->item, &view, NULL) == TT_OK) {
+        rec->refused_size += claim->item->value.bytes.len;
+        tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "HostRefused",
+                      "Host %.*s is not served: %s", TT_STR_ARG(rec->host), refusal);
+    }
+}
+
 static int resolve_host(struct host_pass *rec, struct tt_err *err)
 {
     struct ingress_routes routes = {rec->pass, rec->host, tt_json_new(rec->pass->arena),
@@ -193,20 +220,24 @@ static int resolve_host(struct host_pass *rec, struct tt_err *err)
             continue;
         }
         const char *refusal = refusal_of(rec, claim, owner);
-        int r = refusal != NULL ? tt_pass_peek(rec->pass, claim->item, &view, err)
-                                : tt_pass_view(rec->pass, claim->item, &view, err);
-        if (r == TT_OK && refusal != NULL) {
-            tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "HostRefused",
-                          "Host %.*s is not served: %s", TT_STR_ARG(rec->host), refusal);
-        } else if (r == TT_OK) {
-            owner = owner != NULL ? owner : claim;
+        if (refusal != NULL) {
+            report_refusal(rec, claim, refusal);
+            continue;
+        }
+        if (!tt_str_eq(claim->ns, rec->ns)) { /* that namespace's pass takes the free host */
+            tt_pass_requeue_after(rec->pass, UNDECIDED_RETRY_MS);
+            return TT_OK;
+        }
+        owner = owner != NULL ? owner : claim;
+        int r = tt_pass_view(rec->pass, claim->item, &view, err);
+        if (r == TT_OK) {
             r = ingress_add_routes(&routes, &view, err);
         }
         if (r != TT_OK) {
             return r;
         }
     }
-    return write_virtual_host(rec, owner, &routes, err);
+    return is_foreign(rec) ? TT_OK : write_virtual_host(rec, owner, &routes, err);
 }
 
 static bool is_full(const struct tt_index *claims, struct tt_str ns)
@@ -235,17 +266,19 @@ static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt
 {
     struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
     char text[TEXT_SIZE];
-    if (tt_str_find(key, '/') >= 0) {
+    ptrdiff_t space = tt_str_find(key, ' ');
+    if (space < 0) {
         return reconcile_ingress(self, pass, key, err);
     }
     if (!tt_index_is_complete(self->claims)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the cluster has too many Ingress rules");
     }
-    struct tt_str term = term_of(text, "host", key);
+    struct tt_str host = tt_str_skip(key, (size_t)space + 1);
     TT_AUTO_FREE struct claim *claims =
-        tt_xcalloc(tt_index_count(self->claims, term) + 1, sizeof *claims);
-    struct host_pass rec = {.self = self, .pass = pass, .host = key, .claims = claims};
-    tt_index_each(self->claims, term, collect_claim, &rec);
+        tt_xcalloc(tt_index_count(self->claims, term_of(text, "host", host)) + 1, sizeof *claims);
+    struct host_pass rec = {
+        .self = self, .pass = pass, .ns = pass->ns, .host = host, .claims = claims};
+    pass->ns = TT_STR(""); /* routes must follow Services even if the namespace's share is full */
     int r = read_claims(&rec, err);
     return r != TT_OK ? r : resolve_host(&rec, err);
 }
@@ -256,18 +289,52 @@ struct indexer {
     struct tt_index *index;
     void (*apply)(struct tt_index *index, struct tt_str term, struct tt_str key);
     struct tt_str ns, claim;
+    struct tt_str uses[USES_MAX]; /* the Services and Secrets of the Ingress; a single "": any */
+    size_t use_count;
 };
 
-static void index_use(const struct indexer *indexer, yyjson_val *from, const char *path)
+static void observe_host(struct tt_observer *observer, struct tt_str ns, struct tt_str host)
 {
-    char term[TEXT_SIZE];
+    char key[TEXT_SIZE];
+    (void)snprintf(key, sizeof key, "%.*s/ %.*s", TT_STR_ARG(ns), TT_STR_ARG(host));
+    tt_observe_add(observer, tt_str_c(key), 0);
+}
+
+static void add_use(struct indexer *indexer, yyjson_val *from, const char *path)
+{
     struct tt_str name = tt_json_get_str(from, path);
-    if (name.len > 0) {
-        indexer->apply(indexer->index, uses_term(term, indexer->ns, name), indexer->claim);
+    bool is_covered = name.len == 0;
+    for (size_t i = 0; i < indexer->use_count; i++) {
+        is_covered |= indexer->uses[i].len == 0 || tt_str_eq(indexer->uses[i], name);
+    }
+    if (is_covered) {
+        return;
+    }
+    if (indexer->use_count == USES_MAX) {
+        indexer->use_count = 0;
+        name = TT_STR("");
+    }
+    indexer->uses[indexer->use_count++] = name;
+}
+
+static void collect_uses(struct indexer *indexer, yyjson_val *ingress)
+{
+    yyjson_arr_iter entries = yyjson_arr_iter_with(tt_json_get(ingress, "spec.tls"));
+    yyjson_arr_iter rules = yyjson_arr_iter_with(tt_json_get(ingress, "spec.rules"));
+    indexer->use_count = 0;
+    add_use(indexer, ingress, "spec.defaultBackend.service.name");
+    for (yyjson_val *entry; (entry = yyjson_arr_iter_next(&entries)) != NULL;) {
+        add_use(indexer, entry, "secretName");
+    }
+    for (yyjson_val *rule; (rule = yyjson_arr_iter_next(&rules)) != NULL;) {
+        yyjson_arr_iter paths = yyjson_arr_iter_with(tt_json_get(rule, "http.paths"));
+        for (yyjson_val *path; (path = yyjson_arr_iter_next(&paths)) != NULL;) {
+            add_use(indexer, path, "backend.service.name");
+        }
     }
 }
 
-static void index_claim(const struct indexer *indexer, yyjson_val *ingress, struct tt_str host)
+static void index_claim(const struct indexer *indexer, struct tt_str host)
 {
     char term[TEXT_SIZE], wildcard[TT_VIRTUAL_HOST_NAME_SIZE];
     indexer->apply(indexer->index, TT_STR("all"), indexer->claim);
@@ -275,16 +342,9 @@ static void index_claim(const struct indexer *indexer, yyjson_val *ingress, stru
     indexer->apply(indexer->index, term_of(term, "host", host), indexer->claim);
     indexer->apply(indexer->index, term_of(term, "below", ingress_wildcard_of(host, wildcard)),
                    indexer->claim);
-    indexer->apply(indexer->index, uses_term(term, indexer->ns, ingress_secret_of(ingress, host)),
-                   indexer->claim);
-    index_use(indexer, ingress, "spec.defaultBackend.service.name");
-    yyjson_arr_iter rules = yyjson_arr_iter_with(tt_json_get(ingress, "spec.rules"));
-    for (yyjson_val *rule; (rule = yyjson_arr_iter_next(&rules)) != NULL;) {
-        yyjson_arr_iter paths = yyjson_arr_iter_with(
-            tt_str_eq(ingress_rule_host(rule), host) ? tt_json_get(rule, "http.paths") : NULL);
-        for (yyjson_val *path; (path = yyjson_arr_iter_next(&paths)) != NULL;) {
-            index_use(indexer, path, "backend.service.name");
-        }
+    for (size_t i = 0; i < indexer->use_count; i++) {
+        indexer->apply(indexer->index, uses_term(term, indexer->ns, indexer->uses[i]),
+                       indexer->claim);
     }
 }
 
@@ -294,7 +354,11 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
     struct tt_str hosts[INGRESS_HOSTS_MAX];
     char claim[TEXT_SIZE], name[TT_VIRTUAL_HOST_NAME_SIZE];
     struct tt_view view;
-    size_t count = tt_observe_view(observer, item, &view) ? ingress_hosts(view.root, hosts) : 0;
+    if (!tt_observe_view(observer, item, &view)) {
+        return;
+    }
+    size_t count = ingress_hosts(view.root, hosts);
+    collect_uses(indexer, view.root);
     for (size_t i = 0; i < count; i++) {
         if (indexer->apply == tt_index_add && is_full(indexer->index, indexer->ns)) {
             return;
@@ -303,8 +367,8 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
             (void)snprintf(claim, sizeof claim, "%.*s/%.*s %.*s", TT_STR_ARG(view.ref.ns),
                            TT_STR_ARG(view.ref.name), TT_STR_ARG(hosts[i])); /* valid names fit */
             indexer->claim = tt_str_c(claim);
-            index_claim(indexer, view.root, hosts[i]);
-            tt_observe_add(observer, hosts[i], 0);
+            index_claim(indexer, hosts[i]);
+            observe_host(observer, indexer->ns, hosts[i]);
         }
     }
 }
@@ -312,7 +376,7 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
 static void observe_ingress(struct ingress_controller *self, const struct tt_change *change,
                             const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    struct indexer indexer = {self->claims, tt_index_remove, ref->ns, TT_STR("")};
+    struct indexer indexer = {.index = self->claims, .apply = tt_index_remove, .ns = ref->ns};
     struct tt_view before, after;
     tt_observe_object(observer, ref->ns, ref->name);
     if (tt_observe_view(observer, change->prev, &before) &&
@@ -333,7 +397,8 @@ static void enqueue_ingress(void *ctx, struct tt_str claim)
 
 static void enqueue_host(void *ctx, struct tt_str claim)
 {
-    tt_observe_add(ctx, tt_str_skip(claim, (size_t)tt_str_find(claim, ' ') + 1), 0);
+    observe_host(ctx, tt_str_head(claim, (size_t)tt_str_find(claim, '/')),
+                 tt_str_skip(claim, (size_t)tt_str_find(claim, ' ') + 1));
 }
 
 static void observe_virtual_host(struct ingress_controller *self, const struct tt_change *change,
@@ -350,8 +415,11 @@ static void observe_virtual_host(struct ingress_controller *self, const struct t
         struct tt_str host = tt_view_str(&view, "spec.host");
         (i == 0 ? tt_index_remove : tt_index_add)(
             self->claims, term_of(term, "owns", tt_view_str(&view, "spec.namespace")), host);
-        tt_observe_add(observer, host, 0);
+        observe_host(observer, tt_view_str(&view, "spec.namespace"), host);
         tt_index_each(self->claims, term_of(term, "host", host), enqueue_ingress, observer);
+        if (change->prev == NULL || change->item == NULL) { /* the owner has changed */
+            tt_index_each(self->claims, term_of(term, "host", host), enqueue_host, observer);
+        }
         if (change->item == NULL) {
             tt_index_each(self->claims, term_of(term, "below", host), enqueue_host, observer);
         }
@@ -388,7 +456,10 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     } else if (tt_index_empty(self->claims)) {
         return;
     } else if (is_resource(ref, "", "services") || is_resource(ref, "", "secrets")) {
-        tt_index_each(self->claims, uses_term(term, ref->ns, ref->name), enqueue_host, observer);
+        tt_observe_each(observer, self->claims, uses_term(term, ref->ns, ref->name), enqueue_host,
+                        0);
+        tt_observe_each(observer, self->claims, uses_term(term, ref->ns, TT_STR("")), enqueue_host,
+                        0);
     } else if (is_resource(ref, INGRESS_GROUP, "ingressclasses")) {
         tt_index_each(self->claims, TT_STR("all"), enqueue_host, observer);
         tt_index_each(self->claims, TT_STR("all"), enqueue_ingress, observer);

@@ -126,7 +126,9 @@ static int add_rule(struct ingress_routes *routes, const struct tt_view *ingress
     return r;
 }
 
-struct tt_str ingress_secret_of(yyjson_val *ingress, struct tt_str host)
+/* Returns the Secret that the Ingress names for the host, or "". An entry that lists the host takes
+ * precedence over one with a wildcard or without hosts. */
+static struct tt_str secret_of(yyjson_val *ingress, struct tt_str host)
 {
     char text[TT_VIRTUAL_HOST_NAME_SIZE];
     struct tt_str wildcard = ingress_wildcard_of(host, text);
@@ -150,7 +152,7 @@ static int add_certificate(struct ingress_routes *routes, const struct tt_view *
                            struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ingress->ref.ns,
-                                      ingress_secret_of(ingress->root, routes->host)};
+                                      secret_of(ingress->root, routes->host)};
     struct tt_view secret;
     struct tt_err problem;
     tt_err_init(&problem);

@@ -146,7 +146,7 @@ int ingress_reconcile_status(struct tt_pass *pass, struct tt_str key, struct tt_
         return r;
     }
     r = ingress_read_classes(pass, &classes, err);
-    const struct ingress_class *class = ingress_class_of(classes, ingress.root);
+    const struct ingress_class *class = ingress_class_of(classes, ingress.item);
     if (r != TT_OK || class == NULL) {
         return r;
     }

@@ -21,15 +21,21 @@ static bool is_served(struct world *world, const char *host)
     return view.item != NULL;
 }
 
-static void claims_of_one_namespace_are_limited(void **state)
+static struct world *ingress_world(void)
 {
     struct world *world = world_new();
-    TT_AUTO_BUF struct tt_buf rules;
-    (void)state;
     world_add(world, tt_ingress_controller_new());
     world_create(world, "networking.k8s.io/v1", "IngressClass", "",
                  "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"controller\":\"" TT_INGRESS_CONTROLLER
                  "\"}}");
+    return world;
+}
+
+static void claims_of_one_namespace_are_limited(void **state)
+{
+    struct world *world = ingress_world();
+    TT_AUTO_BUF struct tt_buf rules;
+    (void)state;
     tt_buf_init(&rules, 1 << 16);
     for (int i = 0; i < 100; i++) {
         tt_buf_printf(&rules, "%s{\"host\":\"h%d\"}", i > 0 ? "," : "", i);
@@ -47,8 +53,73 @@ static void claims_of_one_namespace_are_limited(void **state)
     world_free(world);
 }
 
+/* The engine schedules and charges a key by its namespace. */
+static void every_pass_belongs_to_the_namespace_that_caused_it(void **state)
+{
+    struct world *world = ingress_world();
+    struct tt_str key;
+    size_t count = 0;
+    (void)state;
+    add_ingress(world, "owner", 0, "{\"host\":\"h\"}");
+    world_settle(world);
+    add_ingress(world, "a", 0, "{\"host\":\"h\"},{\"host\":\"free\"}");
+    for (; tt_key_queue_take(world->queues[0], world->now_ms, &key); count++) {
+        assert_true(tt_str_eq_c(tt_key_queue_namespace(key), "a"));
+        tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);
+    }
+    assert_int_equal(count, 3);
+    world_free(world);
+}
+
+static void a_refused_namespace_takes_a_released_host(void **state)
+{
+    struct world *world = ingress_world();
+    (void)state;
+    add_ingress(world, "b", 0, "{\"host\":\"h\"}");
+    world_settle(world);
+    add_ingress(world, "a", 1, "{\"host\":\"h\"}");
+    world_settle(world);
+    assert_true(world_has_event(world, "Ingress/i1 Warning HostRefused"));
+    assert_false(world_has_event(world, "Ingress/i0 Warning HostRefused"));
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "b", "i0"));
+    world_settle(world);
+    assert_true(is_served(world, "h"));
+    world_free(world);
+}
+
+/* world_settle fails if the new Service does not enqueue the host. */
+static void an_ingress_with_many_backends_depends_on_all_services(void **state)
+{
+    struct world *world = ingress_world();
+    TT_AUTO_BUF struct tt_buf rules;
+    (void)state;
+    tt_buf_init(&rules, 1 << 16);
+    for (int i = 0; i < 10; i++) {
+        tt_buf_printf(
+            &rules,
+            "%s{\"host\":\"h\",\"http\":{\"paths\":[{\"path\":\"/%d\",\"pathType\":\"Exact\","
+            "\"backend\":{\"service\":{\"name\":\"s%d\",\"port\":{\"number\":80}}}}]}}",
+            i > 0 ? "," : "", i, i);
+    }
+    tt_buf_char(&rules, '\0');
+    add_ingress(world, "a", 0, rules.ptr);
+    world_settle(world);
+    world_create(world, "v1", "Service", "a",
+                 "{\"metadata\":{\"name\":\"s9\"},\"spec\":{\"ports\":[{\"port\":80}]}}");
+    world_settle(world);
+    world_create(world, "v1", "Service", "a",
+                 "{\"metadata\":{\"name\":\"unnamed\"},\"spec\":{\"ports\":[{\"port\":80}]}}");
+    assert_true(world_step(world, 0)); /* the index has no entry for each name */
+    world_free(world);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(claims_of_one_namespace_are_limited)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(claims_of_one_namespace_are_limited),
+        cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
+        cmocka_unit_test(a_refused_namespace_takes_a_released_host),
+        cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
