@@ -357,8 +357,23 @@ static int evict_victim(const struct schedule_pass *rec, const struct pod_info *
     return r;
 }
 
-/* Evicts the victims and nominates the current pod, all or nothing, because a partial eviction
- * would be useless. */
+/* Keeps the victims that fit into one transaction, and at least one. The pod preempts the others
+ * when these are gone. */
+static void limit_victims(const struct schedule_pass *rec, struct preemption *choice)
+{
+    enum { VICTIMS_SIZE_MAX = 512 << 10 };
+    size_t size = 0;
+    for (size_t i = 0; i < choice->victim_count; i++) {
+        const struct tt_item *item = tt_version_get(rec->pass->version, choice->victims[i]->key);
+        size += item != NULL ? item->value.bytes.len : 0;
+        if (i > 0 && size > VICTIMS_SIZE_MAX) {
+            choice->victim_count = i;
+        }
+    }
+}
+
+/* Evicts the victims and nominates the current pod, all or nothing, because other pods could take
+ * the space without the nomination. */
 static int evict_victims(struct schedule_pass *rec, const struct preemption *choice,
                          struct tt_err *err)
 {
@@ -410,6 +425,7 @@ static int preempt(struct schedule_pass *rec, const struct demand *demand, struc
         return r;
     }
     preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
+    limit_victims(rec, &choice);
     return choice.node != NULL ? evict_victims(rec, &choice, err)
                                : mark_unschedulable(rec, &rec->pod, err);
 }

@@ -452,6 +452,27 @@ static void preemption_picks_the_fewest_lowest_victims(void **state)
     assert_string_equal(node_of(world, "waits"), "");
 }
 
+static void large_victims_are_preempted_in_several_passes(void **state)
+{
+    static const char *const names[] = {"a", "b", "c"};
+    struct world *world = *state;
+    add_class(world, "high", 1000, "");
+    add_node(world, "n0", "");
+    for (size_t i = 0; i < 3; i++) {
+        add_pod(world, names[i], "\"cpu\":\"300m\"", "");
+        world_edit(world, world_ref("", "pods", "default", names[i]), large_inflate);
+    }
+    world_settle(world);
+    add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
+    for (size_t i = 0; i < 3; i++) {
+        world_settle(world);
+        assert_true(is_preempted(world, names[i]));
+        world_edit(world, world_ref("", "pods", "default", names[i]), finish);
+    }
+    world_settle(world);
+    assert_string_equal(node_of(world, "high"), "n0");
+}
+
 static void freed_resources_are_reserved_for_the_preemptor(void **state)
 {
     struct world *world = *state;
@@ -729,6 +750,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(incremental_cache_matches_a_full_list, setup, teardown),
         cmocka_unit_test_setup_teardown(preemption_picks_the_fewest_lowest_victims, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(large_victims_are_preempted_in_several_passes, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(freed_resources_are_reserved_for_the_preemptor, setup,
                                         teardown),
