@@ -363,7 +363,8 @@ static void observe_isolation(struct tt_controller *base, const struct tt_change
     struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
     if (tt_str_eq_c(ref->group, POLICY_GROUP) && tt_str_eq_c(ref->resource, "networkpolicies")) {
         observe_policy(self, change, ref->ns, observer);
-    } else if (tt_str_eq_c(ref->group, ISOLATION_GROUP)) {
+    } else if (tt_str_eq_c(ref->group, ISOLATION_GROUP) &&
+               tt_str_eq_c(ref->resource, "networkisolations")) {
         tt_observe_namespace(observer, ref->ns, 0);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
         observe_pod(self, change, ref->ns, observer);

@@ -15,6 +15,9 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/engine/condition.h"
 
+/* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
+#define KEY "*/all"
+
 enum {
     POOLS_MAX = 64,
     NODES_SHOWN_MAX = 32,
@@ -539,7 +542,8 @@ static int reconcile_balancers(struct tt_controller *base, struct tt_pass *pass,
                                 .held = tt_map_new(HELD_MAX, NULL),
                                 .names = tt_map_new(HELD_MAX, NULL),
                                 .doc = tt_json_new(pass->arena)};
-    (void)key; /* there is only one key */
+    (void)key;             /* there is only one key */
+    pass->ns = TT_STR(""); /* the pass serves all namespaces */
     rec.nodes = yyjson_mut_arr(rec.doc);
     rec.self->needs_nodes = rec.self->needs_endpoints = false;
     int r = assign_all(&rec, err);
@@ -558,11 +562,11 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     }
     if ((self->needs_nodes && tt_str_eq(ref->resource, TT_STR("nodes"))) ||
         (self->needs_endpoints && tt_str_eq(ref->resource, TT_STR("endpoints")))) {
-        tt_observe_add(observer, TT_STR("all"), BATCH_MS);
+        tt_observe_add(observer, TT_STR(KEY), BATCH_MS);
     } else if (tt_str_eq(ref->resource, TT_STR("services")) &&
                (tt_observe_contains(observer, change->item, "LoadBalancer") ||
                 tt_observe_contains(observer, change->prev, "LoadBalancer"))) {
-        tt_observe_add(observer, TT_STR("all"), BATCH_MS);
+        tt_observe_add(observer, TT_STR(KEY), BATCH_MS);
     }
 }
 
@@ -572,7 +576,7 @@ static const struct tt_controller declaration = {
     .watches = {{.group = "network.tutti.dev",
                  .plural = "addresspools",
                  .enqueue = TT_ENQUEUE_KEY,
-                 .key = "all"}},
+                 .key = KEY}},
     .observe = observe,
     .reconcile = reconcile_balancers,
     .needs_all_objects = true,

@@ -26,6 +26,7 @@
 enum {
     OBJECTS_MAX = 1 << 20,
     RETRY_MS = 30000,
+    RELEASED_MAX = 1000, /* per namespace; volumes do not count toward its share of the store */
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
 };
 
@@ -79,6 +80,7 @@ struct volume_pass {
     struct tt_map *volumes_by_name; /* owned */
     struct tt_map *users;           /* owned; claim key to the create_revision of its oldest pod */
     struct tt_map *searched;        /* owned; the namespaces whose pods are in `users` */
+    struct tt_map *released;        /* owned; namespace to the number of its released volumes */
     bool is_full;                   /* the arena is full, so the lists are incomplete */
 };
 
@@ -172,6 +174,16 @@ static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *e
     return r != TT_OK ? r : tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
+static void count_released(struct volume_pass *rec, struct tt_str ns)
+{
+    size_t *known = tt_map_get(rec->released, ns);
+    size_t *count = known != NULL ? known : TT_NEW(size_t);
+    ++*count;
+    if (known == NULL && tt_map_set(rec->released, ns, count, NULL) != TT_OK) {
+        tt_free(count); /* there are more volumes than a pass can read */
+    }
+}
+
 static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct volume_pass *rec = ctx;
@@ -210,6 +222,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     int r = rec->is_full ? TT_TOO_LARGE(err, "the volume list") : TT_OK;
     if (r == TT_OK && volume->claim_uid.len > 0 &&
         (named == NULL || !tt_str_eq(named->uid, volume->claim_uid))) {
+        count_released(rec, tt_json_get_str(spec, "claimRef.namespace"));
         r = track_users(rec, volume->claim, err);
     }
     return r != TT_OK ? r : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
@@ -414,6 +427,13 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
     }
     if (claim->request.node.len == 0 || claim->request.is_block || claim->has_selector) {
         return TT_OK;
+    }
+    const size_t *released = tt_map_get(rec->released, claim->ns);
+    if (released != NULL && *released >= RELEASED_MAX) {
+        return TT_FAIL(
+            err, TT_EFORBIDDEN,
+            "the namespace has %d released PersistentVolumes: ask an administrator to delete them",
+            RELEASED_MAX);
     }
     /* The claim's author can set the node. Only an agent can release a provisioned volume, so one
      * on an unknown node would outlive its claim and its namespace. */
@@ -730,6 +750,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
                               .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
+                              .released = tt_map_new(OBJECTS_MAX, tt_free),
                               .searched = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL)};
     (void)self;            /* the controller has no state */
     (void)key;             /* there is only one key */
@@ -742,6 +763,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     tt_map_free(rec.volumes_by_name);
     tt_map_free(rec.users);
     tt_map_free(rec.searched);
+    tt_map_free(rec.released);
     return r;
 }
 

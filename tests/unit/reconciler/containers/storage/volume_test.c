@@ -486,6 +486,26 @@ static void the_shared_pass_has_a_cpu_account(void **state)
     assert_true(tt_key_queue_namespace(tt_str_c(world->controllers[0]->watches[0].key)).len > 0);
 }
 
+static void released_volumes_of_a_namespace_are_limited(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "Delete");
+    for (int i = 0; i < 1000; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("v%d", i);
+        add_volume(world, name, "1Gi",
+                   "\"hostPath\":{\"path\":\"/v\"},"
+                   "\"claimRef\":{\"namespace\":\"" NS "\",\"name\":\"old\",\"uid\":\"1\"}");
+    }
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    add_pod(world, "p", "c");
+    world_settle(world);
+    assert_true(world_has_event(world, "the namespace has 1000 released PersistentVolumes"));
+    assert_false(world_has_event(world, "ProvisioningSucceeded"));
+    world_delete(world, world_ref("", "persistentvolumes", "", "v0"));
+    world_settle(world);
+    assert_true(world_has_event(world, "ProvisioningSucceeded"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +529,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(claim_rejected_by_quota_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(released_volumes_of_a_namespace_are_limited, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
