@@ -1,6 +1,6 @@
 /* Resolves Ingresses into one VirtualHost for each host name (ADR 0438). A key is either
  * "NAMESPACE/ HOST" for the claims of a namespace to a host, or "NAMESPACE/NAME" for the status of
- * an Ingress (status.c). A pass parses only the Ingresses of its namespace, which is charged for it.
+ * an Ingress (status.c). A pass parses only the Ingresses of its namespace, which it is charged to.
  *
  * The namespace in an existing VirtualHost keeps the host for as long as one of its Ingresses has
  * it. Age decides only among claims to a free host, because a user can add a host to an old

@@ -316,7 +316,7 @@ static int write_status(struct cronjob_pass *rec, struct tt_err *err)
 
 static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
 {
-    struct due due;
+    struct due due = {0};
     int r = delete_jobs(rec, JOB_SUCCEEDED,
                         tt_json_get_i64(rec->spec, "successfulJobsHistoryLimit", 3), err);
     if (r == TT_OK) {
