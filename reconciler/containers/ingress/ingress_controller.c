@@ -288,7 +288,7 @@ static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt
 struct indexer {
     struct tt_index *index;
     void (*apply)(struct tt_index *index, struct tt_str term, struct tt_str key);
-    struct tt_str ns, claim;
+    struct tt_str ns;
     struct tt_str uses[USES_MAX]; /* the Services and Secrets of the Ingress; a single "": any */
     size_t use_count;
 };
@@ -334,17 +334,16 @@ static void collect_uses(struct indexer *indexer, yyjson_val *ingress)
     }
 }
 
-static void index_claim(const struct indexer *indexer, struct tt_str host)
+static void index_claim(const struct indexer *indexer, struct tt_str claim, struct tt_str host)
 {
     char term[TEXT_SIZE], wildcard[TT_VIRTUAL_HOST_NAME_SIZE];
-    indexer->apply(indexer->index, TT_STR("all"), indexer->claim);
-    indexer->apply(indexer->index, term_of(term, "in", indexer->ns), indexer->claim);
-    indexer->apply(indexer->index, term_of(term, "host", host), indexer->claim);
+    indexer->apply(indexer->index, TT_STR("all"), claim);
+    indexer->apply(indexer->index, term_of(term, "in", indexer->ns), claim);
+    indexer->apply(indexer->index, term_of(term, "host", host), claim);
     indexer->apply(indexer->index, term_of(term, "below", ingress_wildcard_of(host, wildcard)),
-                   indexer->claim);
+                   claim);
     for (size_t i = 0; i < indexer->use_count; i++) {
-        indexer->apply(indexer->index, uses_term(term, indexer->ns, indexer->uses[i]),
-                       indexer->claim);
+        indexer->apply(indexer->index, uses_term(term, indexer->ns, indexer->uses[i]), claim);
     }
 }
 
@@ -366,8 +365,7 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
         if (tt_virtual_host_name(hosts[i], name)) {
             (void)snprintf(claim, sizeof claim, "%.*s/%.*s %.*s", TT_STR_ARG(view.ref.ns),
                            TT_STR_ARG(view.ref.name), TT_STR_ARG(hosts[i])); /* valid names fit */
-            indexer->claim = tt_str_c(claim);
-            index_claim(indexer, hosts[i]);
+            index_claim(indexer, tt_str_c(claim), hosts[i]);
             observe_host(observer, indexer->ns, hosts[i]);
         }
     }
