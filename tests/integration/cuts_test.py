@@ -46,7 +46,8 @@ def wait(what, condition):
 
 def deployment(name, image="tutti.local/sys:busybox"):
     """Returns a Deployment with no replicas on the hub."""
-    maps = [{"configMapRef": {"name": of}} for of in ("conf", "named")] if name == "web" else []
+    references = ({"name": "conf"}, {"name": "named", "optional": True}) if name == "web" else ()
+    maps = [{"configMapRef": reference} for reference in references]
     main = {"name": "main", "image": image, "imagePullPolicy": "Never", "envFrom": maps,
             "command": ["/bin/sh", "-c", "exec sleep 1000"]}  # fmt: skip
     labels = {"app": name}
