@@ -22,6 +22,7 @@
 #include "model/kinds/core/normalize.h"
 #include "model/patch/three_way.h"
 #include "model/schema/registry.h"
+#include "model/stack/inventory.h"
 
 enum {
     TRIES_MAX = 5,
@@ -172,6 +173,20 @@ static int put(struct apply *apply, struct subject *subject, yyjson_mut_doc *doc
                                                            : r;
 }
 
+/* Keeps the object in the Stack that manages it. That Stack's last-applied configuration has the
+ * annotation, so the merge would remove it. */
+static int keep_stack(struct subject *subject, yyjson_mut_val *live, struct tt_err *err)
+{
+    struct tt_str mark = tt_json_mut_str_of(
+        tt_json_member(tt_json_mut_get(live, "metadata.annotations"), TT_STR(TT_STACK_ANNOTATION)));
+    if (mark.len == 0) {
+        return TT_OK;
+    }
+    return tt_keep_stack_mark(subject->next_doc, subject->next, mark)
+               ? tt_applied_set(subject->next_doc, subject->next, err)
+               : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
+}
+
 /* Merges the manifest into `live_doc`, the server's object in the arena, and writes the result. */
 static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *live_doc,
                   struct tt_err *err)
@@ -179,6 +194,10 @@ static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *
     const struct tt_kind *kind = kind_of(apply, subject);
     yyjson_mut_val *live = yyjson_mut_doc_get_root(live_doc);
     yyjson_mut_val *last = NULL;
+    int r = keep_stack(subject, live, err);
+    if (r != TT_OK) {
+        return r;
+    }
     tt_applied_get(apply->arena, live, &last);
     bool is_folded = kind == NULL || (tt_object_normalize(kind, live_doc, live) &&
                                       tt_object_normalize(kind, live_doc, last) &&
@@ -189,7 +208,7 @@ static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
     const struct tt_type *type = kind != NULL && kind->has_strategic ? kind->type : NULL;
-    int r = tt_applied_merge(type, merged_doc, merged, last, subject->next, err);
+    r = tt_applied_merge(type, merged_doc, merged, last, subject->next, err);
     yyjson_mut_doc_set_root(merged_doc, merged);
     if (r != TT_OK) {
         return r;

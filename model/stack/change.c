@@ -144,6 +144,14 @@ static bool is_plain(const struct tt_stack_world *world)
     return world->stack.name.len == 0;
 }
 
+/* Keeps the object in the Stack that manages it, as `tuttictl apply` does. */
+static bool keep_mark(const struct tt_stack_world *world, const struct tt_stack_change *change)
+{
+    const struct tt_object *desired = &change->desired;
+    return world->replaces ||
+           tt_keep_stack_mark(desired->doc, desired->root, tt_stack_mark(change->stored));
+}
+
 static bool mark(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
                  yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
@@ -229,8 +237,9 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
                 : TT_TOO_LARGE(err, "the stack");
     change->unknown_count = interp.unknown_count;
     change->unknown = interp.unknown;
-    if (r == TT_OK && !is_plain(world) &&
-        !mark(world, change->resource, desired->doc, desired->root)) {
+    if (r == TT_OK &&
+        !(is_plain(world) ? keep_mark(world, change)
+                          : mark(world, change->resource, desired->doc, desired->root))) {
         r = TT_TOO_LARGE(err, "the stack");
     }
     if (r == TT_OK) {

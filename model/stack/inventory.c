@@ -201,6 +201,21 @@ void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *
     tt_json_object_end(&w);
 }
 
+bool tt_keep_stack_mark(yyjson_mut_doc *doc, yyjson_mut_val *manifest, struct tt_str mark)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(manifest, "metadata.annotations");
+    if (mark.len == 0 || tt_json_member(annotations, TT_STR(TT_STACK_ANNOTATION)) != NULL) {
+        return true;
+    }
+    if (!yyjson_mut_is_obj(annotations)) {
+        annotations = yyjson_mut_obj(doc);
+        if (!tt_json_set(doc, manifest, "metadata.annotations", annotations)) {
+            return false;
+        }
+    }
+    return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_ANNOTATION), mark);
+}
+
 struct tt_str tt_stack_mark(yyjson_val *object)
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations");

@@ -1,5 +1,5 @@
-/* A Stack's own diff omits its objects, which have their own lines. Values that go into a Secret
- * are never shown. */
+/* A Stack's own diff omits its objects, which have their own lines unless the Stack is suspended.
+ * Values that go into a Secret are never shown. */
 #include "model/stack/plan_output.h"
 
 #include <stdio.h>
@@ -82,17 +82,33 @@ int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line 
 
 /* ---- changes ---- */
 
-/* Copies a Stack without its objects, which have their own lines. Returns other kinds unchanged. */
-static yyjson_mut_val *without_objects(const struct tt_kind *kind, yyjson_mut_doc *doc,
-                                       yyjson_mut_val *root)
+static bool may_hold_secrets(const struct tt_kinds *kinds, yyjson_mut_val *object)
 {
-    yyjson_mut_val *copy = root, *item;
+    const struct tt_kind *kind =
+        tt_kinds_kind(kinds, tt_json_mut_str_of(tt_json_member(object, TT_STR("apiVersion"))),
+                      tt_json_mut_str_of(tt_json_member(object, TT_STR("kind"))));
+    return kind == NULL || tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind);
+}
+
+/* Copies `side`, a Stack before or after the change, without its objects, which have their own
+ * lines. The objects of a suspended Stack have none, so they remain unless they may hold secrets.
+ * Returns other kinds unchanged. */
+static yyjson_mut_val *without_objects(const struct tt_plan_output *output,
+                                       const struct tt_stack_change *change,
+                                       const struct tt_object *side)
+{
+    yyjson_mut_val *copy = side->root, *item;
     size_t i, n;
-    if (root != NULL && tt_kind_is_stack(kind)) {
-        copy = tt_json_copy_values(doc, root);
+    if (copy != NULL && tt_kind_is_stack(change->resource->kind)) {
+        bool is_suspended =
+            yyjson_mut_is_true(tt_json_mut_get(change->desired.root, "spec.suspend"));
+        copy = tt_json_copy_values(side->doc, side->root);
         yyjson_mut_arr_foreach(tt_json_mut_get(copy, "spec.resources"), i, n, item)
         {
-            (void)tt_json_remove(item, TT_STR("object"));  /* absent in an invalid resource */
+            if (!is_suspended ||
+                may_hold_secrets(output->source->kinds, tt_json_member(item, TT_STR("object")))) {
+                (void)tt_json_remove(item, TT_STR("object")); /* absent in an invalid resource */
+            }
             (void)tt_json_remove(item, TT_STR("forEach")); /* may hold the values of Secrets */
         }
     }
@@ -194,9 +210,8 @@ static int add_fields(struct tt_plan_output *output, const struct tt_stack_chang
                       struct tt_plan_line *line, struct tt_err *err)
 {
     const struct tt_kind *kind = change->resource->kind;
-    yyjson_mut_val *after = without_objects(kind, change->desired.doc, change->desired.root);
-    yyjson_mut_val *before =
-        change->old.root != NULL ? without_objects(kind, change->old.doc, change->old.root) : NULL;
+    yyjson_mut_val *after = without_objects(output, change, &change->desired);
+    yyjson_mut_val *before = without_objects(output, change, &change->old);
     struct secrets secrets = {.doc = change->desired.doc,
                               .names = yyjson_mut_obj(change->desired.doc)};
     line->fields = yyjson_mut_arr(output->doc);

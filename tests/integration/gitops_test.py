@@ -187,6 +187,28 @@ class GitOpsTest(Base):
         self.delete("?propagationPolicy=Foreground")
         self.assertEqual(self.configs(), {"foreign": "mine"})
 
+    def test_the_plan_of_a_checkout_shows_only_what_was_edited(self):
+        def files(value):
+            secret = manifest("Secret", "s", stringData={"password": f"hidden{value}"})
+            return {"a.json": config("a"),
+                    "t.json": stack("template", config("c", value), secret, suspend=True)}  # fmt: skip
+
+        def run(verb, value, *options, **expected):
+            with tempfile.TemporaryDirectory() as checkout:
+                for name, text in files(value).items():
+                    with open(f"{checkout}/{name}", "w", encoding="utf-8") as file:
+                        file.write(text)
+                return self.cluster.ctl(verb, "-n", self.ns, "-f", checkout, *options, **expected)
+
+        self.start(files("1"), "Progressing")  # a suspended Stack needs a Placement to be ready
+        self.wait_configs({"a": "1"})
+        wait_for("the Stack", lambda: self.get(f"{self.stacks}/template"))
+        self.assertEqual(json.loads(run("plan", "1", "-o", "json"))["changes"], [])
+        self.assertEqual(run("apply", "1").count(" unchanged"), 2)
+        (change,) = json.loads(run("plan", "2", "-o", "json", code=2))["changes"]
+        self.assertEqual(change["fields"], [{"path": "spec.resources[r0].object.data.value",
+                                             "before": "1", "after": "2"}])  # fmt: skip
+
     def test_a_bad_commit_changes_nothing(self):
         self.start({"d/a.json": config("a"), "d/b.json": config("b")}, path="d")
         good = self.commit

@@ -580,7 +580,7 @@ static void editing_all_resources_of_the_largest_stack_fits(void **state)
     const char *text =
         plan(fixture, tt_arena_printf(fixture->arena, "[" STACK("shop", "%s") "]", lists[1]));
     assert_non_null(strstr(text, "update - - Stack shop"));
-    assert_null(strstr(text, "spec.resources"));
+    assert_non_null(strstr(text, "spec.resources[r0].object.data.a"));
 }
 
 int main(void)
