@@ -39,6 +39,9 @@ packages_of() {
             curl git jq python3-yaml
         command -v kubectl >/dev/null || echo kubectl
         ;;
+    pilot)
+        echo python3 git jq curl openssl
+        ;;
     servers)
         echo iproute2 openssh-client openssh-server python3
         ;;

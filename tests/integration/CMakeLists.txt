@@ -178,6 +178,9 @@ tt_integration_test(sites 60)
 tt_integration_test(site_join 15)
 tt_integration_test(kubernetes_site 150 FULL NEEDS etcd)
 tt_integration_test(sites_example 60)
+tt_integration_test(pilot_example 50)
+tt_integration_test(pilot_kubernetes 90 FULL NEEDS etcd)
+tt_integration_test(first_project 90 FULL)
 
 # Development tools
 tt_integration_test(dev 5)
