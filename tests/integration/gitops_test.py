@@ -190,8 +190,8 @@ class GitOpsTest(Base):
     def test_the_plan_of_a_checkout_shows_only_what_was_edited(self):
         def files(value):
             secret = manifest("Secret", "s", stringData={"password": f"hidden{value}"})
-            return {"a.json": config("a"),
-                    "t.json": stack("template", config("c", value), secret, suspend=True)}  # fmt: skip
+            template = stack("template", config("c", value), secret, suspend=True)
+            return {"a.json": config("a"), "t.json": template}
 
         def run(verb, value, *options, **expected):
             with tempfile.TemporaryDirectory() as checkout:
