@@ -148,6 +148,12 @@ static void find_in_placement(yyjson_val *placement, const struct cause_lookup *
         return;
     }
     tt_cause_readiness(placement, &cause->text);
+    /* A site reports how many of its pods are ready, but not why the others are not. */
+    if (tt_str_eq_c(reason, "Placing") &&
+        tt_str_find_str(tt_buf_view(&cause->text), TT_STR(": has pods that")) >= 0) {
+        tt_buf_c(&cause->text,
+                 "; for the cause, run \"tuttictl why\" on that workload at the site");
+    }
     if (cause->text.len > 0 && yyjson_arr_size(sites) > 0) {
         cause->next =
             finder_global(SITE "/v1", "Site", tt_json_get_str(yyjson_arr_get_first(sites), "name"));
