@@ -20,7 +20,7 @@ static void advance(struct asl_dataset *d, size_t size)
 static size_t space_size(struct tt_str text)
 {
     size_t size = 0;
-    while (size < text.len && memchr(" \t\r\n", text.ptr[size], 4) != NULL) {
+    while (size < text.len && tt_str_find(TT_STR(" \t\r\n"), text.ptr[size]) >= 0) {
         size++;
     }
     return size;

@@ -214,7 +214,7 @@ static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl
     child->item = item;
     child->is_quiet = t->is_quiet || is_distributed(t);
     asl_hold(x, child);
-    t->fanout.item = t->fanout.started < t->fanout.count ? item->next : NULL;
+    t->fanout.item = item != NULL && t->fanout.started < t->fanout.count ? item->next : NULL;
     iteration_event(x, t, child, "MapIterationStarted", "mapIterationStartedEventDetails");
     return true;
 }

@@ -82,7 +82,7 @@ static int fn_is_valid(const struct cel_call *call, struct tt_cel_value *ret)
 
 static int fn_is_canonical(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    struct tt_cel_value address, text = {.type = TT_CEL_NULL};
+    struct tt_cel_value address = {.type = TT_CEL_NULL}, text = {.type = TT_CEL_NULL};
     int r = parse(call->run, TT_CEL_IP, call->args[0].text, &address);
     r = r ? r : cel_address_string(call->run, &address, &text);
     *ret = cel_bool(tt_str_eq(text.text, call->args[0].text));

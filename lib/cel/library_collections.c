@@ -10,6 +10,7 @@ static int add_all(struct cel_run *run, struct cel_list *list, const struct tt_c
 {
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < from->count; i++) {
+        TT_ASSERT(from->items != NULL); /* only an empty list has no storage */
         r = cel_list_add(run, list, from->items[i]);
     }
     return r;

@@ -60,7 +60,8 @@ static void write_string(struct tt_buf *buf, struct tt_str text, bool escapes_ht
         if (found != NULL) {
             tt_buf_char(buf, '\\');
             tt_buf_char(buf, letters[found - special]);
-        } else if (c < 0x20 || (escapes_html ? memchr("<>&", c, 3) != NULL : c == 0x7f)) {
+        } else if (c < 0x20 ||
+                   (escapes_html ? tt_str_find(TT_STR("<>&"), (char)c) >= 0 : c == 0x7f)) {
             tt_buf_printf(buf, "\\u%04x", c);
         } else if (c == 0xe2 && (tt_str_starts(rest, TT_STR("\u2028")) ||
                                  tt_str_starts(rest, TT_STR("\u2029")))) {

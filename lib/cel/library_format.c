@@ -36,7 +36,8 @@ static int read_number(struct tt_str *text)
 
 static void read_flags(struct tt_str *text, struct verb *verb)
 {
-    for (; text->len > 0 && memchr("-0#+ ", text->ptr[0], 5); *text = tt_str_skip(*text, 1)) {
+    for (; text->len > 0 && tt_str_find(TT_STR("-0#+ "), text->ptr[0]) >= 0;
+         *text = tt_str_skip(*text, 1)) {
         char flag = text->ptr[0];
         verb->is_left |= flag == '-';
         verb->has_zeros |= flag == '0';
@@ -66,7 +67,7 @@ static int read_verb(struct cel_run *run, struct tt_str *text, struct verb *ret)
     if (ret->width > NUMBER_MAX || ret->precision > NUMBER_MAX) {
         return cel_fail(run, "a width or precision exceeds %d", NUMBER_MAX);
     }
-    if (text->len == 0 || !memchr("vtbdoxXeEfgGsq", text->ptr[0], 14)) {
+    if (text->len == 0 || tt_str_find(TT_STR("vtbdoxXeEfgGsq"), text->ptr[0]) < 0) {
         return cel_fail(run, "the format has an unknown verb; write %%%% for a percent sign");
     }
     ret->letter = text->ptr[0];
@@ -190,6 +191,7 @@ static int write_value(struct cel_run *run, struct tt_buf *buf, struct verb verb
 /* Appends args[0], with its verbs replaced by the other arguments. */
 static int write_format(const struct cel_call *call, struct tt_buf *buf)
 {
+    TT_ASSERT(call->args != NULL); /* the signature requires the format */
     struct tt_str text = call->args[0].text;
     size_t position = 0, position_max = 0;
     int r = cel_spend(call->run, 1 + text.len / 4);

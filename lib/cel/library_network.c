@@ -93,8 +93,10 @@ static int fn_cidrsubnets(const struct cel_call *call, struct tt_cel_value *ret)
     int r = read_network(call, &network);
     for (size_t i = 1; r == TT_OK && i < call->count; i++) {
         struct tt_cel_value text = {0};
-        r = call->args[i].i > 0 ? extend(call->run, network, call->args[i].i, &subnet)
-                                : cel_fail(call->run, "a subnet must add at least one bit");
+        if (call->args[i].i <= 0) {
+            return cel_fail(call->run, "a subnet must add at least one bit");
+        }
+        r = extend(call->run, network, call->args[i].i, &subnet);
         if (r) {
             return r;
         }

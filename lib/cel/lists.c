@@ -190,6 +190,7 @@ int cel_sort_pairs(struct cel_run *run, struct tt_cel_value pairs, struct tt_cel
     struct cel_list out = {0};
     int order;
     for (size_t i = 0; i < pairs.count; i += 2) {
+        TT_ASSERT(pairs.items != NULL); /* only an empty list has no storage */
         if (cel_spend(run, pairs.items[i].text.len / 64) != TT_OK) {
             return TT_ETOOLARGE;
         }

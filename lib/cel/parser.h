@@ -34,7 +34,10 @@ struct parser {
 };
 
 int parser_fail_at(struct parser *p, size_t at, const char *reason, struct tt_str what);
-int parser_too_large(struct parser *p);
+static inline int parser_too_large(struct parser *p)
+{
+    return TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
+}
 bool parser_find_variable(const struct parser *p, struct tt_str name, size_t *ret_slot);
 /* Reports whether `name` is a type name, as in type(x) == string. */
 bool parser_is_type_name(struct tt_str name);

@@ -25,11 +25,6 @@ int parser_fail_at(struct parser *p, size_t at, const char *reason, struct tt_st
     return cel_fail_at(p->reader.text, at, what.len > 0 ? text : reason, p->err);
 }
 
-int parser_too_large(struct parser *p)
-{
-    return TT_FAIL(p->err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
-}
-
 bool parser_find_variable(const struct parser *p, struct tt_str name, size_t *ret_slot)
 {
     for (const struct scope *scope = p->scope; scope != NULL; scope = scope->outer) {

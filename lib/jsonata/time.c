@@ -61,11 +61,12 @@ static void parse_marker(struct jn_run *run, struct tt_str marker, struct part *
     if (marker.len > 1 && jn_is_one_of((uint8_t)marker.ptr[marker.len - 1], "atco")) {
         part->modifier = marker.ptr[--marker.len];
     }
-    if (default_presentation(part->component).len == 0) {
+    struct tt_str presentation = default_presentation(part->component);
+    if (presentation.len == 0) {
         (void)jn_fail(run, "D3132: The picture has an unknown component");
         return;
     }
-    marker = marker.len > 0 ? marker : default_presentation(part->component);
+    marker = marker.len > 0 ? marker : presentation;
     part->is_name = jn_is_one_of((uint8_t)marker.ptr[0], "Nn");
     if (part->is_name) {
         format->is_upper = marker.ptr[0] == 'N';
@@ -165,6 +166,7 @@ static struct tt_str name_of(const struct part *part, int value)
     if (part->component == 'P') {
         return value > 0 ? TT_STR("pm") : TT_STR("am");
     }
+    TT_ASSERT(value >= 1 && value <= 12); /* check_picture allows no other names */
     struct tt_str name = tt_str_c(part->component == 'F' ? DAYS[value - 1] : MONTHS[value - 1]);
     return part->width_max > 0 ? tt_str_head(name, part->width_max) : name;
 }

@@ -147,7 +147,7 @@ static void read_operator(struct jn_parser *p)
 {
     /* In the order of enum jn_token. */
     static const char *const pairs[] = {"..", ":=", "!=", ">=", "<=", "**", "~>", "?:", "??"};
-    p->token = p->rest.ptr[0];
+    p->token = (uint8_t)p->rest.ptr[0];
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
         if (p->token == pairs[i][0] && tt_str_starts(p->rest, tt_str(pairs[i], 2))) {
             p->token = JN_TOKEN_RANGE + (int)i;

@@ -170,7 +170,7 @@ struct jn_value jn_lookup(struct jn_run *run, struct jn_value value, struct tt_s
 
 #define JN_BUF(run, name)                                                                          \
     TT_AUTO_BUF struct tt_buf name;                                                                \
-    tt_buf_init(&name, (run)->env.memory_size_max / 4)
+    tt_buf_init(&(name), (run)->env.memory_size_max / 4)
 /* Appends `text` and charges for it. Returns false if the run has failed. */
 bool jn_write(struct jn_run *run, struct tt_buf *buf, struct tt_str text);
 struct jn_value jn_string_copy(struct jn_run *run, struct tt_str text);

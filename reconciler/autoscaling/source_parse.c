@@ -119,7 +119,7 @@ int series_parse_text(struct series_list *list, struct tt_str body, struct tt_st
     for (struct tt_str line; body.len > 0 && tt_str_cut(&body, '\n', &line);) {
         line = tt_str_trim(line);
         bool is_match = line.len > family.len && tt_str_starts(line, family) &&
-                        memchr("{ \t", line.ptr[family.len], 3) != NULL;
+                        tt_str_find(TT_STR("{ \t"), line.ptr[family.len]) >= 0;
         int r = is_match ? add_sample(list, tt_str_skip(line, family.len), pod, err) : TT_OK;
         if (r != TT_OK) {
             return r;
