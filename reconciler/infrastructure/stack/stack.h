@@ -122,8 +122,8 @@ int stack_delete_history(struct stack_pass *stack, struct tt_err *err) TT_MUST_U
  * than 256 resources lists only those that are not ready, up to 256. */
 yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name);
 /* Returns the Unix time in milliseconds at which the resource entered its step or began to wait for
- * its current dependency. Returns 0 if that was in this pass or the stored status does not list the
- * resource. */
+ * its current dependency. Returns 0 if that was in this pass, if the stored status does not list
+ * the resource, or if it is progressing and a rollback starts in this pass. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
 /* Reports whether the Stack's stored status says that it is paused. */
 bool stack_was_paused(const struct stack_pass *stack);

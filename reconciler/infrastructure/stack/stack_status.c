@@ -32,6 +32,12 @@ uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *s
 {
     yyjson_val *old = stack_last_status(stack, state->name);
     uint64_t since_ms = 0;
+    /* A rollback has its own deadline, also for an object that it does not change, such as a
+     * Placement whose template it reverts. */
+    if (state->step == STACK_PROGRESSING && stack->failure.len > 0 &&
+        tt_view_i64(&stack->view, "status.failedGeneration", 0) != stack->generation) {
+        return 0;
+    }
     bool is_same = tt_str_eq_c(tt_json_get_str(old, "step"), stack_step_names[state->step]) &&
                    tt_str_eq(tt_json_get_str(old, "waitsFor"), state->waits_for);
     return is_same && tt_time_parse(tt_json_get_str(old, "since"), &since_ms) ? since_ms : 0;

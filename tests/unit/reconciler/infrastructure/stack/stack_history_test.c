@@ -108,6 +108,7 @@ static void each_change_has_its_own_progress_deadline(void **state)
     world_settle(world);
     assert_true(
         world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
+    assert_string_equal(ready_reason(world), "RollingBack"); /* and so has the rollback */
 }
 
 /* Writes the row t/cluster/ID, or deletes it if `value` is 0. */
