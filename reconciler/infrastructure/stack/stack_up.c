@@ -386,6 +386,12 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
                    : TT_FAIL(err, TT_EBUSY,
                              "an inventory row was just written: continuing in the next pass");
     }
+    /* The old object may still be in the row of a resource that the spec no longer lists. */
+    r = tt_is_same_object(&entry.ref, &change->resource->ref) ? TT_OK
+                                                              : sync_row(stack, change, err);
+    if (r != TT_OK) {
+        return r;
+    }
     set_step(
         state, STACK_REPLACING,
         stack_printf(stack, "%s%sreplacing it with %.*s", change->why != NULL ? change->why : "",
