@@ -45,7 +45,7 @@ static bool part_is_canonical(struct tt_str part, size_t out_size)
 static bool is_made_of(struct tt_str text, const char *extra)
 {
     for (size_t i = 0; i < text.len; i++) {
-        if (!char_is_canonical(text.ptr[i]) && memchr(extra, text.ptr[i], strlen(extra)) == NULL) {
+        if (!char_is_canonical(text.ptr[i]) && tt_str_find(tt_str_c(extra), text.ptr[i]) < 0) {
             return false;
         }
     }
