@@ -49,14 +49,13 @@ struct tt_log_field {
 /* cppcheck does not support __VA_OPT__ and would skip the whole file. */
 #define TT_LOG(level, mod, msg, ...) ((void)(level), (void)(mod), (void)(msg))
 #else
-/* Logs an event. The level is checked first, so a disabled line costs one load. */
+/* Logs an event. The level is checked first, so a disabled line costs one load. The macro is an
+ * expression, so it adds no nesting level to the function that uses it. */
 #define TT_LOG(level, mod, msg, ...)                                                               \
-    do {                                                                                           \
-        if (tt_log_enabled(level)) {                                                               \
-            tt_log_write((level), (mod), (msg),                                                    \
-                         (const struct tt_log_field[]){__VA_ARGS__ __VA_OPT__(, ) TT_F_END});      \
-        }                                                                                          \
-    } while (0)
+    (tt_log_enabled(level)                                                                         \
+         ? tt_log_write((level), (mod), (msg),                                                     \
+                        (const struct tt_log_field[]){__VA_ARGS__ __VA_OPT__(, ) TT_F_END})        \
+         : (void)0)
 #endif
 
 bool tt_log_enabled(enum tt_log_level level);

@@ -53,6 +53,10 @@ static inline struct tt_json_in tt_json_in_copy(yyjson_val *copy)
 {
     return (struct tt_json_in){.type = TT_JSON_IN_COPY, .copy = copy};
 }
+#ifdef __cppcheck__
+/* cppcheck cannot parse _Generic inside a condition and would skip the whole file. */
+#define TT_IN(value) tt_json_in_any(value)
+#else
 #define TT_IN(value)                                                                               \
     _Generic((value), struct tt_str                                                                \
              : tt_json_in_text, const char *                                                       \
@@ -63,6 +67,7 @@ static inline struct tt_json_in tt_json_in_copy(yyjson_val *copy)
              : tt_json_in_bool, yyjson_mut_val *                                                   \
              : tt_json_in_own, yyjson_val *                                                        \
              : tt_json_in_copy)(value)
+#endif
 
 /* Builds a value from `template`. `doc` may be NULL after an earlier allocation failure, which
  * yields NULL. */
