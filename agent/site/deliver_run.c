@@ -4,7 +4,8 @@
  * A write carries the resourceVersion that it was based on, and a deletion also the UID, so a
  * concurrent change causes a retry. A rejection (missing permission, invalid object) is reported to
  * the hub with its reason. A missing namespace is created if the site allows it, and never
- * deleted. A Job whose immutable template has changed is deleted, and created by the next run. */
+ * deleted. A Job whose immutable template has changed is deleted once a dry run has accepted its
+ * replacement, which the next run creates. */
 #include "agent/site/deliver_run.h"
 
 #include "agent/request.h"
@@ -12,7 +13,6 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "lib/json/build.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
@@ -21,6 +21,7 @@
 #include "model/patch/three_way.h"
 #include "model/schema/format.h"
 
+#define AGENT_NAMESPACE "tutti-site" /* as tuttictl site join creates it */
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 4096 };
 
 const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
@@ -248,20 +249,39 @@ static void namespace_created(void *ctx, int status, struct tt_str response,
     }
 }
 
-static void create_namespace(struct run *run)
+/* Creates the namespace, given the discovery response for a group that only tutti serves. A tutti
+ * site has a default Pod Security level, whereas Kubernetes would allow privileged pods. */
+static void site_identified(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     static const struct tt_api_resource namespaces = {"", "v1", "namespaces"};
+    struct run *run = ctx;
+    (void)response; /* unused */
+    if (err != NULL && status != 403 && status != 404) {
+        end(run, DELIVER_RETRY);
+        return;
+    }
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
-    tt_json_mut_write(&body, TT_JSON_BUILD(tt_json_new(run->arena),
-                                           "{apiVersion: %, kind: %, metadata: {name: %}}",
-                                           TT_IN("v1"), TT_IN("Namespace"), TT_IN(run->ns)));
+    tt_buf_printf(&body, /* `check` has validated the name */
+                  "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
+                  "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s}}}",
+                  TT_STR_ARG(run->ns),
+                  err != NULL ? "\"pod-security.kubernetes.io/enforce\":\"baseline\"" : "");
     const struct request request = {.method = "POST",
                                     .resource = &namespaces,
                                     .body = tt_buf_view(&body),
                                     .done = namespace_created,
                                     .ctx = run};
     run->has_new_namespace = true;
+    send_or_end(run, run->order.config->local, &request);
+}
+
+static void create_namespace(struct run *run)
+{
+    const struct request request = {.method = "GET",
+                                    .path = TT_STR("/apis/site.tutti.dev/v1"),
+                                    .done = site_identified,
+                                    .ctx = run};
     send_or_end(run, run->order.config->local, &request);
 }
 
@@ -312,6 +332,36 @@ static bool has_new_template(const struct run *run)
                                           tt_json_get(run->delivery, "spec.object.spec.template"));
 }
 
+/* Deletes the Job unless the site rejects its replacement. A server reports the name conflict only
+ * after validation and admission, and the deletion frees the Job's quota. */
+static void replacement_checked(void *ctx, int status, struct tt_str response,
+                                const struct tt_err *err)
+{
+    struct run *run = ctx;
+    (void)response; /* unused */
+    if (status == 409 || (status == 403 && strstr(tt_err_cause(err), "exceeded quota") != NULL) ||
+        check_response(run, status, err)) {
+        delete_object(run, run->live);
+    }
+}
+
+/* Creates the desired Job in a dry run. */
+static void check_replacement(struct run *run)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&path, MESSAGE_MAX);
+    tt_buf_init(&body, BODY_MAX);
+    tt_json_write(&body, tt_json_get(run->delivery, "spec.object"));
+    tt_api_path(&path, &run->resource, run->ns, TT_STR_NONE, TT_STR_NONE, TT_STR("dryRun=All"));
+    const struct request request = {.method = "POST",
+                                    .path = tt_buf_view(&path),
+                                    .body = tt_buf_view(&body),
+                                    .done = replacement_checked,
+                                    .ctx = run};
+    send_or_end(run, run->order.config->local, &request);
+}
+
 static void written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
@@ -323,7 +373,7 @@ static void written(void *ctx, int status, struct tt_str response, const struct 
         handle_not_found(run, err);
     } else if (status == 422 && !run->is_new && is_kind(run, "batch", "jobs") &&
                has_new_template(run)) {
-        delete_object(run, run->live);
+        check_replacement(run);
     } else {
         (void)check_response(run, status, err); /* ends the run */
     }
@@ -583,6 +633,10 @@ static const char *check(struct run *run)
         format_dns1123_label(run->ns) != NULL || run->name.len == 0 ||
         format_path_segment(run->name) != NULL) {
         return "the Delivery lacks a valid spec.resource, or its object a namespace or name";
+    }
+    if (tt_str_eq_c(run->ns, AGENT_NAMESPACE) &&
+        !yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+        return "the namespace " AGENT_NAMESPACE " holds the site agent's credentials: use another";
     }
     tt_placed_type(tt_str_c(run->resource.group), tt_str_c(run->resource.resource), type);
     tt_delivery_name(run->ns, type, run->name, expected);

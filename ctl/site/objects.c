@@ -5,8 +5,9 @@
 #include "lib/json/json.h"
 #include "lib/tls/pki.h"
 
-#define RBAC_GROUP "rbac.authorization.k8s.io"
-#define HUB_SECRET SITE_AGENT "-hub"
+#define RBAC_GROUP   "rbac.authorization.k8s.io"
+#define POD_SECURITY "pod-security.kubernetes.io/enforce"
+#define HUB_SECRET   SITE_AGENT "-hub"
 enum { OBJECT_SIZE_MAX = 512 << 10, IMAGE_USER = 65532 /* as in tools/oci.sh */ };
 
 struct kind {
@@ -99,6 +100,35 @@ static int apply_role(struct site_join *join, const struct object *role, struct 
     return r != TT_OK ? r : bind_role(join, role->namespace, role->kind, role->name, err);
 }
 
+/* Creates a namespace for the hub's objects. A tutti site has a default Pod Security level, whereas
+ * Kubernetes would allow privileged pods. An existing namespace keeps its level, and a manifest
+ * cannot know whether the namespace exists. */
+static int apply_namespace(struct site_join *join, const char *name, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    struct object namespace = {.kind = &namespaces, .name = name};
+    if (join->session == NULL ||
+        ctl_get(join->session, TT_STR("/apis/site.tutti.dev/v1"), &response, NULL) == TT_OK) {
+        return apply(join, &namespace, err);
+    }
+    TT_AUTO_FREE char *path = tt_xasprintf("/api/v1/namespaces/%s", name);
+    int r = ctl_get(join->session, tt_str_c(path), &response, err);
+    if (r != TT_OK && response.status == 404) {
+        namespace.rest = "  labels: {" POD_SECURITY ": baseline}\n";
+        return apply(join, &namespace, err);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "read the Namespace %s at the site", name);
+    }
+    yyjson_val *labels = tt_json_get(yyjson_doc_get_root(response.doc), "metadata.labels");
+    if (yyjson_obj_get(labels, POD_SECURITY) == NULL) {
+        ctl_print("warning: the namespace %s may allow privileged pods; label it with " POD_SECURITY
+                  "=baseline\n",
+                  name);
+    }
+    return TT_OK;
+}
+
 static int grant_namespaces(struct site_join *join, struct tt_err *err)
 {
     static const struct object creator = {
@@ -112,7 +142,7 @@ static int grant_namespaces(struct site_join *join, struct tt_err *err)
     }
     while (r == TT_OK && rest.len > 0 && tt_str_cut(&rest, ',', &part)) {
         TT_AUTO_FREE char *name = tt_str_xdup(part);
-        r = apply(join, &(const struct object){.kind = &namespaces, .name = name}, err);
+        r = apply_namespace(join, name, err);
         if (r == TT_OK) {
             r = bind_role(join, name, &cluster_roles, join->role, err);
         }

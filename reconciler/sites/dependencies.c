@@ -7,13 +7,24 @@
  *
  * RoleBindings are not companions: they would grant permissions at a site that the Placement's
  * author never requested. A reference is bound even if the hub lacks its object, so that its
- * Delivery is kept. */
+ * Delivery is kept.
+ *
+ * Failure: the search takes workloads times companions steps, and fails beyond WORK_MAX, because
+ * all namespaces share the thread. */
 #include "reconciler/sites/dependencies.h"
 
 #include "lib/json/build.h"
 #include "model/object/selector.h"
+#include "model/schema/format.h"
 #include "reconciler/sites/manifest.h"
 #include "reconciler/sites/named.h"
+
+enum {
+    WORK_MAX = 1 << 26, /* in JSON values visited; about a second */
+    BIND_COST = 8,
+    LABELS_PER_STEP = 16,
+    NAME_SIZE_MAX = 253,
+};
 
 /* Services precede the Ingresses that route to them. */
 const char *const placement_companions[] = {
@@ -24,6 +35,7 @@ struct dependency {
     const struct tt_placed *placed;
     struct tt_str name;
     bool is_required;
+    unsigned secret_uses; /* as in placement_binding */
     struct dependency *next;
 };
 struct companion {
@@ -38,7 +50,11 @@ struct finder {
     struct placement_binding *workload; /* the current one */
     yyjson_val *placement;              /* of `workload` */
     struct dependency **head, **tail;   /* the list that is being built */
-    bool is_full;                       /* the arena is full */
+    /* Owned. Map a name to the `head` of the last list that includes it. */
+    struct tt_map *services, *accounts;
+    size_t selector_size, reference_size; /* JSON values, of all companions together */
+    size_t work;                          /* so far */
+    bool is_full;                         /* the arena is full */
 };
 
 static bool is_type(const struct tt_placed *placed, const char *plural)
@@ -46,7 +62,25 @@ static bool is_type(const struct tt_placed *placed, const char *plural)
     return placed != NULL && strcmp(placed->plural, plural) == 0;
 }
 
+static int charge(struct finder *finder, size_t work)
+{
+    finder->work += work;
+    return finder->work <= WORK_MAX
+               ? TT_OK
+               : TT_FAIL(finder->binder->err, TT_EBADREQUEST,
+                         "the namespace has too many workloads, Services, Ingresses and policies "
+                         "to match them with each other: split it, or remove spec.overrides");
+}
+
 /* ---- finding ---- */
+
+/* Reports whether an object can have this name. Some references, such as a ServiceAccount's pull
+ * Secrets, accept any text. */
+static bool is_name(struct tt_str name)
+{
+    return name.len > 0 && name.len <= NAME_SIZE_MAX && format_path_segment(name) == NULL &&
+           tt_str_find(name, '\0') < 0;
+}
 
 static bool is_skipped(const struct finder *finder, const struct tt_placed *placed,
                        struct tt_str name)
@@ -61,31 +95,52 @@ static bool is_skipped(const struct finder *finder, const struct tt_placed *plac
             return true;
         }
     }
-    return name.len == 0 || tt_placed_is_builtin(tt_str_c(placed->kind), name);
+    return !is_name(name) || tt_placed_is_builtin(tt_str_c(placed->kind), name);
 }
 
-/* Appends a dependency, and returns false if it is skipped. */
-static bool add(struct finder *finder, const char *plural, struct tt_str name, bool is_required)
+/* Returns the index of the listed dependencies of a kind, or NULL if it has none. */
+static struct tt_map *index_of(const struct finder *finder, const char *plural)
+{
+    return strcmp(plural, "services") == 0          ? finder->services
+           : strcmp(plural, "serviceaccounts") == 0 ? finder->accounts
+                                                    : NULL;
+}
+
+/* Appends a dependency and returns it, or NULL if it is skipped. */
+static struct dependency *add(struct finder *finder, const char *plural, struct tt_str name,
+                              bool is_required)
 {
     const struct tt_placed *placed = tt_placed_plural(tt_str_c(plural));
+    struct tt_map *index = index_of(finder, plural);
+    finder->work +=
+        BIND_COST + yyjson_arr_size(tt_json_get(finder->placement, "spec.skipDependencies"));
     if (is_skipped(finder, placed, name)) {
-        return false;
+        return NULL;
     }
     struct dependency *dependency = tt_arena_alloc(finder->binder->in->arena, sizeof *dependency);
-    if (dependency == NULL) {
+    if (dependency == NULL ||
+        (index != NULL && tt_map_set(index, name, finder->head, NULL) != TT_OK)) {
         finder->is_full = true;
-        return false;
+        return NULL;
     }
-    *dependency = (struct dependency){placed, name, is_required, NULL};
+    *dependency = (struct dependency){.placed = placed, .name = name, .is_required = is_required};
     *finder->tail = dependency;
     finder->tail = &dependency->next;
-    return true;
+    return dependency;
 }
 
 static int add_reference(void *ctx, const char *plural, struct tt_str name, bool is_required)
 {
     (void)add(ctx, plural, name, is_required); /* nothing follows from it */
     return TT_OK;
+}
+
+static void add_secret(struct finder *finder, struct tt_str name, unsigned use)
+{
+    struct dependency *dependency = add(finder, "secrets", name, false);
+    if (dependency != NULL) {
+        dependency->secret_uses = use;
+    }
 }
 
 /* Adds the Secrets of a ServiceAccount or an Ingress. They are optional, because a site may have
@@ -96,23 +151,19 @@ static void add_secrets_of(struct finder *finder, yyjson_val *object)
     size_t index, count;
     yyjson_arr_foreach(yyjson_obj_get(object, "imagePullSecrets"), index, count, item)
     {
-        (void)add(finder, "secrets", tt_json_get_str(item, "name"), false);
+        add_secret(finder, tt_json_get_str(item, "name"), PLACEMENT_SECRET_PULL);
     }
     yyjson_arr_foreach(tt_json_get(object, "spec.tls"), index, count, item)
     {
-        (void)add(finder, "secrets", tt_json_get_str(item, "secretName"), false);
+        add_secret(finder, tt_json_get_str(item, "secretName"), PLACEMENT_SECRET_TLS);
     }
 }
 
 static bool has(const struct finder *finder, const char *plural, struct tt_str name)
 {
-    for (const struct dependency *one = *finder->head; one != NULL; one = one->next) {
-        if (is_type(one->placed, plural) && tt_str_eq(one->name, name)) {
-            return true;
-        }
-    }
-    return strcmp(finder->workload->resource, plural) == 0 &&
-           tt_str_eq(finder->workload->name, name);
+    return tt_map_get(index_of(finder, plural), name) == finder->head ||
+           (strcmp(finder->workload->resource, plural) == 0 &&
+            tt_str_eq(finder->workload->name, name));
 }
 
 static bool routes_to_service(const struct finder *finder, yyjson_val *ingress)
@@ -181,8 +232,14 @@ static int find(struct finder *finder)
     yyjson_mut_val *manifest = finder->workload->object, *template = named_pod_template(manifest);
     const struct tt_placed *placed = tt_placed_plural(tt_str_c(finder->workload->resource));
     const struct named_visit visit = {add_reference, finder};
+    size_t label_count = yyjson_mut_obj_size(tt_json_mut_get(template, "metadata.labels"));
+    int r = charge(finder, finder->selector_size * (1 + label_count / LABELS_PER_STEP) +
+                               finder->reference_size);
+    if (r != TT_OK) {
+        return r;
+    }
     finder->tail = finder->head;
-    int r = named_by_pod(tt_json_mut_get(template, "spec"), &visit);
+    r = named_by_pod(tt_json_mut_get(template, "spec"), &visit);
     if (is_type(placed, "statefulsets")) {
         (void)add(finder, "services", tt_json_mut_get_str(manifest, "spec.serviceName"), false);
     } else if (is_type(placed, "serviceaccounts") || is_type(placed, "ingresses")) {
@@ -194,7 +251,7 @@ static int find(struct finder *finder)
     for (size_t i = 0; i < finder->binder->in->companions.count; i++) {
         const struct companion *companion = &finder->companions[i];
         if (accompanies(finder, companion, template) &&
-            add(finder, companion->placed->plural, companion->name, false)) {
+            add(finder, companion->placed->plural, companion->name, false) != NULL) {
             add_secrets_of(finder, companion->object);
         }
     }
@@ -204,6 +261,12 @@ static int find(struct finder *finder)
 
 /* ---- binding ---- */
 
+/* Extends the uses of a bound Secret by those of another reference. */
+static void add_uses(struct placement_binding *binding, unsigned uses)
+{
+    binding->secret_uses = binding->secret_uses != 0 && uses != 0 ? binding->secret_uses | uses : 0;
+}
+
 /* Binds a dependency of the current workload to its site, once for each Placement. */
 static int bind_one(struct finder *finder, const struct dependency *dependency)
 {
@@ -212,6 +275,11 @@ static int bind_one(struct finder *finder, const struct dependency *dependency)
     const struct placement_binding *required_by = dependency->is_required ? workload : NULL;
     struct placement_binding *last =
         binder_find(finder->binder, workload->site, placed->plural, dependency->name);
+    if (last != NULL) {
+        struct placement_binding *all = finder->binder->bindings.items;
+        add_uses(last, dependency->secret_uses);
+        add_uses(last->primary != NULL ? &all[last->primary - all] : last, dependency->secret_uses);
+    }
     if (last != NULL && last->placement == workload->placement) {
         last->required_by = last->required_by != NULL ? last->required_by : required_by;
         return TT_OK;
@@ -228,13 +296,15 @@ static int bind_one(struct finder *finder, const struct dependency *dependency)
                                               .wave = workload->wave,
                                               .is_lost = workload->is_lost,
                                               .is_stranded = workload->is_stranded,
+                                              .secret_uses = dependency->secret_uses,
                                               .required_by = required_by};
     return binder_add(finder->binder, &binding);
 }
 
 static int bind_optional(struct finder *finder, const char *plural, struct tt_str name)
 {
-    const struct dependency dependency = {tt_placed_plural(tt_str_c(plural)), name, false, NULL};
+    const struct dependency dependency = {.placed = tt_placed_plural(tt_str_c(plural)),
+                                          .name = name};
     return is_skipped(finder, dependency.placed, name) ? TT_OK : bind_one(finder, &dependency);
 }
 
@@ -288,7 +358,12 @@ static int bind_last_pull_secrets(struct finder *finder, struct tt_str account)
                                                          "serviceaccounts", account, &manifest));
     yyjson_arr_foreach(yyjson_obj_get(manifest, "imagePullSecrets"), index, count, item)
     {
-        r = r == TT_OK ? bind_optional(finder, "secrets", tt_json_get_str(item, "name")) : r;
+        const struct dependency secret = {.placed = tt_placed_plural(TT_STR("secrets")),
+                                          .name = tt_json_get_str(item, "name"),
+                                          .secret_uses = PLACEMENT_SECRET_PULL};
+        if (r == TT_OK && !is_skipped(finder, secret.placed, secret.name)) {
+            r = bind_one(finder, &secret);
+        }
     }
     return r;
 }
@@ -380,8 +455,35 @@ static int bind_all(struct finder *finder, struct tt_map *found)
         if (r == TT_OK && is_type(one->placed, "horizontalpodautoscalers")) {
             r = release_replicas(finder);
         }
+        finder->work += BIND_COST;
     }
-    return r;
+    return r != TT_OK ? r : charge(finder, 0);
+}
+
+/* Returns the number of JSON values in `value`. The document's depth bounds the recursion. */
+static size_t count_values(yyjson_val *value)
+{
+    yyjson_val *key, *item;
+    size_t index, count, total = value != NULL;
+    yyjson_arr_foreach(value, index, count, item)
+    {
+        total += count_values(item);
+    }
+    yyjson_obj_foreach(value, index, count, key, item)
+    {
+        total += 1 + count_values(item);
+    }
+    return total;
+}
+
+/* Adds the parts of a companion that `find` visits to the cost of each search. */
+static void measure(struct finder *finder, yyjson_val *companion)
+{
+    finder->selector_size += count_values(tt_json_get(companion, "spec.selector")) +
+                             count_values(tt_json_get(companion, "spec.podSelector"));
+    finder->reference_size += 1 + count_values(tt_json_get(companion, "spec.rules")) +
+                              count_values(tt_json_get(companion, "spec.tls")) +
+                              count_values(yyjson_obj_get(companion, "imagePullSecrets"));
 }
 
 static int read_companions(struct finder *finder)
@@ -401,6 +503,7 @@ static int read_companions(struct finder *finder)
                                                         tt_json_get_str(object, "kind")),
                                .object = object,
                                .name = tt_json_get_str(object, "metadata.name")};
+        measure(finder, object);
         bool is_policy = is_type(companion->placed, "networkpolicies");
         if (is_policy || is_type(companion->placed, "poddisruptionbudgets")) {
             r = tt_label_selector_ifrom(
@@ -413,7 +516,9 @@ static int read_companions(struct finder *finder)
 
 int dependencies_bind(struct binder *binder, size_t *ret_placement)
 {
-    struct finder finder = {.binder = binder};
+    struct finder finder = {.binder = binder,
+                            .services = tt_map_new(2 * PLACEMENT_BINDINGS_MAX, NULL),
+                            .accounts = tt_map_new(2 * PLACEMENT_BINDINGS_MAX, NULL)};
     struct tt_map *found = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     size_t count = binder->bindings.count;
     int r = count > 0 ? read_companions(&finder) : TT_OK;
@@ -424,5 +529,7 @@ int dependencies_bind(struct binder *binder, size_t *ret_placement)
         r = bind_all(&finder, found);
     }
     tt_map_free(found);
+    tt_map_free(finder.services);
+    tt_map_free(finder.accounts);
     return r;
 }

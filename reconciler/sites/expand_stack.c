@@ -117,6 +117,12 @@ static int expand_resource(struct expander *expander, struct level *level,
     if (tt_kind_is_stack(resource->kind)) {
         return expand_level(expander, object, &nested);
     }
+    if (tt_placed_is_local(object)) {
+        return TT_FAIL(expander->err, TT_EINVALID,
+                       "resource %.*s is a credential or another object that each cluster has its "
+                       "own of: remove it, and create it at the sites",
+                       TT_STR_ARG(resource->name));
+    }
     *item = (struct expanded){.kind = resource->kind,
                               .type = placement_type(in->arena, resource->kind),
                               .source = object,

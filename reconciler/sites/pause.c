@@ -1,5 +1,6 @@
-/* Repeats the admission of each Placement for its identity. A Delivery does not name its Placement,
- * so a paused Placement keeps every obsolete Delivery that it could have caused. */
+/* Repeats the admission of each Placement for its identity, and of each Stack that it expands for
+ * that Stack's identity. A Delivery does not name its Placement, so a paused Placement keeps every
+ * obsolete Delivery that it could have caused. */
 #include "reconciler/sites/pause.h"
 
 #include "base/map.h"
@@ -69,6 +70,69 @@ static int authorize_reads(struct tt_admission *identity, struct tt_str ns,
     return r;
 }
 
+/* Authorizes a binding of an expanded Stack for the Stack's identity, as applying the Stack on the
+ * hub would. `checked` has the Stacks and manifests that have passed. */
+static int authorize_part(const struct tt_admission *identity, struct tt_str ns,
+                          const struct placement_binding *binding, struct tt_map *checked,
+                          struct tt_err *err)
+{
+    const uintptr_t stack = (uintptr_t)binding->stack, object = (uintptr_t)binding->object;
+    const struct tt_str stack_key = tt_str((const char *)&stack, sizeof stack);
+    const struct tt_str object_key = tt_str((const char *)&object, sizeof object);
+    bool is_new_stack = tt_map_get(checked, stack_key) == NULL;
+    bool is_new_machine =
+        strcmp(binding->resource, "statemachines") == 0 && tt_map_get(checked, object_key) == NULL;
+    if (!is_new_stack && !is_new_machine) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct tt_admission admission = {.version = identity->version,
+                                     .arena = scratch,
+                                     .subject = identity->subject,
+                                     .rbac = identity->rbac,
+                                     .kinds = identity->kinds};
+    tt_arena_hold_secret(scratch);
+    int r = is_new_stack ? tt_authorize_overridden(&admission, ns, binding->stack, err) : TT_OK;
+    if (r == TT_OK && is_new_machine) {
+        r = tt_authorize_overridden(&admission, ns, binding->object, err);
+    }
+    if (r == TT_OK) {
+        r = tt_map_set(checked, stack_key, checked, err);
+    }
+    return r == TT_OK ? tt_map_set(checked, object_key, checked, err) : r;
+}
+
+/* Authorizes the Stacks that the Placement at index `at` expands. On failure, *ret_identity is that
+ * of the rejected Stack. */
+static int authorize_expanded(struct tt_pass *pass, struct tt_rbac **rbac,
+                              const struct placement_bindings *bindings, size_t at,
+                              struct tt_identity *ret_identity, struct tt_err *err)
+{
+    struct tt_map *checked = tt_map_new(2 * PLACEMENT_BINDINGS_MAX, NULL);
+    yyjson_val *stack = NULL;
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < bindings->count; i++) {
+        const struct placement_binding *binding = &bindings->items[i];
+        if (binding->placement != at || binding->stored_stack == NULL) {
+            continue;
+        }
+        if (binding->stored_stack != stack) {
+            stack = binding->stored_stack;
+            r = tt_pass_identity(pass, rbac, pass->ns, stack, ret_identity, err);
+        }
+        if (r == TT_OK && ret_identity->is_restricted) {
+            r = authorize_part(&ret_identity->admission, pass->ns, binding, checked, err);
+        }
+    }
+    tt_map_free(checked);
+    if (r == TT_OK) {
+        return r;
+    }
+    TT_AUTO_FREE char *cause = tt_xstrdup(tt_err_cause(err));
+    return TT_FAIL(err, r, "in the Stack %.*s, which has that identity: %s",
+                   TT_STR_ARG(tt_json_get_str(stack, "metadata.name")), cause);
+}
+
 void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
                     const struct placement_objects *placements,
                     const struct placement_bindings *bindings, struct tally *tallies)
@@ -89,6 +153,9 @@ void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
             if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
                 r = authorize_manifests(&identity.admission, view->ref.ns, bindings, i, &cause);
             }
+        }
+        if (r == TT_OK && yyjson_is_true(tt_json_get(view->root, "spec.expandStacks"))) {
+            r = authorize_expanded(pass, rbac, bindings, i, &identity, &cause);
         }
         tallies[i].paused = r == TT_OK ? NULL : tt_pass_pause(pass, &identity, &cause).ptr;
     }

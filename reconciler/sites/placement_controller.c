@@ -111,6 +111,7 @@ static void observe_delivery(struct placement_controller *self, const struct tt_
     }
 }
 
+/* Events are never placed. A pass records some, which would start the next pass. */
 static bool is_placed(const struct placement_controller *self, const struct tt_object_ref *ref)
 {
     char type[TT_PLACED_NAME_SIZE];
@@ -118,7 +119,7 @@ static bool is_placed(const struct placement_controller *self, const struct tt_o
         return true;
     }
     tt_placed_type(ref->group, ref->resource, type);
-    return tt_map_get(self->cache.types, tt_str_c(type)) != NULL;
+    return strcmp(type, "events") != 0 && tt_map_get(self->cache.types, tt_str_c(type)) != NULL;
 }
 
 static void placement_observe(struct tt_controller *base, const struct tt_change *change,

@@ -331,6 +331,7 @@ static int bind_expanded(struct decider *decider, const struct placement_binding
         r = expand_stack(decider->in, stack->object, &decider->work, expansion, decider->err);
     }
     binding.stack = expansion->stack;
+    binding.stored_stack = stack->source;
     binding.base = decider->binder.bindings.count;
     for (const struct expanded *item = expansion->first; r == TT_OK && item != NULL;
          item = item->next) {

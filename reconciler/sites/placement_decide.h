@@ -55,6 +55,8 @@ struct placement_need {
     size_t first, end;                 /* relative to the binding's `base`; `end` is exclusive */
     const struct placement_need *next; /* NULL: the last */
 };
+/* Flags for what a Secret is referenced as. */
+enum { PLACEMENT_SECRET_TLS = 1, PLACEMENT_SECRET_PULL = 2 };
 struct placement_binding {
     struct tt_str site;                 /* the target site */
     struct tt_str group, plural;        /* of the object */
@@ -70,8 +72,12 @@ struct placement_binding {
     yyjson_val *source;                 /* the workload that `object` was derived from */
     yyjson_val *local;                  /* the fields that the site owns; may be NULL */
     yyjson_mut_val *stack;              /* the expanded Stack that contains the object, or NULL */
+    yyjson_val *stored_stack;           /* `stack` as it is stored, or NULL */
     const struct placement_need *needs; /* what must be ready at the site first; may be NULL */
     size_t base;                        /* index of the first binding of `stack` at the site */
+    /* PLACEMENT_SECRET flags if only Ingresses and ServiceAccounts reference the Secret, else 0.
+     * Their authors may be unable to read it, so it is delivered only if it serves that purpose. */
+    unsigned secret_uses;
     /* The workload that cannot run without this dependency; NULL: it is optional. */
     const struct placement_binding *required_by;
     /* The earlier binding that writes the same Delivery, or NULL if this one does. */

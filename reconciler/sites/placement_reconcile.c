@@ -144,6 +144,18 @@ static bool is_created_by_stack(const struct placement_pass *run,
     return is;
 }
 
+/* Reports whether the object holds what the binding references it for. */
+static bool serves_use(const struct placement_binding *binding, yyjson_val *object)
+{
+    yyjson_val *data = yyjson_obj_get(object, "data");
+    bool is_certificate = yyjson_obj_get(data, "tls.crt") != NULL;
+    bool is_login = yyjson_obj_get(data, ".dockerconfigjson") != NULL ||
+                    yyjson_obj_get(data, ".dockercfg") != NULL;
+    return binding->secret_uses == 0 ||
+           (is_certificate && (binding->secret_uses & PLACEMENT_SECRET_TLS) != 0) ||
+           (is_login && (binding->secret_uses & PLACEMENT_SECRET_PULL) != 0);
+}
+
 /* A binding's desired and stored Delivery, valid until the next one is loaded. */
 struct delivery {
     struct tt_object_ref ref; /* of the Delivery */
@@ -168,7 +180,7 @@ static int find_object(struct placement_pass *run, const struct placement_bindin
         return r;
     }
     delivery->is_missing = view.root == NULL || tt_view_is_deleting(&view);
-    if (delivery->is_missing || tt_placed_is_local(view.root) ||
+    if (delivery->is_missing || tt_placed_is_local(view.root) || !serves_use(binding, view.root) ||
         is_created_by_stack(run, binding, view.root)) {
         return TT_OK;
     }
@@ -262,6 +274,7 @@ static int64_t replicas_of(const struct placement_binding *binding, const struct
 {
     const struct tt_placed *placed = tt_placed_resource(binding->group, binding->plural);
     int64_t reported = tt_view_i64(view, "status.replicas", 0);
+    reported = reported < 0 ? 0 : reported > INT32_MAX ? INT32_MAX : reported; /* untrusted */
     if (placed == NULL || placed->readiness != TT_PLACED_PODS) {
         return 0;
     }
@@ -612,7 +625,8 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
     run->tallies = tally_begin(run->pass->arena, run->rows.placements.count);
     r = run->tallies != NULL ? decide(run, err)
                              : TT_TOO_LARGE(err, "the namespace's placement data");
-    if (r == TT_EBADREQUEST && run->bindings.processed < run->rows.placements.count) {
+    if ((r == TT_EBADREQUEST || r == TT_ETOOLARGE) && run->tallies != NULL &&
+        run->bindings.processed < run->rows.placements.count) {
         return report_failure(run, err);
     }
     r = r == TT_OK ? apply_all(run, err) : r;

@@ -70,6 +70,8 @@ class Kubernetes(SiteCase):
     def test_application_runs_and_then_causes_no_writes(self):
         self.start()
         self.assert_least_privilege(ACCOUNT)
+        labels = self.site.call("GET", "/api/v1/namespaces/shop")["metadata"]["labels"]
+        self.assertEqual(labels["pod-security.kubernetes.io/enforce"], "baseline")
         status = self.status()
         self.assertEqual(status["kubernetesVersion"],
                          self.site.call("GET", "/version")["gitVersion"])  # fmt: skip

@@ -18,6 +18,7 @@ VERSIONS = {
     "RoleBinding": RBAC, "Ingress": "networking.k8s.io/v1", "PodDisruptionBudget": "policy/v1",
     "NetworkPolicy": "networking.k8s.io/v1", "HorizontalPodAutoscaler": "autoscaling/v2",
     "Stack": "infra.tutti.dev/v1", "Placement": "site.tutti.dev/v1", "Widget": "example.com/v1",
+    "StateMachine": "workflow.tutti.dev/v1",
 }  # fmt: skip
 PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies"}
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -132,8 +133,8 @@ class Applications(unittest.TestCase):
         target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
         needed = [
             manifest("ServiceAccount", "web", imagePullSecrets=[{"name": "registry"}]),
-            manifest("Secret", "registry"),
-            manifest("Secret", "certificate"),
+            manifest("Secret", "registry", stringData={".dockerconfigjson": "{}"}),
+            manifest("Secret", "certificate", stringData={"tls.crt": "-"}),
             manifest("PersistentVolumeClaim", "data", spec=claim),
             manifest("Service", "public",
                      spec={"type": "NodePort", "selector": {"app": "web"}, "ports": ports}),
@@ -190,6 +191,47 @@ class Applications(unittest.TestCase):
                  lambda: "new" in self.placed("Service", "public")["metadata"]["labels"])
         self.assertEqual(self.placed("Service", "public")["spec"], before)
 
+    def test_companions_deliver_only_the_secrets_that_they_can_use(self):
+        backend = {"service": {"name": "web", "port": {"number": 80}}}
+        pull = [{"name": name} for name in ("password", "shared", "not/a/name")]
+        self.create(manifest("Secret", "password", stringData={"a": "b"}),
+                    manifest("Secret", "shared"),
+                    manifest("ServiceAccount", "web", imagePullSecrets=pull),
+                    manifest("Service", "web",
+                             spec={"clusterIP": "None", "selector": {"app": "a"}}),
+                    manifest("Ingress", "web",
+                             spec={"defaultBackend": backend, "tls": [{"secretName": "password"}]}),
+                    deployment("a", serviceAccountName="web"),
+                    deployment("b", volumes=[secret_volume("shared")]), placement())  # fmt: skip
+        self.wait_objects(6)
+        self.hub.call("DELETE", self.path("ServiceAccount", "web"))
+        self.wait_condition("DependencyMissing", "needs serviceaccounts/web")
+        self.assertEqual([name for name in self.deliveries() if name.startswith("secrets.")],
+                         ["secrets.shared"])  # fmt: skip
+
+    def test_search_for_dependencies_is_bounded(self):
+        terms = [{"key": f"k{i}", "operator": "In", "values": [f"v{j}" for j in range(250)]}
+                 for i in range(60)]  # fmt: skip
+        for name in "abcd":
+            self.create(manifest("NetworkPolicy", name,
+                                 spec={"podSelector": {"matchExpressions": terms}}))  # fmt: skip
+        web = deployment("web")
+        web["spec"]["template"]["metadata"]["labels"].update({f"l{i}": "" for i in range(250)})
+        self.create(*({**web, "metadata": {"name": f"web-{i}"}} for i in range(70)), placement())
+        self.wait_condition("PlacementFailed", "too many workloads, Services")
+
+    def test_pod_security_of_a_new_namespace(self):
+        self.create(deployment("web"), placement())
+        self.wait_objects(1)
+        pod = manifest("Pod", "root", spec=template("root", hostPID=True)["spec"])
+        wait_for("the default ServiceAccount", lambda: self.placed("ServiceAccount", "default"))
+        denial = self.site.call("POST", self.path("Pod"), pod, codes=(403,))
+        self.assertIn("violates PodSecurity", denial["message"])
+
+    def test_tutti_site(self):  # the name selects the site agent's namespace
+        self.create(deployment("web"), placement())
+        self.wait_condition("Refused", "holds the site agent's credentials")
+
     def test_shared_dependency_outlives_one_placement(self):
         for name in "ab":
             self.create(deployment(name, volumes=[secret_volume("shared")]),
@@ -241,6 +283,10 @@ class Applications(unittest.TestCase):
         override = {"sites": {}, "kind": "Job", "spec": job("once:2")["spec"]}
         self.patch("Placement", "all", spec={"overrides": [override]})
         wait_for("the Job is replaced", lambda: image() == "once:2")
+        override["spec"]["template"]["spec"]["restartPolicy"] = "Always"
+        self.patch("Placement", "all", spec={"overrides": [override]})
+        self.wait_condition("Refused", "restartPolicy")
+        self.assertEqual(image(), "once:2", "an invalid replacement deletes nothing")
 
     def application(self, database, version):
         """Returns the resources of a Stack that holds a template Stack and its Placement."""
@@ -302,7 +348,39 @@ class Applications(unittest.TestCase):
         self.create(stack("shop", {"name": "copy", "object": copy}, suspend=True),
                     placement(kinds=["Stack"], expandStacks=True))  # fmt: skip
         self.wait_condition("PlacementFailed", "resource copy uses ${secret/password:data.a}")
+        token = manifest("Secret", "token", type="kubernetes.io/service-account-token")
+        token["metadata"]["annotations"] = {"kubernetes.io/service-account.name": "default"}
+        self.patch("Stack", "shop", spec={"resources": [{"name": "token", "object": token}]})
+        self.wait_condition("PlacementFailed", "resource token is a credential")
         self.assertEqual(self.deliveries(), {})
+
+    def test_expanded_stack_is_authorized_for_its_own_identity(self):
+        groups = ["workflow.tutti.dev", "apps"]
+        rules = [{"verbs": ["*"], "apiGroups": groups, "resources": ["statemachines"]}]
+        task = {"Type": "Task", "Resource": "object:apply", "End": True,
+                "Parameters": manifest("Deployment", "web")}  # fmt: skip
+        definition = json.dumps({"StartAt": "a", "States": {"a": task}})
+        machine = manifest("StateMachine", "deploy", spec={"definition": definition})
+        self.create(manifest("ServiceAccount", "author"), manifest("Role", "author", rules=rules),
+                    manifest("RoleBinding", "author", roleRef={"kind": "Role", "name": "author"},
+                             subjects=[{"kind": "ServiceAccount", "name": "author"}]),
+                    stack("shop", {"name": "deploy", "object": machine}, suspend=True,
+                          serviceAccountName="author"),
+                    placement(kinds=["Stack"], expandStacks=True))  # fmt: skip
+        self.wait_condition("Paused", "its task on a Deployment")
+        self.assertEqual(self.deliveries(), {})
+        self.patch("Role", "author", rules=[{**rules[0], "resources": ["*"]}])
+        wait_for("the Delivery", self.deliveries)
+        self.patch("Role", "author", rules=[])
+        self.wait_condition("Paused", "resource deploy requires permission")
+        self.assertNotIn("remove", self.deliveries()["statemachines.deploy"])
+
+    def test_events_are_not_placed(self):
+        about = {"kind": "Pod", "name": "web", "namespace": self.namespace}
+        self.create(manifest("Event", "web", involvedObject=about), manifest("ConfigMap", "web"),
+                    placement(kinds=["Event", "ConfigMap"]))  # fmt: skip
+        self.wait_objects(1)
+        self.assertEqual(list(self.deliveries()), ["configmaps.web"])
 
     def test_dependencies_are_read_as_the_service_account(self):
         rules = [{"verbs": ["place"], "apiGroups": ["site.tutti.dev"], "resources": ["sites"]},

@@ -152,6 +152,8 @@ bool tt_placed_is_local(yyjson_val *object)
 {
     struct tt_str kind = tt_json_get_str(object, "kind"), type = tt_json_get_str(object, "type");
     return tt_placed_is_builtin(kind, tt_json_get_str(object, "metadata.name")) ||
+           (tt_str_eq_c(kind, "Event") &&
+            tt_str_eq_c(tt_json_get_str(object, "apiVersion"), "v1")) ||
            tt_str_eq_c(type, "kubernetes.io/service-account-token") ||
            tt_str_eq_c(type, "tutti.dev/access-key") || is_generated(object, kind);
 }
