@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/printable.h"
 #include "lib/yaml/yaml.h"
 
@@ -16,6 +17,7 @@ enum {
     PUNCTUATION_MAX = 250000,
     /* Lines and punctuation characters in all files. Bounds the time for parsing. */
     COST_MAX = 2000000,
+    VALUES_MAX = 2000000, /* in all files, with aliases expanded */
 };
 
 struct file {
@@ -205,8 +207,20 @@ static void add_parse_error(const struct file *file, const struct tt_err *err)
                                  TT_STR_ARG(message));
 }
 
-static bool is_finished(const struct tt_git_manifests *manifests)
+/* Reports whether a limit or the deadline ends the parsing, which always leaves a problem. */
+static bool is_finished(const struct file *file)
 {
+    struct tt_git_manifests *manifests = file->manifests;
+    if (!manifests->is_full && manifests->value_count > VALUES_MAX) {
+        tt_git_manifests_add_problem(manifests, file->name, 0,
+                                     "the directory has too many values, counting aliases");
+        manifests->is_full = true;
+    }
+    if (!manifests->is_full && manifests->deadline_ms != 0 &&
+        tt_clock_ms(tt_clock_real()) > manifests->deadline_ms) {
+        tt_git_manifests_add_problem(manifests, file->name, 0, "parsing timed out");
+        manifests->is_full = manifests->is_timed_out = true;
+    }
     return manifests->is_full || manifests->problem_count == TT_GIT_PROBLEMS_MAX;
 }
 
@@ -214,7 +228,7 @@ void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str
                                struct tt_str text)
 {
     struct file file = {.manifests = manifests, .name = name};
-    if (text.len == 0 || is_finished(manifests) || !check_text(&file, text)) {
+    if (text.len == 0 || is_finished(&file) || !check_text(&file, text)) {
         return;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(CHUNK_SIZE, SCRATCH_SIZE_MAX);
@@ -222,7 +236,7 @@ void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str
     tt_yaml_use_kubernetes_dialect(yaml, false);
     file.stored_name = store_printable(manifests, name);
     tt_buf_init(&file.json, TT_JSON_SIZE_MAX);
-    while (!is_finished(manifests)) {
+    while (!is_finished(&file)) {
         struct tt_yaml_document document;
         struct tt_err err;
         tt_err_init(&err);
@@ -233,6 +247,7 @@ void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str
         if (document.root == NULL) {
             break;
         }
+        manifests->value_count += document.mark_count;
         add_document(&file, &document);
         tt_arena_reset(scratch);
     }

@@ -41,9 +41,11 @@ struct tt_git_manifests {
     size_t object_count;
     struct tt_git_problem problems[TT_GIT_PROBLEMS_MAX];
     size_t problem_count;
+    uint64_t deadline_ms; /* monotonic; no document is parsed after it; 0: none */
+    bool is_timed_out;
     /* Private. */
     struct tt_arena *arena;
-    size_t json_size, cost;
+    size_t json_size, cost, value_count;
     bool is_full; /* a limit was exceeded */
 };
 

@@ -10,11 +10,17 @@
 #include "lib/yaml/scalar.h"
 
 enum { MARKS_INITIAL = 64, KEY_SIZE_MAX = 4096, ANCHORS_MAX = 1000, DIRECTIVES_MAX = 16 };
+enum {
+    NAME_SIZE_MAX = 256,        /* of an alias, and of the line of a directive */
+    DIRECTIVE_LINES_MAX = 1000, /* in the whole text */
+    BLANK_COST_MAX = 16 << 20,  /* one run of 4,000 empty lines, or 1,600 runs of 100 */
+};
 
 struct tt_yaml {
     struct tt_arena *arena;     /* borrowed; holds the documents and their marks */
     struct fy_diag *diag;       /* owned; collects syntax errors */
     struct fy_parser *parser;   /* owned; borrows the caller's text */
+    struct tt_buf text;         /* of the last scalar that was not plain */
     yyjson_mut_doc *doc;        /* document under construction */
     struct tt_yaml_mark *marks; /* grows in the arena */
     size_t mark_count;          /* in the current document */
@@ -22,11 +28,10 @@ struct tt_yaml {
     size_t value_count;  /* in the current document */
     size_t anchor_count; /* in the current document */
     unsigned line;       /* line of the node being copied */
-    bool is_too_complex; /* see has_too_many_definitions */
     bool is_kubernetes;  /* see tt_yaml_use_kubernetes_dialect */
     bool keeps_duplicates;
-    unsigned invalid_line; /* the first line that is not UTF-8; 0: none */
-    bool reads_words;      /* see tt_yaml_read_words_as_text */
+    const char *hazard; /* why libfyaml must not read the text, found at `line`; NULL: it may */
+    bool reads_words;   /* see tt_yaml_read_words_as_text */
 };
 
 /* Creates a sink that collects errors instead of printing them. */
@@ -84,24 +89,81 @@ static bool has_too_many_definitions(struct tt_str text)
     return anchors > ANCHORS_MAX || directives > DIRECTIVES_MAX;
 }
 
-/* Returns the first line that is not UTF-8, or 0. libfyaml loops forever on such a directive. */
-static unsigned find_invalid_line(struct tt_str text)
+/* Returns the size of the line break at the start of `text`, or 0. YAML 1.1 has three beyond ASCII.
+ * A byte order mark counts too, because it does not advance the column. */
+static size_t break_size(struct tt_str text)
 {
-    struct tt_str line;
-    for (unsigned number = 1; tt_str_cut(&text, '\n', &line); number++) {
-        if (!tt_utf8_valid(line)) {
-            return number;
+    static const char *const breaks[] = {"\xc2\x85", "\xe2\x80\xa8", "\xe2\x80\xa9",
+                                         "\xef\xbb\xbf"};
+    if ((unsigned char)text.ptr[0] < 0x80) {
+        return tt_str_starts(text, TT_STR("\r\n")) ? 2 : text.ptr[0] == '\n' || text.ptr[0] == '\r';
+    }
+    for (size_t i = 0; i < sizeof breaks / sizeof breaks[0]; i++) {
+        if (tt_str_starts(text, tt_str_c(breaks[i]))) {
+            return strlen(breaks[i]);
         }
     }
     return 0;
+}
+
+static bool has_short_first_line(struct tt_str text)
+{
+    struct tt_str head = tt_str_head(text, NAME_SIZE_MAX + 1);
+    return text.len <= NAME_SIZE_MAX || tt_str_find(head, '\n') >= 0 ||
+           tt_str_find(head, '\r') >= 0;
+}
+
+/* Returns why libfyaml would stall on `text` and stores the line, or returns NULL. It reads a
+ * directive and a run of blank lines in quadratic time. */
+static const char *find_stall(struct tt_str text, unsigned *ret_line)
+{
+    size_t blank_size = 0, blank_cost = 0, directive_count = 0;
+    bool is_line_start = true;
+    *ret_line = 1;
+    while (text.len > 0) {
+        size_t size = break_size(text);
+        char c = text.ptr[0];
+        if (is_line_start && c == '%' &&
+            (++directive_count > DIRECTIVE_LINES_MAX || !has_short_first_line(text))) {
+            return "at most 1,000 lines may start with %, each with up to 256 bytes";
+        }
+        blank_cost += size > 0 ? 2 * blank_size : 0;
+        if (blank_cost > BLANK_COST_MAX) {
+            return "there are too many consecutive blank lines";
+        }
+        is_line_start = size > 0;
+        blank_size = size > 0 || c == ' ' || c == '\t' ? blank_size + 1 : 0;
+        *ret_line += size > 0 && text.ptr[size - 1] == '\n';
+        text = tt_str_skip(text, size > 0 ? size : 1);
+    }
+    return NULL;
+}
+
+/* Returns why libfyaml must not read `text` and stores the line, or returns NULL. */
+static const char *find_hazard(struct tt_str text, unsigned *ret_line)
+{
+    *ret_line = 1;
+    for (struct tt_str rest = text, line; tt_str_cut(&rest, '\n', &line); ++*ret_line) {
+        if (!tt_utf8_valid(line)) { /* in a directive, the scanner would loop forever */
+            return "the text is not valid UTF-8";
+        }
+    }
+    const char *stall = find_stall(text, ret_line);
+    if (stall != NULL) {
+        return stall;
+    }
+    *ret_line = 1;
+    return has_too_many_definitions(text) /* comes last, because it runs the scanner */
+               ? "a document has more than 1,000 anchors or 16 %TAG directives"
+               : NULL;
 }
 
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
 {
     struct tt_yaml *yaml = TT_NEW(struct tt_yaml);
     yaml->arena = arena;
-    yaml->is_too_complex = has_too_many_definitions(text);
-    yaml->invalid_line = find_invalid_line(text);
+    tt_buf_init(&yaml->text, 2 * text.len + 1); /* the escape \L grows the most */
+    yaml->hazard = find_hazard(text, &yaml->line);
     yaml->diag = new_diag();
     /* copy_member reports duplicates. */
     const struct fy_parse_cfg config = {
@@ -129,6 +191,7 @@ void tt_yaml_free(struct tt_yaml *yaml)
     if (yaml != NULL) {
         fy_parser_destroy(yaml->parser);
         fy_diag_destroy(yaml->diag);
+        tt_buf_fini(&yaml->text);
         tt_free(yaml);
     }
 }
@@ -226,11 +289,48 @@ static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **
     return *ret != NULL ? TT_OK : arena_full(yaml, err);
 }
 
-static struct tt_str scalar_text(struct fy_node *node)
+/* Corrects a scalar that libfyaml 0.7 has decoded to more than the `size` that it has scanned: n
+ * adjacent escaped quotes yield 2n - 1, and a final block scalar can gain a line break. */
+static struct tt_str remove_excess(struct tt_buf *text, enum fy_node_style style, size_t size)
 {
-    size_t size = 0;
-    const char *text = fy_node_get_scalar(node, &size);
-    return tt_str(text != NULL ? text : "", text != NULL ? size : 0);
+    if (style != FYNS_SINGLE_QUOTED) {
+        return tt_str(text->ptr, style == FYNS_DOUBLE_QUOTED ? text->len : size);
+    }
+    size_t kept = 0, quote_count = 0;
+    for (size_t i = 0; i < text->len; i++) {
+        quote_count = text->ptr[i] == '\'' ? quote_count + 1 : 0;
+        text->ptr[kept] = text->ptr[i];
+        kept += quote_count == 0 || quote_count % 2 == 1;
+    }
+    return tt_str(text->ptr, kept);
+}
+
+/* Returns the text of a scalar, which is valid until the next call. fy_node_get_scalar would
+ * truncate a scalar with excess, and leak up to 32 times its size. */
+static struct tt_str scalar_text(struct tt_yaml *yaml, struct fy_node *node)
+{
+    if (fy_node_get_style(node) == FYNS_PLAIN) {
+        size_t size = 0;
+        const char *text = fy_node_get_scalar(node, &size);
+        return tt_str(text != NULL ? text : "", text != NULL ? size : 0);
+    }
+    struct fy_token *token = fy_node_get_scalar_token(node);
+    struct fy_token_iter *chunks = fy_token_iter_create(token);
+    const struct fy_iter_chunk *chunk = NULL;
+    int failure = 0;
+    tt_buf_reset(&yaml->text);
+    while (chunks != NULL && (chunk = fy_token_iter_chunk_next(chunks, chunk, &failure)) != NULL) {
+        tt_buf_append(&yaml->text, chunk->str, chunk->len);
+    }
+    fy_token_iter_destroy(chunks);
+    size_t size = fy_token_get_text_length(token);
+    if (failure != 0 || !tt_buf_ok(&yaml->text) || yaml->text.len < size) {
+        return tt_str("", 1); /* characters were lost; the callers reject a NUL */
+    }
+    if (yaml->text.len > size) {
+        return remove_excess(&yaml->text, fy_node_get_style(node), size);
+    }
+    return yaml->text.len > 0 ? tt_buf_view(&yaml->text) : TT_STR("");
 }
 
 static bool has_tag(struct fy_node *node, const char *name)
@@ -294,7 +394,7 @@ static int copy_scalar(struct tt_yaml *yaml, struct fy_node *node, yyjson_mut_va
 {
     bool is_text = false;
     track_line(yaml, fy_node_get_scalar_token(node));
-    struct tt_str text = scalar_text(node);
+    struct tt_str text = scalar_text(yaml, node);
     int r = check_tag(yaml, node, &is_text, err);
     if (r == TT_OK && is_text && has_tag(node, "binary")) {
         r = decode_binary(yaml, &text, err);
@@ -342,7 +442,7 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
         return reject(yaml, err, "a key must be a string");
     }
     track_line(yaml, fy_node_get_scalar_token(key));
-    struct tt_str text = scalar_text(key);
+    struct tt_str text = scalar_text(yaml, key);
     bool is_plain = fy_node_get_style(key) == FYNS_PLAIN;
     if (is_plain && tt_str_eq_c(text, "<<")) {
         return reject(yaml, err, "merge keys (<<) are not supported: write the fields out");
@@ -411,11 +511,11 @@ static int copy_member(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned
     return r ? r : add_mark(yaml, val, line, err);
 }
 
-static bool is_merge(const struct tt_yaml *yaml, struct fy_node_pair *pair)
+static bool is_merge(struct tt_yaml *yaml, struct fy_node_pair *pair)
 {
     struct fy_node *key = fy_node_pair_key(pair);
     return yaml->is_kubernetes && key != NULL && fy_node_is_scalar(key) &&
-           fy_node_get_style(key) == FYNS_PLAIN && tt_str_eq_c(scalar_text(key), "<<");
+           fy_node_get_style(key) == FYNS_PLAIN && tt_str_eq_c(scalar_text(yaml, key), "<<");
 }
 
 /* Adds the members of `source` that the mapping lacks. */
@@ -500,6 +600,17 @@ static int copy_sequence(struct tt_yaml *yaml, struct fy_node *node, unsigned de
     return r;
 }
 
+/* Returns the target of an alias, or NULL. libfyaml would evaluate a name with a slash as
+ * a path, at a cost that no limit covers. */
+static struct fy_node *find_anchor(struct fy_node *alias)
+{
+    size_t size = 0;
+    const char *name = fy_token_get_text(fy_node_get_scalar_token(alias), &size);
+    return name != NULL && size <= NAME_SIZE_MAX && memchr(name, '/', size) == NULL
+               ? fy_node_resolve_alias(alias)
+               : NULL;
+}
+
 static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
                      yyjson_mut_val **ret, struct tt_err *err)
 {
@@ -512,7 +623,7 @@ static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
     if (node != NULL && fy_node_is_alias(node)) {
         track_line(yaml, fy_node_get_scalar_token(node));
         yaml->value_count += yaml->anchor_count / 8; /* resolving may scan all anchors */
-        struct fy_node *target = fy_node_resolve_alias(node);
+        struct fy_node *target = find_anchor(node);
         return target != NULL ? copy_node(yaml, target, depth + 1, ret, err)
                               : reject(yaml, err, "an alias refers to an undefined anchor");
     }
@@ -549,15 +660,18 @@ static int fail_syntax(const struct tt_yaml *yaml, struct tt_err *err)
     void *cursor = NULL;
     const struct fy_diag_error *first = fy_diag_errors_iterate(yaml->diag, &cursor);
     if (first == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%u: not YAML", yaml->line);
+        return TT_FAIL(err, TT_EBADREQUEST, "%u: invalid YAML at or after this line", yaml->line);
     }
     return TT_FAIL(err, TT_EBADREQUEST, "%d: %s", first->line > 0 ? first->line : 1, first->msg);
 }
 
+/* Reports whether the parser has failed. Some errors, such as the block scalar header "|0", produce
+ * no message, and would otherwise pass for the end of the stream. */
 static bool has_errors(const struct tt_yaml *yaml)
 {
     void *cursor = NULL;
-    return fy_diag_errors_iterate(yaml->diag, &cursor) != NULL;
+    return fy_parser_get_stream_error(yaml->parser) ||
+           fy_diag_errors_iterate(yaml->diag, &cursor) != NULL;
 }
 
 int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret, struct tt_err *err)
@@ -566,13 +680,8 @@ int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret, struct tt_e
     yaml->mark_count = 0;
     yaml->mark_capacity = 0;
     yaml->value_count = 0;
-    yaml->line = yaml->line > 0 ? yaml->line : 1;
-    if (yaml->invalid_line > 0) {
-        yaml->line = yaml->invalid_line;
-        return reject(yaml, err, "the text is not valid UTF-8");
-    }
-    if (yaml->is_too_complex) {
-        return reject(yaml, err, "a document has more than 1,000 anchors or 16 %TAG directives");
+    if (yaml->hazard != NULL) {
+        return reject(yaml, err, yaml->hazard);
     }
     struct fy_document *document = fy_parse_load_document(yaml->parser);
     if (document == NULL) {

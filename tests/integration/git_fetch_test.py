@@ -3,6 +3,7 @@
 tests/support/git_fetch.c runs the fetcher in a sandbox, without a cluster.
 """
 import glob
+import hashlib
 import json
 import os
 import pwd
@@ -13,6 +14,7 @@ import subprocess
 import tempfile
 import threading
 import unittest
+import zlib
 
 from cluster import HANG_S, programs, run_tests
 from git_server import GitServer
@@ -188,6 +190,23 @@ class Hostile(Case):
 
         self.server.intercept = announce_a_huge_pack
         self.fetch("TT_ETOOLARGE", "memory")
+
+    def test_a_missing_object_starts_no_further_download(self):
+        bases = []
+
+        def send_a_delta_without_its_base(handler):
+            body = self.server.requests[-1][2]
+            if b"want " not in body or len(bases) == 3:
+                handler.run_backend(body)
+                return
+            bases.append(noise(20, len(bases)))
+            pack = b"PACK\0\0\0\2\0\0\0\1\x74" + bases[-1] + zlib.compress(b"\1\1\1a")
+            pack += hashlib.sha1(pack).digest()
+            handler.respond(200, body=b"000dpackfile\n%04x\1%s0000" % (len(pack) + 5, pack))
+
+        self.server.intercept = send_a_delta_without_its_base
+        self.fetch("TT_EUNAVAILABLE")
+        self.assertEqual(len(bases), 1)
 
     def test_applies_the_egress_policy(self):
         self.start(f"{self.server.egress},169.254.169.254,2852039166,ssh://169.254.169.254")

@@ -236,6 +236,9 @@ static void run_job(struct tt_work *work)
                                     fetch->remote.text, &fetch->repository, &fetch->err));
     } else {
         tt_git_tree_read(&fetch->tree, tt_buf_view(&fetch->output), fetch->outcome.manifests);
+        if (fetch->outcome.manifests->is_timed_out) {
+            TT_IGNORE(TT_FAIL(&fetch->err, TT_ETIMEOUT, "the fetch timed out while parsing"));
+        }
     }
 }
 
@@ -339,6 +342,7 @@ static int parse_history(struct tt_git_fetch *fetch)
 static int parse_listing(struct tt_git_fetch *fetch)
 {
     fetch->outcome.manifests = tt_git_manifests_new();
+    fetch->outcome.manifests->deadline_ms = fetch->deadline_ms;
     tt_git_tree_select(&fetch->tree, tt_buf_view(&fetch->output), fetch->outcome.manifests);
     return TT_OK;
 }
@@ -434,15 +438,12 @@ static int run_git(struct tt_git_fetch *fetch, const char *const *argv, struct t
     /* Without GIT_DIR, Git would search the parent directories for a repository. */
     TT_AUTO_FREE char *git_dir =
         tt_xasprintf("GIT_DIR=%s", fetch->repository != NULL ? fetch->repository : "/dev/null");
-    const char *const env[] = {git_dir,
-                               step->connects ? "GIT_CONFIG_GLOBAL=gitconfig"
-                                              : "GIT_CONFIG_GLOBAL=/dev/null",
-                               "GIT_CONFIG_NOSYSTEM=1",
-                               "GIT_ATTR_NOSYSTEM=1",
-                               "GIT_TERMINAL_PROMPT=0",
-                               "GIT_LITERAL_PATHSPECS=1",
-                               "GIT_NO_REPLACE_OBJECTS=1",
-                               NULL};
+    const char *const env[] = {
+        git_dir, step->connects ? "GIT_CONFIG_GLOBAL=gitconfig" : "GIT_CONFIG_GLOBAL=/dev/null",
+        "GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1", "GIT_TERMINAL_PROMPT=0",
+        "GIT_LITERAL_PATHSPECS=1", "GIT_NO_REPLACE_OBJECTS=1",
+        /* A remote could make each fetch of a missing object start another. */
+        "GIT_NO_LAZY_FETCH=1", NULL};
     const struct tt_process_request request = {
         .argv = argv,
         .env = env,

@@ -146,12 +146,26 @@ static void problems_have_their_lines(void **state)
         {TT_STR(OBJECT "\0---\n" OBJECT), 4, "NUL"},
         {TT_STR(OBJECT "sops: {mac: x}\n"), 1, "SOPS"},
         {TT_STR("version https://git-lfs.github.com/spec/v1\n"), 1, "LFS"},
+        {TT_STR(OBJECT "a: */kind\n"), 4, "undefined anchor"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
         tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), cases[i].text);
         assert_problem(manifests, cases[i].line, cases[i].part);
+    }
+}
+
+/* libfyaml 0.7 has no message for these errors. */
+static void an_error_never_passes_for_the_end_of_a_file(void **state)
+{
+    const char *const texts[] = {OBJECT "---\na: |0\n b\n---\n" OBJECT,
+                                 OBJECT "...\n%TAG !a \n---\n" OBJECT};
+    (void)state;
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
+        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_str_c(texts[i]));
+        assert_int_equal(manifests->problem_count, 1);
     }
 }
 
@@ -166,6 +180,45 @@ static void costly_text_is_not_parsed(void **state)
     assert_problem(dense, 1, "document is too large");
     tt_git_manifests_add_file(tall, TT_STR("a.yaml"), tt_str(memset(text, '\n', SIZE), SIZE));
     assert_problem(tall, 0, "too many lines");
+    TT_AUTO(tt_git_manifests) blank = tt_git_manifests_new();
+    tt_git_manifests_add_file(blank, TT_STR("a.yaml"), tt_str(text, 5000));
+    assert_problem(blank, 4097, "blank lines");
+    TT_AUTO(tt_git_manifests) endless = tt_git_manifests_new();
+    TT_AUTO(tt_git_manifests) directive = tt_git_manifests_new();
+    memset(text, '&', 2000); /* enough for the scanner to count the anchors */
+    text[0] = '%';
+    tt_git_manifests_add_file(directive, TT_STR("a.yaml"), tt_str(text, 2000));
+    assert_problem(directive, 1, "start with %");
+    text[2] = '\xc2';
+    text[3] = '\n';
+    tt_git_manifests_add_file(endless, TT_STR("a.yaml"), tt_str(text, 2000));
+    assert_problem(endless, 1, "UTF-8");
+}
+
+static void adjacent_escaped_quotes_are_decoded(void **state)
+{
+    TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
+    (void)state;
+    tt_git_manifests_add_file(manifests, TT_STR("a.yaml"),
+                              TT_STR(OBJECT "a: 'x = '''' or ''y'' '''''''''''' z'\n"));
+    assert_int_equal(manifests->object_count, 1);
+    assert_non_null(strstr(manifests->objects[0].json.ptr, "\"x = '' or 'y' '''''' z\""));
+}
+
+static void aliases_and_time_are_limited_across_documents(void **state)
+{
+    const struct tt_str text = TT_STR("{kind: List, items: [], a: &a [1, 2], b: [*a, *a]}\n");
+    TT_AUTO(tt_git_manifests) large = tt_git_manifests_new();
+    TT_AUTO(tt_git_manifests) late = tt_git_manifests_new();
+    (void)state;
+    large->value_count = 2000000 - 12; /* the text has 12 values with its aliases expanded */
+    tt_git_manifests_add_file(large, TT_STR("a.yaml"), text);
+    assert_int_equal(large->problem_count, 0);
+    tt_git_manifests_add_file(large, TT_STR("b.yaml"), text);
+    assert_problem(large, 0, "too many values");
+    late->deadline_ms = 1;
+    tt_git_manifests_add_file(late, TT_STR("a.yaml"), text);
+    assert_problem(late, 0, "timed out");
 }
 
 static void read_tree(struct tt_str listing, struct tt_str batch, const char *problem)
@@ -210,7 +263,10 @@ int main(void)
         cmocka_unit_test(refs_and_paths_are_checked),
         cmocka_unit_test(objects_have_their_lines),
         cmocka_unit_test(problems_have_their_lines),
+        cmocka_unit_test(an_error_never_passes_for_the_end_of_a_file),
         cmocka_unit_test(costly_text_is_not_parsed),
+        cmocka_unit_test(adjacent_escaped_quotes_are_decoded),
+        cmocka_unit_test(aliases_and_time_are_limited_across_documents),
         cmocka_unit_test(incomplete_output_is_a_problem),
         cmocka_unit_test(charts_and_deep_paths_are_problems),
     };
