@@ -50,9 +50,10 @@ static yyjson_mut_val *approval_spec(const struct sync *sync, yyjson_mut_doc *do
     const char *title =
         tt_arena_printf(arena, "Apply commit %.*s of GitRepository %.*s", GITOPS_SHORT_HASH_SIZE,
                         fetch->commit.hash, TT_STR_ARG(sync->view->ref.name));
-    const char *reason =
-        tt_arena_printf(arena, "%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
-                        TT_STR_ARG(rollout->summary));
+    const char *reason = tt_arena_printf(
+        arena, "%s%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
+        rollout->loses_data ? "a replacement deletes a volume or a retained object: " : "",
+        TT_STR_ARG(rollout->summary));
     const char *digest = tt_arena_printf(arena, "%016llx", (unsigned long long)rollout->digest);
     if (title == NULL || reason == NULL || digest == NULL || doc == NULL) {
         return NULL;
@@ -178,7 +179,7 @@ int gitops_check_approval(struct sync *sync, enum gitops_decision *ret_decision,
         return TT_TOO_LARGE(err, "the status");
     }
     bool is_required = yyjson_is_true(tt_json_get(sync->view->root, "spec.requireApproval")) ||
-                       (fetch->is_rewritten && rollout->deletes);
+                       (fetch->is_rewritten && rollout->deletes) || rollout->loses_data;
     if (is_required && rollout->has_changes && approver.len == 0) {
         return require_approval(sync, ret_decision, why, err);
     }

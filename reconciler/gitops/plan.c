@@ -75,6 +75,18 @@ static bool may_delete(struct tt_str action, struct tt_str kind)
             tt_str_eq_c(kind, "GitRepository"));
 }
 
+/* Reports whether a line that replaces an object concerns a volume or a preserved object. */
+static bool loses_data(const struct gitops_rendering *rendering, yyjson_mut_val *line)
+{
+    struct tt_str name = tt_json_mut_get_text(line, "resource");
+    bool is_found = tt_str_eq_c(tt_json_mut_get_text(line, "kind"), "PersistentVolumeClaim");
+    for (size_t i = 0; !is_found && i < rendering->resource_count; i++) {
+        const struct gitops_resource *resource = &rendering->resources[i];
+        is_found = resource->is_preserved && tt_str_eq(resource->name, name);
+    }
+    return is_found;
+}
+
 /* Counts a line of the plan and lists it if there is room. Returns false if the arena is full. */
 static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t action)
 {
@@ -87,6 +99,9 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
     }
     planner->counts[action]++;
     rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
+    if (!rollout->loses_data && tt_str_eq_c(texts[0], "replace")) {
+        rollout->loses_data = loses_data(&rollout->rendering, line);
+    }
     if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
         if (!actions[action].deletes) {
             return true;

@@ -99,16 +99,21 @@ static bool escape_manifest(struct renderer *renderer, const struct tt_kind *kin
                                   : escape(renderer, root);
 }
 
+static bool disables_pruning(yyjson_mut_val *root)
+{
+    yyjson_mut_val *mark =
+        yyjson_mut_obj_get(tt_json_mut_get(root, "metadata.annotations"), GITOPS_PRUNE_ANNOTATION);
+    return tt_str_eq_nocase(tt_json_mut_str_of(mark), TT_STR("Disabled"));
+}
+
 /* Returns the JSON of the Stack resource for the manifest in `doc`, or an empty string if it is too
  * large. */
 static struct tt_str write_entry(struct renderer *renderer, yyjson_mut_doc *doc, struct tt_str name,
                                  bool is_adopted)
 {
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
-    yyjson_mut_val *mark =
-        yyjson_mut_obj_get(tt_json_mut_get(root, "metadata.annotations"), GITOPS_PRUNE_ANNOTATION);
     bool is_retained = is_adopted || !yyjson_is_true(tt_json_get(renderer->input->spec, "prune")) ||
-                       tt_str_eq_nocase(tt_json_mut_str_of(mark), TT_STR("Disabled"));
+                       disables_pruning(root);
     yyjson_mut_val *entry =
         TT_JSON_BUILD(doc, "{name: %, deletionPolicy: %, adopt: %?, object: %}", TT_IN(name),
                       TT_IN(is_retained ? "Retain" : "Delete"), TT_IN(is_adopted), TT_IN(root));
@@ -135,6 +140,18 @@ static int find_kind(const struct renderer *renderer, const struct tt_git_object
                ? TT_OK
                : TT_FAIL(err, TT_EINVALID, "%s:%u: a GitRepository cannot manage a %.*s: %s",
                          object->file, object->line, TT_STR_ARG(name), rejection);
+}
+
+/* Reports whether the object at `ref` is adopted. `previous` may be NULL. */
+static bool adopts(const struct gitops_render_input *input, const struct gitops_previous *previous,
+                   const struct tt_object_ref *ref)
+{
+    if (previous != NULL && previous->is_adopted) {
+        return true;
+    }
+    bool may_adopt = previous != NULL ? previous->is_released && input->adopts_released
+                                      : yyjson_is_true(tt_json_get(input->spec, "adopt"));
+    return may_adopt && input->exists(input->ctx, ref);
 }
 
 static int add_manifest(struct renderer *renderer, const struct tt_git_object *object,
@@ -171,15 +188,14 @@ static int add_manifest(struct renderer *renderer, const struct tt_git_object *o
                        first->origin->line);
     }
     const struct gitops_previous *previous = tt_map_get(renderer->previous, name);
-    bool is_adopted = previous != NULL ? previous->is_adopted
-                                       : yyjson_is_true(tt_json_get(input->spec, "adopt")) &&
-                                             input->exists(input->ctx, &ref);
+    bool is_adopted = adopts(input, previous, &ref);
     struct gitops_resource *resource = &renderer->out->resources[renderer->out->resource_count++];
     *resource = (struct gitops_resource){.name = name,
                                          .title = title_of(input->arena, &ref),
                                          .origin = object,
                                          .part = previous != NULL ? previous->part : SIZE_MAX,
-                                         .has_controller = kind->has_generation};
+                                         .has_controller = kind->has_generation,
+                                         .is_preserved = is_adopted || disables_pruning(root)};
     if (name.len > 0 && escape_manifest(renderer, kind, root)) {
         resource->json = write_entry(renderer, doc, name, is_adopted);
     }

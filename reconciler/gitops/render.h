@@ -28,6 +28,7 @@ struct gitops_previous {
     size_t part;
     yyjson_val *entry; /* in the Stack's spec.resources; NULL if only the inventory has it */
     bool is_adopted;
+    bool is_released; /* listed, but retained by a rollback and so no longer managed */
 };
 
 struct gitops_render_input {
@@ -40,6 +41,7 @@ struct gitops_render_input {
     const struct gitops_previous *previous;
     size_t previous_count;
     size_t part_count; /* existing Stacks have indexes below this */
+    bool adopts_released;
     /* Reports whether the object exists in the cluster. */
     bool (*exists)(void *ctx, const struct tt_object_ref *ref);
     void *ctx;
@@ -52,6 +54,7 @@ struct gitops_resource {
     const struct tt_git_object *origin; /* NULL if the commit no longer has the object */
     size_t part;                        /* SIZE_MAX until one is assigned */
     bool has_controller;
+    bool is_preserved; /* adopted or marked; replacing it requires an Approval */
 };
 
 struct gitops_rendering {

@@ -149,7 +149,8 @@ static void conclude(struct sync *sync, const char *reason, struct tt_str why, b
 static int reject(struct sync *sync, const char *reason, struct tt_str why, struct tt_err *err)
 {
     int r = gitops_withdraw_approval(sync, err);
-    conclude(sync, reason, why, false);
+    /* Parsing the same commit again would find the same problems. */
+    conclude(sync, reason, why, sync->repository->owner.fetch->manifests->problem_count > 0);
     return r;
 }
 

@@ -10,6 +10,7 @@
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "model/patch/three_way.h"
 #include "model/stack/inventory.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/gitops/repository.h"
@@ -81,8 +82,10 @@ static int summarize(struct sync *sync, const struct tt_item *item, struct gitop
         .create_revision = item->create_revision,
         .generation = tt_view_i64(&view, "metadata.generation", 0),
         .author = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_view_str(&view, "status.author.username")),
+        /* A Stack that manages this one would revert each write, without end. */
         .is_owned =
-            tt_str_eq(metadata_of(view.root, "labels", TT_GITOPS_LABEL), sync->view->ref.name),
+            tt_str_eq(metadata_of(view.root, "labels", TT_GITOPS_LABEL), sync->view->ref.name) &&
+            metadata_of(view.root, "annotations", TT_STACK_ANNOTATION).len == 0,
         .is_deleting = tt_view_is_deleting(&view)};
     (void)tt_str_to_u64(metadata_of(view.root, "annotations", TT_REAUTHORIZE_ANNOTATION),
                         &stack->token); /* users may set any text */
@@ -151,7 +154,21 @@ struct stored {
     yyjson_val *specs[GITOPS_PARTS_MAX]; /* NULL: the Stack does not exist */
     struct gitops_previous *previous;    /* owned */
     size_t previous_count, part_count;
+    bool has_released;
 };
+
+/* Reports whether a rollback has released the object of `entry` instead of deleting it. */
+static bool is_released(const struct sync *sync, size_t part, const struct tt_stack_id *id,
+                        yyjson_val *entry, struct tt_arena *arena)
+{
+    const char *reason = gitops_stack_at(sync->repository, part).reason;
+    struct tt_inventory_entry row;
+    return reason != NULL && strcmp(reason, "RolledBack") == 0 &&
+           tt_str_eq_c(tt_json_get_str(entry, "deletionPolicy"), "Retain") &&
+           tt_inventory_get(sync->pass->version, arena, id, tt_json_get_str(entry, "name"), &row,
+                            NULL) == TT_OK &&
+           row.item == NULL;
+}
 
 /* Adds the objects that the Stack of `part` lists or still has to prune. */
 static int read_part(struct sync *sync, size_t part, struct stored *stored, struct tt_err *err)
@@ -177,14 +194,16 @@ static int read_part(struct sync *sync, size_t part, struct stored *stored, stru
     stored->previous = tt_xrealloc(stored->previous, count * sizeof *stored->previous);
     yyjson_arr_foreach(entries, i, n, entry)
     {
+        bool released = is_released(sync, part, &id, entry, stored->arena);
+        stored->has_released |= released;
         stored->previous[stored->previous_count++] =
             (struct gitops_previous){tt_json_get_str(entry, "name"), part, entry,
-                                     yyjson_is_true(yyjson_obj_get(entry, "adopt"))};
+                                     yyjson_is_true(yyjson_obj_get(entry, "adopt")), released};
     }
     for (i = 0; i < inventory.count; i++) {
         stored->previous[stored->previous_count++] =
             (struct gitops_previous){inventory.items[i].name, part, NULL,
-                                     (inventory.items[i].flags & TT_INVENTORY_ADOPTED) != 0};
+                                     (inventory.items[i].flags & TT_INVENTORY_ADOPTED) != 0, false};
     }
     return TT_OK;
 }
@@ -218,9 +237,10 @@ static int compare_part(struct sync *sync, size_t part, const struct stored *sto
     if (stack.mod_revision != 0 && (!stack.is_owned || stack.is_deleting)) {
         (void)gitops_stack_ref(sync, part, name);
         return TT_FAIL(err, TT_ECONFLICT, "the Stack %s %s", name,
-                       stack.is_owned ? "is being deleted"
-                                      : "exists and lacks the label " TT_GITOPS_LABEL
-                                        ": use another name for the GitRepository");
+                       stack.is_owned
+                           ? "is being deleted"
+                           : "belongs to another Stack or lacks the label " TT_GITOPS_LABEL
+                             ": use another name for the GitRepository");
     }
     int r = tt_json_read(stored->arena, rollout->rendering.specs[part], &doc, err);
     if (r != TT_OK) {
@@ -238,6 +258,17 @@ static bool object_exists(void *ctx, const struct tt_object_ref *ref)
     return item_of(ctx, ref) != NULL;
 }
 
+static int render_and_compare(struct sync *sync, const struct gitops_render_input *input,
+                              const struct stored *stored, struct tt_err *err)
+{
+    struct gitops_rendering *rendering = &sync->repository->rollout->rendering;
+    int r = gitops_render(input, rendering, err);
+    for (size_t part = 0; r == TT_OK && part < rendering->part_count; part++) {
+        r = compare_part(sync, part, stored, err);
+    }
+    return r;
+}
+
 int gitops_compare(struct sync *sync, struct tt_err *err)
 {
     const struct repository *repository = sync->repository;
@@ -249,21 +280,23 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
     for (size_t part = 0; r == TT_OK && part < repository->stack_count; part++) {
         r = repository->stacks[part].is_owned ? read_part(sync, part, &stored, err) : TT_OK;
     }
-    const struct gitops_render_input input = {.arena = rollout->arena,
-                                              .manifests = repository->owner.fetch->manifests,
-                                              .kinds = sync->pass->kinds,
-                                              .ns = sync->view->ref.ns,
-                                              .spec = yyjson_obj_get(sync->view->root, "spec"),
-                                              .previous = stored.previous,
-                                              .previous_count = stored.previous_count,
-                                              .part_count = stored.part_count,
-                                              .exists = object_exists,
-                                              .ctx = sync->pass};
+    struct gitops_render_input input = {.arena = rollout->arena,
+                                        .manifests = repository->owner.fetch->manifests,
+                                        .kinds = sync->pass->kinds,
+                                        .ns = sync->view->ref.ns,
+                                        .spec = yyjson_obj_get(sync->view->root, "spec"),
+                                        .previous = stored.previous,
+                                        .previous_count = stored.previous_count,
+                                        .part_count = stored.part_count,
+                                        .exists = object_exists,
+                                        .ctx = sync->pass};
     if (r == TT_OK) {
-        r = gitops_render(&input, &rollout->rendering, err);
+        r = render_and_compare(sync, &input, &stored, err);
     }
-    for (size_t part = 0; r == TT_OK && part < rollout->rendering.part_count; part++) {
-        r = compare_part(sync, part, &stored, err);
+    /* Adopting changes the spec, so it must not retry the commit that was rolled back. */
+    if (r == TT_OK && rollout->has_changes && stored.has_released) {
+        input.adopts_released = true;
+        r = render_and_compare(sync, &input, &stored, err);
     }
     tt_free(stored.previous);
     return r;

@@ -8,6 +8,8 @@ import restore_test
 from cluster import HANG_S, run_tests, wait_for
 from gitops_test import CANARY, MERGE, RBAC, Base, config, manifest, stack
 
+UNPRUNED = {"annotations": {"delivery.tutti.dev/prune": "Disabled"}}
+
 
 def deployment(replicas):
     labels, pod = {"app": "web"}, {"containers": [{"name": "web", "image": "web"}]}
@@ -74,15 +76,18 @@ class FaultTest(Base):
     def test_a_failed_commit_is_rolled_back_and_abandons_nothing(self):
         """fluxcd/kustomize-controller#209"""
         self.start({"a.json": config("a"), "b.json": config("b")}, progressDeadlineSeconds=2)
-        files = {"a.json": config("a", "2"), "b.json": None, "c.json": config("c")}
+        files = {"a.json": config("a", "2"), "b.json": None, "c.json": config("c"),
+                 "kept.json": config("kept", metadata=UNPRUNED)}  # fmt: skip
         self.push({**files, "web.json": deployment(1)}, "RolledBack")
-        self.assertEqual(self.configs(), {"a": "1", "b": "1"})
+        self.assertEqual(self.configs(), {"a": "1", "b": "1", "kept": "1"})
+        self.push({"README": "changes no manifest"}, "RolledBack")
+        self.assertEqual(self.get(f"{self.stacks}/git-app")["metadata"]["generation"], 2)
         self.assertIn("RolledBack", self.cluster.ctl("get", "gitrepo", "-n", self.ns))
         self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns, code=2)
         self.patch(progressDeadlineSeconds=600, suspend=True)
         self.git.commit({"web.json": None})
         self.patch(suspend=False)
-        self.wait_configs({"a": "2", "c": "1"})
+        self.wait_configs({"a": "2", "c": "1", "kept": "1"})
 
     def test_slow_repositories_do_not_block_other_namespaces(self):
         own, released = self.ns, threading.Event()
@@ -108,7 +113,7 @@ class FaultTest(Base):
 
     def test_adopted_and_marked_objects_are_not_pruned(self):
         self.post(f"{self.core}/configmaps", "old", data={"value": "0"})
-        marked = config("kept", metadata={"annotations": {"delivery.tutti.dev/prune": "Disabled"}})
+        marked = config("kept", metadata=UNPRUNED)
         files = {"old.json": config("old"), "kept.json": marked, "b.json": config("b")}
         self.start({"a.json": config("a"), **files}, adopt=True)
         self.push({"old.json": config("old", "2")})
@@ -138,6 +143,44 @@ class FaultTest(Base):
         self.cluster.call("POST", self.stacks, stack("git-app", config("b")), codes=(201,))
         status = self.start({"a.json": config("a")}, "PlanFailed")
         self.assertIn("lacks the label", status["message"])
+
+    def test_a_stack_in_the_directory_cannot_pose_as_a_part(self):
+        part = json.loads(stack("git-app-part-2", config("b")))
+        part["metadata"]["labels"] = {"delivery.tutti.dev/repository": "app"}
+        self.assertEqual(self.start({"s.json": json.dumps(part)})["stacks"], ["git-app"])
+
+    def test_replacing_a_volume_or_a_marked_object_requires_approval(self):
+        def claim(storage_class):
+            return manifest("PersistentVolumeClaim", "data", spec={
+                "storageClassName": storage_class, "accessModes": ["ReadWriteOnce"],
+                "resources": {"requests": {"storage": "1Gi"}}})  # fmt: skip
+
+        def marked(value):
+            return config("a", value, immutable=True, metadata=UNPRUNED)
+
+        self.start({"a.json": marked("1"), "claim.json": claim("a")})
+        self.push({"claim.json": claim("b")}, "AwaitingApproval")
+        status = self.push({"a.json": marked("2"), "claim.json": claim("a")}, "AwaitingApproval")
+        self.assertIn("1 to replace", status["message"])
+        self.decide(status)
+        self.wait_configs({"a": "2"})
+
+    def test_a_stack_takes_over_a_repository_only_with_its_service_account(self):
+        self.start({"a.json": config("a")}, deletionPolicy="Delete")
+        rules = [{"apiGroups": ["*"], "resources": ["gitrepositories", "stacks"], "verbs": ["*"]}]
+        self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
+        self.grant("eve", self.ns)
+        eve, path = {"Impersonate-User": "eve"}, f"{self.stacks}/evil"
+        mark = {"metadata": {"annotations": {"infra.tutti.dev/stack": f"{self.ns}/evil"}}}
+        self.cluster.call("PATCH", f"{self.base}/app", mark, {**MERGE, **eve}, (403,))
+        target = manifest("GitRepository", "app", "delivery.tutti.dev/v1",
+                          spec={"url": self.git.url, "serviceAccountName": "deployer"})  # fmt: skip
+        self.cluster.call("POST", self.stacks, stack("evil", target, resource={"adopt": True}), eve,
+                          (201,))  # fmt: skip
+        wait_for("the denial", lambda: "impersonate" in json.dumps(self.get(path)), HANG_S, 0.05)
+        self.cluster.call("DELETE", path, None, eve, (200, 202))
+        wait_for("the deletion of the Stack", lambda: not self.get(path), HANG_S, 0.05)
+        self.assertNotIn("deletionTimestamp", self.get(f"{self.base}/app")["metadata"])
 
     def test_copied_metadata_causes_no_pruning_and_commits_touch_only_their_objects(self):
         """fluxcd/kustomize-controller#192, #315 and #403"""

@@ -5,6 +5,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
 #include "model/kinds/gitops/repository.h"
+#include "model/patch/three_way.h"
 
 static int repository_create(struct tt_admission *admission, struct tt_object *object,
                              struct tt_err *err)
@@ -23,14 +24,25 @@ static int repository_create(struct tt_admission *admission, struct tt_object *o
     return admission_run_as(admission, object, NULL, NULL, err);
 }
 
+/* Reports whether the write is that of a client, or of a controller on behalf of one. */
+static bool has_writer(const struct tt_admission *admission)
+{
+    return admission->subject != NULL || admission->deputy != NULL;
+}
+
+static struct tt_str managing_stack(const struct tt_object *object)
+{
+    return tt_json_mut_str_of(yyjson_mut_obj_get(
+        tt_json_mut_get(object->root, "metadata.annotations"), TT_STACK_ANNOTATION));
+}
+
 /* Authorizes a client's deletion of the GitRepository if that also deletes the applied objects. */
 static int authorize_deletion(struct tt_admission *admission, const struct tt_object *object,
                               struct tt_err *err)
 {
     bool cascades = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Delete");
-    return cascades && admission->subject != NULL
-               ? admission_run_as(admission, object, NULL, NULL, err)
-               : TT_OK;
+    return cascades && has_writer(admission) ? admission_run_as(admission, object, NULL, NULL, err)
+                                             : TT_OK;
 }
 
 static int repository_update(struct tt_admission *admission, struct tt_object *object,
@@ -39,6 +51,11 @@ static int repository_update(struct tt_admission *admission, struct tt_object *o
     if (!tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
                        yyjson_mut_obj_get(old->root, "spec"))) {
         return repository_create(admission, object, err);
+    }
+    /* A Stack deletes its objects without this plugin, whatever the deletion policy is by then. */
+    struct tt_str stack = managing_stack(object);
+    if (stack.len > 0 && !tt_str_eq(stack, managing_stack(old)) && has_writer(admission)) {
+        return admission_run_as(admission, object, NULL, NULL, err);
     }
     return admission_has_new_owners(object, old) ? authorize_deletion(admission, object, err)
                                                  : TT_OK;
