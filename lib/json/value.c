@@ -271,10 +271,16 @@ bool tt_json_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name, y
     if (key == NULL) {
         return false;
     }
-    if (yyjson_mut_obj_getn(obj, name.ptr, name.len) != NULL) {
-        return yyjson_mut_obj_replace(obj, key, val);
+    yyjson_mut_val *old = yyjson_mut_obj_getn(obj, name.ptr, name.len);
+    if (old == NULL) {
+        return yyjson_mut_obj_add(obj, key, val);
     }
-    return yyjson_mut_obj_add(obj, key, val);
+    /* yyjson_mut_obj_replace copies `val` into the old node, so later additions to `val` would be
+     * lost. Callers do add to a container that replaces another type, such as null. */
+    if (yyjson_mut_is_ctn(val) && yyjson_mut_get_type(old) != yyjson_mut_get_type(val)) {
+        return yyjson_mut_obj_put(obj, key, val);
+    }
+    return yyjson_mut_obj_replace(obj, key, val);
 }
 
 bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,

@@ -209,6 +209,12 @@ class GitOpsTest(Base):
         self.assertEqual(change["fields"], [{"path": "spec.resources[r0].object.data.value",
                                              "before": "1", "after": "2"}])  # fmt: skip
 
+    def test_empty_metadata_keys_are_accepted(self):
+        """Helm charts render such keys."""
+        empty = {"annotations": None, "labels": None, "creationTimestamp": None}
+        self.start({"a.json": config("a", metadata=empty)})
+        self.assertEqual(self.configs(), {"a": "1"})
+
     def test_a_bad_commit_changes_nothing(self):
         self.start({"d/a.json": config("a"), "d/b.json": config("b")}, path="d")
         good = self.commit

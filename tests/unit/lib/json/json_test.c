@@ -218,6 +218,15 @@ static void paths_are_read_set_and_removed(void **state)
     assert_false(tt_json_set_str(doc, root, "spec.replicas.x", TT_STR("y")));
 }
 
+static void a_path_can_be_set_through_null(void **state)
+{
+    struct fixture *f = *state;
+    yyjson_mut_doc *doc = tt_json_new(f->arena);
+    yyjson_mut_val *root = tt_json_copy(doc, parse(f, "{\"a\":null,\"z\":1}"));
+    assert_true(tt_json_set_str(doc, root, "a.b.c", TT_STR("d")));
+    assert_text(f, root, "{\"a\":{\"b\":{\"c\":\"d\"}},\"z\":1}");
+}
+
 static void whole_numbers_compare_by_value_and_order_does_not_matter(void **state)
 {
     struct fixture *f = *state;
@@ -330,6 +339,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_objects_keep_the_last_duplicate_too, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_arena_is_an_error_not_a_crash, setup, teardown),
         cmocka_unit_test_setup_teardown(paths_are_read_set_and_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_path_can_be_set_through_null, setup, teardown),
         cmocka_unit_test_setup_teardown(whole_numbers_compare_by_value_and_order_does_not_matter,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(copies_are_independent, setup, teardown),
