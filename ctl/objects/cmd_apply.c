@@ -272,6 +272,9 @@ static int prepare(struct apply *apply, struct subject *subject, struct tt_err *
          !tt_json_set_str(subject->next_doc, subject->next, "metadata.namespace", subject->ns))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
+    if (!subject->resource->namespaced) {
+        (void)tt_json_remove_path(subject->next, "metadata.namespace"); /* as kubectl does */
+    }
     return tt_applied_set(subject->next_doc, subject->next, err);
 }
 
