@@ -45,7 +45,7 @@ struct table {
     X(NULL, ctl_workflow_import_commands)                                                          \
     X(NULL, ctl_workflow_commands)                                                                 \
     X("Events", ctl_publish_commands)                                                              \
-    X("Events", ctl_inspect_commands)                                                              \
+    X(NULL, ctl_inspect_commands)                                                                  \
     X("Cost", ctl_cost_import_commands)                                                            \
     X(NULL, ctl_waste_commands)                                                                    \
     X(NULL, ctl_cost_commands)                                                                     \

@@ -280,6 +280,18 @@ static int parse_json(struct ctl_manifest *manifest, struct tt_str text, const c
     return TT_OK;
 }
 
+/* Distinguishes JSON from flow-style YAML, which has an unquoted first key or a document separator.
+ * Malformed JSON is not retried as YAML, which would read a missing value as null. */
+static bool is_json(struct tt_str text)
+{
+    size_t at = 0;
+    while (at < text.len && strchr("{[]} \t\r\n", text.ptr[at]) != NULL) {
+        at++;
+    }
+    return at > 0 && (at == text.len || text.ptr[at] == '"') &&
+           tt_str_find_str(text, TT_STR("\n---")) < 0;
+}
+
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err)
 {
@@ -290,9 +302,8 @@ int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const 
     if (trimmed.len == 0) {
         return TT_OK;
     }
-    bool is_json = trimmed.ptr[0] == '{' || trimmed.ptr[0] == '[';
-    return is_json ? parse_json(manifest, text, source, err)
-                   : parse_yaml(manifest, text, source, err);
+    return is_json(trimmed) ? parse_json(manifest, text, source, err)
+                            : parse_yaml(manifest, text, source, err);
 }
 
 /* ---- sources ---- */

@@ -282,6 +282,8 @@ def check_help(ctl):
     """Checks that every listed command and command group has help and is documented."""
     names = [line[2:27].strip() for line in ctl.ok("--help").splitlines() if line[:2] == "  "]
     assert {"get", "pki init", "cluster status", "version"} <= set(names), names
+    titles = [line for line in ctl.ok("--help").splitlines() if line.endswith(":")]
+    assert len(titles) == len(set(titles)), titles
     for name in names:
         assert ctl.ok(*name.split(), "--help").startswith("Usage: tuttictl" if name not in (
             "cluster restore", "cluster recover") else "Usage: tuttid"), name

@@ -228,6 +228,15 @@ static void ambiguous_yaml_is_rejected(void **state)
     assert_int_equal(fixture->manifest.count, 0);
 }
 
+static void flow_style_yaml_is_not_read_as_json(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(parse(fixture, "{apiVersion: v1, kind: X}\n"), TT_OK);
+    assert_object(fixture, "{\"apiVersion\":\"v1\",\"kind\":\"X\"}");
+    assert_int_equal(parse(fixture, "{\"apiVersion\":\"v1\",\"kind\":\"X\"}\n---\n" OBJECT), TT_OK);
+    assert_int_equal(fixture->manifest.count, 3);
+}
+
 static void errors_report_their_line(void **state)
 {
     struct fixture *fixture = *state;
@@ -281,6 +290,7 @@ int main(void)
         TEST(lists_are_flattened_and_keep_namespaces),
         TEST(aliases_expand_to_their_anchor),
         TEST(ambiguous_yaml_is_rejected),
+        TEST(flow_style_yaml_is_not_read_as_json),
         TEST(errors_report_their_line),
         TEST(an_alias_bomb_ends_at_the_budget),
         TEST(cycles_and_deep_nesting_hit_depth_limit),
