@@ -124,7 +124,8 @@ class Refs(Case):
         self.assertTrue(self.fetch(commit=self.first, known=self.first)["unchanged"])
         self.fetch("TT_ENOTFOUND", "is not a commit", tag="tree")
         self.fetch("TT_ENOTFOUND", "commit does not exist", commit="1" * 40)
-        self.fetch("TT_ENOTFOUND", "branch or tag does not exist", branch="gone", known=second)
+        self.fetch("TT_ENOTFOUND", "refs/heads/gone: the branch or tag does not exist",
+                   branch="gone", known=second)  # fmt: skip
         self.fetch("TT_ENOTFOUND", "repository does not exist",
                    url=f"{self.server.url}/certificates.git")  # fmt: skip
 

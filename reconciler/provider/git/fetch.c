@@ -407,7 +407,8 @@ static int check_exit(struct tt_git_fetch *fetch, const struct tt_process_end *e
         return TT_FAIL(err, end->code, "git failed while %s: %s", tt_sm_name(&fetch->sm),
                        end->message);
     }
-    return end->exit_status == 0 ? TT_OK : git_remote_explain(&fetch->remote, end->log, err);
+    return end->exit_status == 0 ? TT_OK
+                                 : git_remote_explain(&fetch->remote, fetch->ref, end->log, err);
 }
 
 static void command_done(void *ctx, const struct tt_process_end *end)

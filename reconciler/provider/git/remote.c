@@ -40,6 +40,7 @@ static const char REJECTED[] =
     "the remote requires credentials or rejected them; check the Secret and its read permission";
 static const char NO_REPOSITORY[] =
     "the repository does not exist, or the credentials have no access to it";
+static const char NO_REF[] = "the branch or tag does not exist, or the repository is empty";
 static const char NO_COMMIT[] =
     "the commit does not exist, or the remote does not serve commits by "
     "hash; check the hash, or use a tag";
@@ -78,8 +79,7 @@ static const struct {
     {"SSL CA cert", TT_ETLS, UNTRUSTED},
     {" ca cert file", TT_ETLS, UNTRUSTED},
     {" trust anchors", TT_ETLS, UNTRUSTED},
-    {"couldn't find remote ref", TT_ENOTFOUND,
-     "the branch or tag does not exist, or the repository is empty"},
+    {"couldn't find remote ref", TT_ENOTFOUND, NO_REF},
     {"not our ref", TT_ENOTFOUND, NO_COMMIT},
     {"unadvertised object", TT_ENOTFOUND, NO_COMMIT},
     {"' not found", TT_ENOTFOUND, NO_REPOSITORY},
@@ -314,11 +314,15 @@ static struct tt_str find_detail(const struct git_remote *remote, struct tt_str 
     return TT_STR("no error message");
 }
 
-int git_remote_explain(const struct git_remote *remote, struct tt_str log, struct tt_err *err)
+int git_remote_explain(const struct git_remote *remote, const char *ref, struct tt_str log,
+                       struct tt_err *err)
 {
     for (size_t i = 0; i < sizeof CAUSES / sizeof CAUSES[0]; i++) {
         if (contains(log, tt_str_c(CAUSES[i].pattern))) {
-            return TT_FAIL(err, CAUSES[i].code, "%s", CAUSES[i].message);
+            const char *message = CAUSES[i].message;
+            return message == NO_REF || message == NO_COMMIT
+                       ? TT_FAIL(err, CAUSES[i].code, "%s: %s", ref, message)
+                       : TT_FAIL(err, CAUSES[i].code, "%s", message);
         }
     }
     /* Git quotes some responses, and a remote may echo the request. */
