@@ -53,7 +53,9 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
     return tt_is_same_object(ref, &planner->stack) ||
                    admission_allows_verb(&planner->identity.admission, "get", ref)
                ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount requires permission to get %.*s",
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "the ServiceAccount %s requires permission to get %.*s",
+                         planner->sync->repository->rollout->rendering.service_account,
                          TT_STR_ARG(ref->resource));
 }
 

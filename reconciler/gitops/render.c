@@ -122,6 +122,28 @@ static struct tt_str write_entry(struct renderer *renderer, yyjson_mut_doc *doc,
     return entry != NULL ? keep_text(renderer) : TT_STR("");
 }
 
+/* Returns the served kind that a misspelled kind or a removed API version probably means, or NULL.
+ * A group with a dot may belong to a CustomResourceDefinition, so only its own kinds match. */
+static const struct tt_kind *suggest_kind(const struct tt_kinds *kinds, struct tt_str version,
+                                          struct tt_str name)
+{
+    ptrdiff_t slash = tt_str_find_str(version, TT_STR("/"));
+    struct tt_str group = tt_str_head(version, slash < 0 ? 0 : (size_t)slash);
+    bool is_built_in = tt_str_find_str(group, TT_STR(".")) < 0;
+    const struct tt_kind *other = NULL;
+    for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(kinds, i);
+        if (!tt_str_eq_nocase(kind->kind, name)) {
+            continue;
+        }
+        if (tt_str_eq(kind->group, group)) {
+            return kind;
+        }
+        other = other == NULL && is_built_in ? kind : other;
+    }
+    return other;
+}
+
 static int find_kind(const struct renderer *renderer, const struct tt_git_object *object,
                      yyjson_mut_val *root, const struct tt_kind **ret_kind, struct tt_err *err)
 {
@@ -129,9 +151,16 @@ static int find_kind(const struct renderer *renderer, const struct tt_git_object
     struct tt_str name = tt_json_mut_get_text(root, "kind");
     *ret_kind = tt_kinds_kind(renderer->input->kinds, version, name);
     if (*ret_kind == NULL) {
+        const struct tt_kind *similar = suggest_kind(renderer->input->kinds, version, name);
+        if (similar != NULL) {
+            return TT_FAIL(err, TT_EINVALID, "%s:%u: unknown kind %.*s in %.*s; use %.*s in %.*s",
+                           object->file, object->line, TT_STR_ARG(name),
+                           TT_STR_ARG(tt_utf8_head(version, SHOWN_MAX)), TT_STR_ARG(similar->kind),
+                           TT_STR_ARG(similar->api_version));
+        }
         return TT_FAIL(err, TT_EINVALID,
-                       "%s:%u: unknown kind %.*s in %.*s; a CustomResourceDefinition must be "
-                       "applied by an earlier commit",
+                       "%s:%u: unknown kind %.*s in %.*s; check kind and apiVersion, or apply its "
+                       "CustomResourceDefinition in an earlier commit",
                        object->file, object->line, TT_STR_ARG(tt_utf8_head(name, SHOWN_MAX)),
                        TT_STR_ARG(tt_utf8_head(version, SHOWN_MAX)));
     }
@@ -149,9 +178,12 @@ static bool adopts(const struct gitops_render_input *input, const struct gitops_
     if (previous != NULL && previous->is_adopted) {
         return true;
     }
-    bool may_adopt = previous != NULL ? previous->is_released && input->adopts_released
-                                      : yyjson_is_true(tt_json_get(input->spec, "adopt"));
-    return may_adopt && input->exists(input->ctx, ref);
+    if (previous != NULL && previous->is_released) {
+        return input->adopts_released && input->exists(input->ctx, ref);
+    }
+    return yyjson_is_true(tt_json_get(input->spec, "adopt")) &&
+           (previous != NULL ? input->is_unmanaged(input->ctx, ref, previous->part)
+                             : input->exists(input->ctx, ref));
 }
 
 static int add_manifest(struct renderer *renderer, const struct tt_git_object *object,
@@ -178,6 +210,8 @@ static int add_manifest(struct renderer *renderer, const struct tt_git_object *o
     struct tt_str ns = tt_json_mut_get_text(root, "metadata.namespace");
     if (kind->namespaced) {
         ref.ns = ns.len > 0 ? ns : input->ns;
+    } else {
+        (void)tt_json_remove_path(root, "metadata.namespace"); /* kubectl also ignores it */
     }
     struct tt_str name = resource_name(renderer, kind, &ref);
     const struct gitops_resource *first = tt_map_get(renderer->names, name);
@@ -363,8 +397,11 @@ int gitops_render(const struct gitops_render_input *input, struct gitops_renderi
     }
     *ret = (struct gitops_rendering){
         .resources = tt_arena_alloc(input->arena, count_max * sizeof *ret->resources),
+        .service_account =
+            tt_arena_printf(input->arena, "%.*s/%.*s", TT_STR_ARG(input->ns),
+                            TT_STR_ARG(tt_json_get_str(input->spec, "serviceAccountName"))),
         .part_count = input->part_count};
-    if (ret->resources == NULL) {
+    if (ret->resources == NULL || ret->service_account == NULL) {
         return TT_TOO_LARGE(err, "the commit");
     }
     struct renderer renderer = {.input = input,
@@ -442,6 +479,12 @@ void gitops_explain(const struct gitops_rendering *rendering, size_t part, struc
     const struct tt_str denial = TT_STR("stacks." TT_STACK_GROUP ": ");
     bool is_denial = tt_str_starts(why, denial); /* names objects and permissions only */
     struct tt_str shown = tt_str_skip(why, is_denial ? denial.len : 0);
+    ptrdiff_t predicate = tt_str_find_str(shown, TT_STR(" requires permission to "));
+    if (is_denial && predicate >= 0 && tt_str_starts(shown, TT_STR("its resource "))) {
+        /* The resource's name is generated, and the permission already names the object. */
+        tt_buf_printf(out, "the ServiceAccount %s ", rendering->service_account);
+        shown = tt_str_skip(shown, (size_t)predicate + 1);
+    }
     size_t size = shown.len;
     if (!is_denial && may_hold_secret(culprit != NULL ? culprit->json : rendering->specs[part])) {
         for (size_t i = 0; i < sizeof value_starts / sizeof value_starts[0]; i++) {

@@ -44,6 +44,8 @@ struct gitops_render_input {
     bool adopts_released;
     /* Reports whether the object exists in the cluster. */
     bool (*exists)(void *ctx, const struct tt_object_ref *ref);
+    /* Reports whether the object exists without the owner annotation of the Stack of `part`. */
+    bool (*is_unmanaged)(void *ctx, const struct tt_object_ref *ref, size_t part);
     void *ctx;
 };
 
@@ -62,6 +64,7 @@ struct gitops_rendering {
     size_t resource_count;
     struct tt_str specs[GITOPS_PARTS_MAX]; /* the JSON of each Stack's spec */
     size_t part_count;
+    const char *service_account; /* NAMESPACE/NAME */
 };
 
 int gitops_render(const struct gitops_render_input *input, struct gitops_rendering *ret,

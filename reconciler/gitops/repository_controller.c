@@ -312,6 +312,19 @@ static int read_credentials(const struct sync *sync, struct tt_git_credentials *
     return TT_OK;
 }
 
+/* Reports whether rendering the applied commit again could adopt an object on which a Stack
+ * fails. */
+static bool may_need_adoption(const struct sync *sync)
+{
+    const struct repository *repository = sync->repository;
+    bool has_failed = false;
+    for (size_t i = 0; i < repository->stack_count; i++) {
+        has_failed |= tt_str_eq_c(tt_str_c(repository->stacks[i].reason), "Failed");
+    }
+    return has_failed && repository->reason == NULL &&
+           yyjson_is_true(tt_json_get(sync->view->root, "spec.adopt"));
+}
+
 static void start_fetch(struct sync *sync, struct tt_str requested)
 {
     struct repository *repository = sync->repository;
@@ -323,9 +336,10 @@ static void start_fetch(struct sync *sync, struct tt_str requested)
                                      .timeout_ms = (uint32_t)duration_ms(view, "spec.timeout")};
     struct tt_err cause;
     tt_err_init(&cause);
+    bool is_requested = !tt_str_eq_c(requested, repository->started_request);
     tt_free(repository->started_request);
     repository->started_request = tt_str_xdup(requested);
-    if (repository->is_final) {
+    if (repository->is_final && !(is_requested && may_need_adoption(sync))) {
         request.known_commit = tt_str_c(repository->fetched);
     }
     if (repository->applied[0] != '\0') {

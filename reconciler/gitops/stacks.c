@@ -15,7 +15,12 @@
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/gitops/repository.h"
 
-enum { SCRATCH_CHUNK = 256 << 10, SCRATCH_MAX = 256 << 20, MS_PER_S = 1000 };
+enum {
+    OBJECT_CHUNK = 16 << 10,
+    SCRATCH_CHUNK = 256 << 10,
+    SCRATCH_MAX = 256 << 20,
+    MS_PER_S = 1000
+};
 
 struct tt_object_ref gitops_stack_ref(const struct sync *sync, size_t part,
                                       char name[GITOPS_NAME_SIZE])
@@ -255,7 +260,26 @@ static int compare_part(struct sync *sync, size_t part, const struct stored *sto
 
 static bool object_exists(void *ctx, const struct tt_object_ref *ref)
 {
-    return item_of(ctx, ref) != NULL;
+    return item_of(((const struct sync *)ctx)->pass, ref) != NULL;
+}
+
+/* Returns false for an unreadable object, because an adoption is permanent. */
+static bool is_unmanaged(void *ctx, const struct tt_object_ref *ref, size_t part)
+{
+    const struct sync *sync = ctx;
+    const struct tt_item *item = item_of(sync->pass, ref);
+    if (item == NULL) {
+        return false;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(OBJECT_CHUNK, SCRATCH_MAX);
+    char name[GITOPS_NAME_SIZE];
+    const struct tt_object_ref stack = gitops_stack_ref(sync, part, name);
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    tt_arena_hold_secret(arena);
+    return tt_item_json(sync->pass->seal, item, arena, &text) &&
+           tt_json_read(arena, text, &doc, NULL) == TT_OK &&
+           !tt_is_marked_by(yyjson_doc_get_root(doc), &(struct tt_stack_id){stack.ns, stack.name});
 }
 
 static int render_and_compare(struct sync *sync, const struct gitops_render_input *input,
@@ -289,7 +313,8 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
                                         .previous_count = stored.previous_count,
                                         .part_count = stored.part_count,
                                         .exists = object_exists,
-                                        .ctx = sync->pass};
+                                        .is_unmanaged = is_unmanaged,
+                                        .ctx = sync};
     if (r == TT_OK) {
         r = render_and_compare(sync, &input, &stored, err);
     }

@@ -120,6 +120,19 @@ class FaultTest(Base):
         self.push(dict.fromkeys(files))
         self.wait_configs({"a": "1", "old": "2", "kept": "1"})
 
+    def test_a_listed_object_that_lost_its_owner_is_adopted(self):
+        self.start({f"{name}.json": config(name) for name in "abc"})
+        self.cluster.call("PUT", f"{self.core}/configmaps/a", config("a", "mine"))
+        self.assertIn("adopt: true", self.wait("Failed")["message"])
+        self.patch(adopt=True)
+        self.wait("Synced")
+        self.cluster.call("PUT", f"{self.core}/configmaps/c", config("c", "mine"))
+        self.wait("Failed")
+        self.sync()
+        self.wait_configs({"a": "1", "b": "1", "c": "1"})
+        self.push({"a.json": None, "b.json": None})
+        self.wait_configs({"a": "1", "c": "1"})
+
     def test_disabling_pruning_covers_earlier_removals(self):
         self.start({"a.json": config("a"), "b.json": config("b")})
         self.git.commit({"b.json": None})

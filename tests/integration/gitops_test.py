@@ -215,6 +215,24 @@ class GitOpsTest(Base):
         self.start({"a.json": config("a", metadata=empty)})
         self.assertEqual(self.configs(), {"a": "1"})
 
+    def test_the_namespace_of_a_cluster_scoped_object_is_ignored(self):
+        def role(name):
+            return manifest("ClusterRole", name, "rbac.authorization.k8s.io/v1",
+                            metadata={"namespace": "other"}, rules=[])  # fmt: skip
+
+        self.post(f"{RBAC}/clusterrolebindings", self.ns,
+                  roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                  subjects=[{"kind": "ServiceAccount", "name": "deployer",
+                             "namespace": self.ns}])  # fmt: skip
+        self.start({"r.json": role(self.ns)})
+        self.assertNotIn("namespace", self.get(f"{RBAC}/clusterroles/{self.ns}")["metadata"])
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            print(role(f"{self.ns}-applied"), file=file, flush=True)
+            self.cluster.ctl("plan", "-f", file.name, code=2)
+            self.assertIn("created", self.cluster.ctl("apply", "-f", file.name))
+            self.assertIn("unchanged", self.cluster.ctl("apply", "-f", file.name))
+            self.cluster.ctl("plan", "-f", file.name)
+
     def test_a_bad_commit_changes_nothing(self):
         self.start({"d/a.json": config("a"), "d/b.json": config("b")}, path="d")
         good = self.commit
@@ -280,6 +298,8 @@ class GitOpsTest(Base):
         for text in (elsewhere, stack("inner", binding), placement):
             status = self.push({"x.json": text}, "PlanFailed")
             self.assertRegex(status["message"], "x.json:1: .*permission")
+        self.assertIn(f"x.json:1: the ServiceAccount {self.ns}/deployer requires permission to",
+                      self.push({"x.json": elsewhere}, "PlanFailed")["message"])  # fmt: skip
         forged = json.loads(stack("inner", config("b")))
         forged["status"] = {"author": {"username": "admin", "groups": ["tutti:admins"]}}
         self.git.commit({"x.json": json.dumps(forged)})

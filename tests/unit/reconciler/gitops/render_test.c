@@ -96,6 +96,24 @@ static void objects_stay_in_their_stack_until_it_overflows(void **state)
     assert_non_null(strstr(tt_err_cause(&f->err), "a.yaml:4: the objects that share a Stack"));
 }
 
+static void unknown_kinds_get_a_suggestion(void **state)
+{
+    static const char *const cases[][3] = {
+        {"v1", "Configmap", "; use ConfigMap in v1"},
+        {"extensions/v1beta1", "Ingress", "; use Ingress in networking.k8s.io/v1"},
+        {"networking.k8s.io/v1beta1", "Ingress", "; use Ingress in networking.k8s.io/v1"},
+        {"serving.knative.dev/v1", "Service", "CustomResourceDefinition"},
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *text =
+            tt_arena_printf(f->input.arena, "apiVersion: %s\nkind: %s\nmetadata: {name: a}\n",
+                            cases[i][0], cases[i][1]);
+        assert_int_equal(render(f, text), TT_EINVALID);
+        assert_non_null(strstr(tt_err_cause(&f->err), cases[i][2]));
+    }
+}
+
 static void rejections_name_the_line_and_hide_secrets(void **state)
 {
     static const struct {
@@ -127,6 +145,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_order_of_manifests_does_not_matter, setup, teardown),
         cmocka_unit_test_setup_teardown(objects_stay_in_their_stack_until_it_overflows, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(unknown_kinds_get_a_suggestion, setup, teardown),
         cmocka_unit_test_setup_teardown(rejections_name_the_line_and_hide_secrets, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
