@@ -237,9 +237,6 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
                 : TT_TOO_LARGE(err, "the stack");
     change->unknown_count = interp.unknown_count;
     change->unknown = interp.unknown;
-    if (r == TT_OK && is_plain(world) && !desired->kind->namespaced) {
-        (void)tt_json_remove_path(desired->root, "metadata.namespace"); /* as apply does */
-    }
     if (r == TT_OK &&
         !(is_plain(world) ? keep_mark(world, change)
                           : mark(world, change->resource, desired->doc, desired->root))) {

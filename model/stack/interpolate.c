@@ -610,6 +610,9 @@ int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack
     if (interp->issues != NULL && yyjson_is_str(interp->metadata)) {
         check_computed_identity(interp, &resource->ref, *ret_object, path);
     }
+    if (interp->is_literal && !resource->kind->namespaced) {
+        (void)tt_json_remove_path(*ret_object, "metadata.namespace"); /* as tuttictl apply does */
+    }
     bool ok = tt_json_set_str(interp->doc, *ret_object, "metadata.name", resource->ref.name) &&
               (resource->ref.ns.len == 0 ||
                tt_json_set_str(interp->doc, *ret_object, "metadata.namespace", resource->ref.ns));

@@ -31,7 +31,7 @@ int git_remote_init(struct git_remote *remote, const struct tt_git_request *requ
 void git_remote_fini(struct git_remote *remote);
 /* Resolves the host, checks its addresses and fills in `files`. Blocks. */
 int git_remote_resolve(struct git_remote *remote, struct tt_err *err) TT_MUST_USE;
-/* Converts `log`, the stderr of a failed Git command for `ref`, to an error, and returns its code. */
+/* Converts `log`, the stderr of a failed Git command for `ref`, to an error. Returns its code. */
 int git_remote_explain(const struct git_remote *remote, const char *ref, struct tt_str log,
                        struct tt_err *err) TT_MUST_USE;
 
