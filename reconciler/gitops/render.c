@@ -144,6 +144,43 @@ static const struct tt_kind *suggest_kind(const struct tt_kinds *kinds, struct t
     return other;
 }
 
+static bool is_namespace(const struct tt_kind *kind)
+{
+    return kind->group.len == 0 && tt_str_eq_c(kind->plural, "namespaces");
+}
+
+/* Reports whether `map` is absent, null or an object whose values are strings. */
+static bool is_string_map(yyjson_mut_val *map)
+{
+    yyjson_mut_val *key, *val;
+    size_t i, n;
+    bool ok = yyjson_mut_is_obj(map);
+    yyjson_mut_obj_foreach(ok ? map : NULL, i, n, key, val)
+    {
+        ok = ok && yyjson_mut_is_str(val);
+    }
+    return ok || map == NULL || yyjson_mut_is_null(map);
+}
+
+/* Records a Namespace manifest as a precondition. `key` detects a second manifest for it. */
+static int add_namespace(struct renderer *renderer, const struct tt_git_object *object,
+                         yyjson_mut_val *root, struct tt_str key, struct tt_err *err)
+{
+    if (!is_string_map(tt_json_mut_get(root, "metadata.labels")) ||
+        !is_string_map(tt_json_mut_get(root, "metadata.annotations"))) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "%s:%u: labels and annotations must map keys to strings: quote the values",
+                       object->file, object->line);
+    }
+    struct tt_str name = tt_json_mut_get_text(root, "metadata.name");
+    struct gitops_resource *item = &renderer->out->namespaces[renderer->out->namespace_count++];
+    *item = (struct gitops_resource){
+        .name = tt_str_c(tt_arena_strndup(renderer->input->arena, name.ptr, name.len)),
+        .origin = object};
+    return key.len > 0 && item->name.len > 0 ? tt_map_set(renderer->names, key, item, err)
+                                             : TT_TOO_LARGE(err, "the commit");
+}
+
 static int find_kind(const struct renderer *renderer, const struct tt_git_object *object,
                      yyjson_mut_val *root, const struct tt_kind **ret_kind, struct tt_err *err)
 {
@@ -165,9 +202,11 @@ static int find_kind(const struct renderer *renderer, const struct tt_git_object
                        TT_STR_ARG(tt_utf8_head(version, SHOWN_MAX)));
     }
     const char *rejection = tt_kind_hooks(*ret_kind)->stack_rejection;
-    return rejection == NULL
+    return rejection == NULL || is_namespace(*ret_kind)
                ? TT_OK
-               : TT_FAIL(err, TT_EINVALID, "%s:%u: a GitRepository cannot manage a %.*s: %s",
+               : TT_FAIL(err, TT_EINVALID,
+                         "%s:%u: a GitRepository cannot manage the kind %.*s, so remove the "
+                         "manifest from the directory: %s",
                          object->file, object->line, TT_STR_ARG(name), rejection);
 }
 
@@ -220,6 +259,9 @@ static int add_manifest(struct renderer *renderer, const struct tt_git_object *o
                        object->file, object->line, TT_STR_ARG(kind->kind),
                        TT_STR_ARG(tt_utf8_head(ref.name, SHOWN_MAX)), first->origin->file,
                        first->origin->line);
+    }
+    if (is_namespace(kind)) {
+        return add_namespace(renderer, object, root, name, err);
     }
     const struct gitops_previous *previous = tt_map_get(renderer->previous, name);
     bool is_adopted = adopts(input, previous, &ref);
@@ -364,6 +406,9 @@ static int render(struct renderer *renderer, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
+    if (renderer->out->namespace_count == renderer->input->manifests->object_count) {
+        return TT_FAIL(err, TT_EINVALID, "the directory has no manifests other than Namespaces");
+    }
     r = assign_parts(renderer, err);
     return r == TT_OK ? write_specs(renderer, err) : r;
 }
@@ -397,11 +442,13 @@ int gitops_render(const struct gitops_render_input *input, struct gitops_renderi
     }
     *ret = (struct gitops_rendering){
         .resources = tt_arena_alloc(input->arena, count_max * sizeof *ret->resources),
+        .namespaces =
+            tt_arena_alloc(input->arena, input->manifests->object_count * sizeof *ret->namespaces),
         .service_account =
             tt_arena_printf(input->arena, "%.*s/%.*s", TT_STR_ARG(input->ns),
                             TT_STR_ARG(tt_json_get_str(input->spec, "serviceAccountName"))),
         .part_count = input->part_count};
-    if (ret->resources == NULL || ret->service_account == NULL) {
+    if (ret->resources == NULL || ret->namespaces == NULL || ret->service_account == NULL) {
         return TT_TOO_LARGE(err, "the commit");
     }
     struct renderer renderer = {.input = input,

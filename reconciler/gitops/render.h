@@ -62,6 +62,10 @@ struct gitops_resource {
 struct gitops_rendering {
     struct gitops_resource *resources; /* by part, and within a part in the order of its spec */
     size_t resource_count;
+    /* The Namespace manifests, which are in no Stack. Only `origin` and `name`, here the name of
+     * the namespace, are set. */
+    struct gitops_resource *namespaces;
+    size_t namespace_count;
     struct tt_str specs[GITOPS_PARTS_MAX]; /* the JSON of each Stack's spec */
     size_t part_count;
     const char *service_account; /* NAMESPACE/NAME */

@@ -97,6 +97,12 @@ int gitops_delete_stack(struct sync *sync, size_t part, struct tt_err *err) TT_M
 /* Finds the identity of the ServiceAccount. Returns TT_EFORBIDDEN if it does not exist. */
 int gitops_identity(struct sync *sync, struct tt_identity *ret, struct tt_err *err) TT_MUST_USE;
 
+/* ---- namespaces.c ---- */
+
+/* Reports whether the cluster satisfies each Namespace manifest of repository->rollout. Otherwise
+ * appends the reason to `why`. */
+bool gitops_check_namespaces(struct sync *sync, struct tt_buf *why) TT_MUST_USE;
+
 /* ---- plan.c ---- */
 
 /* Plans the Stacks that differ, with the permissions of the ServiceAccount, and stores the result

@@ -188,6 +188,9 @@ static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *e
         return reject(sync, r == TT_EINVALID ? "InvalidManifest" : "PlanFailed",
                       tt_str_c(tt_err_cause(&cause)), err);
     }
+    if (!gitops_check_namespaces(sync, why)) { /* even if no Stack changes */
+        return reject(sync, "PlanFailed", tt_buf_view(why), err);
+    }
     bool needs_plan = false;
     for (size_t part = 0; part < rollout->rendering.part_count; part++) {
         needs_plan |= rollout->needs_write[part];

@@ -243,6 +243,7 @@ class GitOpsTest(Base):
             ("a: b\nc: [\n", "InvalidManifest", r"d/b.yaml:\d: "),
             (manifest("Gadget", "g"), "InvalidManifest", "d/b.yaml:1: unknown kind Gadget"),
             (config("a"), "InvalidManifest", "d/b.yaml:1: .* already defined at d/a.json:1"),
+            (manifest("Pod", "p"), "InvalidManifest", "d/b.yaml:1: .*remove .*use a Deployment"),
             (typo, "PlanFailed", "d/b.yaml:3: .*date"),
             (config("taken"), "PlanFailed", "d/b.yaml:1: .*adopt"),
             (stack("inner", secret), "PlanFailed", "d/b.yaml:1: "),
@@ -257,6 +258,47 @@ class GitOpsTest(Base):
         self.wait("FetchFailed")
         self.assertEqual(self.configs(), {"a": "1", "b": "1", "taken": "mine"})
         self.assertEqual(self.get(f"{self.stacks}/git-app")["metadata"]["generation"], 1)
+
+    def test_a_namespace_manifest_is_a_precondition(self):
+        def rejection(text, reason="PlanFailed"):
+            return self.push({"x.json": text}, reason)["message"].partition("x.json:1: ")[2]
+
+        own = manifest("Namespace", self.ns, metadata={"labels": {"team": "a"}})
+        files = {"ns.json": own, "a.json": config("a")}
+        message = self.start(files, "PlanFailed")["message"]
+        self.assertRegex(message, " ns.json:1: .*label team is missing.*tuttictl apply -f ns.json")
+        self.assertEqual(self.configs(), {})
+        with tempfile.TemporaryDirectory() as checkout:
+            for name, text in files.items():
+                with open(f"{checkout}/{name}", "w", encoding="utf-8") as file:
+                    file.write(text)
+            plan = json.loads(self.cluster.ctl("plan", "-n", self.ns, "-f", checkout, "-o", "json",
+                                               code=2))  # fmt: skip
+            self.assertEqual({change["kind"]: change["action"] for change in plan["changes"]},
+                             {"Namespace": "update", "ConfigMap": "create"})  # fmt: skip
+            self.cluster.ctl("apply", "-f", f"{checkout}/ns.json")
+        self.sync()
+        self.assertEqual(self.configs(), {"a": "1"})
+
+        denied = rejection(manifest("Namespace", "default"))
+        self.assertIn("permission to get", denied)
+        absent = manifest("Namespace", "absent")
+        self.assertEqual(rejection(absent), denied.replace("default", "absent"))
+        self.post(f"{RBAC}/clusterrolebindings", self.ns,
+                  roleRef={"kind": "ClusterRole", "name": "view"},
+                  subjects=[{"kind": "ServiceAccount", "name": "deployer",
+                             "namespace": self.ns}])  # fmt: skip
+        self.assertIn("absent does not exist", self.sync("PlanFailed")["message"])
+        held = f"{self.ns}-held"
+        self.post("/api/v1/namespaces", held, metadata={"name": held, "finalizers": ["a.b/c"]})
+        self.cluster.call("DELETE", f"/api/v1/namespaces/{held}", codes=(200, 202))
+        self.assertIn("is terminating", rejection(manifest("Namespace", held)))
+        self.assertIn("already defined", rejection(own, "InvalidManifest"))
+
+        changed = self.push({"x.json": None, "ns.json": own.replace('"a"', '"b"')}, "PlanFailed")
+        self.assertIn("label team has another value", changed["message"])
+        self.push({"ns.json": own, "a.json": None}, "InvalidManifest")
+        self.assertEqual(self.configs(), {"a": "1"})
 
     def test_a_force_push_deletes_only_after_approval(self):
         self.start({"a.json": config("a"), "b.json": config("b")})

@@ -11,7 +11,7 @@ static const struct tt_field_warning certificate_signing_request_warnings[] = {
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("certificates.k8s.io", "CertificateSigningRequest", "certificatesigningrequests"),
      .warnings = certificate_signing_request_warnings,
-     .stack_rejection = "the client that needs a certificate requests it"},
+     .stack_rejection = "create the request from the client that needs the certificate"},
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_rbac, kinds_validate_oidc, NULL};
