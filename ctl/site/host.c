@@ -195,7 +195,7 @@ static int systemctl(const char *verb, struct tt_err *err)
                ? TT_OK
                : TT_FAIL(err, TT_EINTERNAL,
                          "\"systemctl %s " SERVICE "\" failed: check that the tutti package is "
-                                                   "installed, and read the service's log",
+                         "installed, and read the service's log",
                          verb);
 }
 
