@@ -252,10 +252,10 @@ class TuttiSite(SiteCase):
         self.assert_delivers("after-reload")
 
     def test_hub_shows_why_the_agent_has_no_access(self):
-        self.site.issue("user", "nobody")
-        self.start_with({"client-certificate": f"{self.site.pki}/nobody.crt",
-                         "client-key": f"{self.site.pki}/nobody.key"})  # fmt: skip
-        wait_for("the message", lambda: re.search('cannot list the site.s nodes.*"nobody"',
+        self.site.issue("user", "guest")
+        self.start_with({"client-certificate": f"{self.site.pki}/guest.crt",
+                         "client-key": f"{self.site.pki}/guest.key"})  # fmt: skip
+        wait_for("the message", lambda: re.search('cannot list the site.s nodes.*"guest"',
                                                   self.status().get("message", "")))  # fmt: skip
 
     @unittest.skipUnless(can_unshare(), "needs a mount namespace")

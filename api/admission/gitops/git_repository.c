@@ -1,6 +1,6 @@
 /* A GitRepository applies commits as a ServiceAccount and sends a Secret's credentials to the URL
- * in its spec. Whoever writes the spec must therefore be allowed to impersonate the ServiceAccount
- * and to read the Secrets. Failure: 403 with the missing permission. */
+ * in its spec. A user who writes the spec therefore needs permission to impersonate the
+ * ServiceAccount and to read the Secrets. Failure: 403 with the missing permission. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"

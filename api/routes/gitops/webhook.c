@@ -4,7 +4,8 @@
  * A valid request sets the annotation that requests a fetch. Its body is never parsed.
  *
  * Failure: 401 for an invalid token and for a GitRepository that is missing or has no webhook.
- * That decision reads only the local store, so a stranger causes no work on other servers. */
+ * That decision reads only the local store, so an unauthenticated request causes no work on other
+ * servers. */
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
