@@ -287,8 +287,22 @@ static bool is_written_by_stack(const struct tt_admission *admission, struct tt_
            tt_str_eq(ns, deputy->stack_ns) && tt_str_eq(mark, deputy->stack_name);
 }
 
-/* Rejects a new controller for a protected object, unless its Stack sets it. The garbage collector
- * checks protection, but controllers delete the objects that they control without that check. */
+/* Rejects `change`, such as "add a label", if `target` is protected. */
+static int forbid_if_protected(struct tt_admission *admission, const struct tt_object *old,
+                               const struct tt_protection_target *target, const char *change,
+                               struct tt_err *err)
+{
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_protection_check(admission->version, target, &why);
+    return r == TT_OK ? r
+                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
+                                "%s is forbidden: cannot %s: %s",
+                                admission_title(old, admission->arena), change, tt_err_cause(&why));
+}
+
+/* Rejects a new controller for a protected object, unless its Stack sets it, because a controller
+ * would try to replace or delete the object. */
 static int check_controller(struct tt_admission *admission, const struct tt_object *object,
                             const struct tt_object *old, struct tt_err *err)
 {
@@ -301,13 +315,7 @@ static int check_controller(struct tt_admission *admission, const struct tt_obje
     if (target.stack.len == 0 || is_written_by_stack(admission, target.stack)) {
         return TT_OK;
     }
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = tt_protection_check(admission->version, &target, &why);
-    return r == TT_OK ? r
-                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
-                                "%s is forbidden: cannot add a controller owner reference: %s",
-                                admission_title(old, admission->arena), tt_err_cause(&why));
+    return forbid_if_protected(admission, old, &target, "add a controller owner reference", err);
 }
 
 /* Rejects a change to the Stack annotation of a protected object, because a deletion finds the
@@ -326,14 +334,8 @@ static int check_stack_annotation(struct tt_admission *admission, const struct t
          tt_str_eq_c(ref->resource, TT_DEFINITION_RESOURCE))) {
         return TT_OK;
     }
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = tt_protection_check(admission->version, &target, &why);
-    return r == TT_OK ? r
-                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
-                                "%s is forbidden: cannot remove or change the annotation %s: %s",
-                                admission_title(old, admission->arena), TT_STACK_ANNOTATION,
-                                tt_err_cause(&why));
+    return forbid_if_protected(admission, old, &target,
+                               "remove or change the annotation " TT_STACK_ANNOTATION, err);
 }
 
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
