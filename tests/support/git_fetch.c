@@ -71,6 +71,8 @@ static void respond(void *ctx, const struct tt_git_outcome *outcome)
     (void)printf("%s\n", line.ptr);
     (void)fflush(stdout);
     driver->fetch = NULL;
+    /* The loop also runs messages just before it polls, and that poll would block forever. */
+    uv_stop(tt_loop_uv(driver->loop));
 }
 
 static struct tt_git_ref read_ref(yyjson_val *root)
