@@ -96,7 +96,7 @@ sysroot_unpack() {
 sysroot_build() {
     # shellcheck disable=SC2046 # one word per package
     sysroot_unpack sysroot "$1" libc6-dev ca-certificates tzdata \
-        $(packages_of build | grep -o 'lib[a-z0-9-]*-dev')
+        $(packages_of build | grep -o '[a-z0-9.+-]*lib[a-z0-9.+-]*-dev')
 }
 
 # Prints the directory of the source of the installed yyjson. Debian has no static library of it.
