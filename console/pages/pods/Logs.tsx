@@ -21,6 +21,11 @@ function selectorText({matchLabels = {}, matchExpressions = []}: any = {}): stri
 const statusesOf = ({status}: ApiObject): any[] =>
   [...status?.initContainerStatuses ?? [], ...status?.containerStatuses ?? []];
 
+/** Returns the ID of the container whose log the API serves. While the next container waits to
+ * start, the status already has its ID and restart count, but the log is still the last one's. */
+const loggedContainerOf = ({containerID, state, lastState}: any): string =>
+  state?.waiting ? lastState?.terminated?.containerID : containerID;
+
 /** Returns a source for each container of the pod that has a log. */
 function sourcesOf(pod: ApiObject, container: string, previous: boolean): Source[] {
   const {name, namespace, uid} = pod.metadata;
@@ -28,7 +33,7 @@ function sourcesOf(pod: ApiObject, container: string, previous: boolean): Source
     lastState?.terminated || (!previous && (state?.running || state?.terminated));
   return statusesOf(pod).filter((one) => hasLog(one) && (!container || one.name === container))
     .map((one) => ({
-      key: `${uid}/${one.name}/${one.restartCount}`,
+      key: `${uid}/${one.name}/${loggedContainerOf(one)}`,
       label: `${name}/${one.name}`,
       path: withQuery(objectPath({...PODS, namespace, name}, 'log'),
         {container: one.name, previous, follow: !previous, timestamps: true, tailLines: 2000}),
