@@ -83,6 +83,7 @@ install_peer() {
     local providers=$TT_ROOT/.cache/terraform/tests
     case $1 in
     bind) source tools/bind.sh && bind_install ;;
+    cloudevents) source tools/cloudevents.sh && cloudevents_install ;;
     haproxy) source tools/haproxy.sh && haproxy_install ;;
     sshd) need_idle servers sshd ssh.service && need ansible ;;
     redis) need_idle database redis-server redis-server.service ;;

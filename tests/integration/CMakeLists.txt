@@ -151,7 +151,7 @@ tt_integration_test(terraform_types 10)
 
 # Workflows
 tt_integration_test(finished 30)
-tt_integration_test(choreography_example 20 ISOLATED FULL)
+tt_integration_test(choreography_example 20 ISOLATED FULL NEEDS cloudevents)
 tt_integration_test(order_example 20 ISOLATED)
 tt_integration_test(orders 30)
 tt_integration_test(aws_codec 5)
