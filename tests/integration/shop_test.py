@@ -96,18 +96,25 @@ class ShopTest(unittest.TestCase):
         self.shop.cluster.call("PATCH", "/apis/apps/v1/namespaces/default/deployments/web", patch,
                                {"Content-Type": "application/strategic-merge-patch+json"})
 
-    def test_4_oom_kill_and_recovery_from_a_killed_shim(self):
+    def run_out_of_memory(self, name):
+        """Runs a pod that exceeds its memory limit, and returns the reason for its termination."""
         main = {"name": "main", "image": "busybox:1.36", "command": ["tail", "/dev/zero"],
                 "resources": {"limits": {"memory": "16Mi"}}}  # fmt: skip
         self.shop.cluster.call("POST", PODS, {
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "greedy"},
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
             "spec": {"restartPolicy": "Never", "containers": [main]}}, codes=(201,))  # fmt: skip
+        ended = wait_for(f"{name} ended", lambda: state_of(self.shop.cluster.call(
+            "GET", f"{PODS}/{name}")).get("terminated"), 30, 0.1)  # fmt: skip
+        self.assertEqual(ended["exitCode"], 137)
+        return ended["reason"]
+
+    def test_4_oom_kill_and_recovery_from_a_killed_shim(self):
         name, pod = next(iter(self.shop.pods("api").items()))
         process = self.node_of(pod).tasks()[id_of(pod)]
         os.kill(self.parent_of(process), signal.SIGKILL)  # its shim
-        ended = wait_for("greedy ended", lambda: state_of(self.shop.cluster.call(
-            "GET", f"{PODS}/greedy")).get("terminated"), 30, 0.1)  # fmt: skip
-        self.assertEqual((ended["reason"], ended["exitCode"]), ("OOMKilled", 137))
+        # The reason comes from containerd, which reports "Error" if it handles the exit before the
+        # kernel's OOM notification.
+        self.assertIn("OOMKilled", (self.run_out_of_memory(f"greedy-{i}") for i in range(5)))
         after = wait_for("another container", lambda: (p := self.shop.pods("api")[name]) and
                          is_ready(p) and id_of(p) != id_of(pod) and p, 30, 0.1)  # fmt: skip
         self.assertFalse(self.node_of(after).is_running(process), "the old one runs on")

@@ -22,7 +22,7 @@ struct item {
 /* The consumer's observations. They are static because `run` has no context. */
 static struct {
     unsigned next[PRODUCERS];
-    unsigned wakes;
+    atomic_uint wakes; /* producers wake outside the mailbox's lock */
     unsigned out_of_order;
 } seen;
 
