@@ -242,8 +242,12 @@ static yyjson_mut_val *find_object(const struct cel_run *run, const struct cel_n
                      ? tt_json_member(object, node->literal.text)
                      : NULL;
     }
-    *steps += 1 + yyjson_mut_obj_size(object) / 8;
-    return yyjson_mut_is_obj(object) ? object : NULL;
+    *steps += 1;
+    if (object == NULL || !yyjson_mut_is_obj(object)) {
+        return NULL;
+    }
+    *steps += yyjson_mut_obj_size(object) / 8;
+    return object;
 }
 
 static int eval_select(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)

@@ -294,7 +294,7 @@ static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struc
                                                 .grace_seconds = grace_seconds,
                                                 .propagation = TT_PROPAGATE_BACKGROUND};
     struct tt_object object;
-    enum tt_deletion deletion;
+    enum tt_deletion deletion = TT_DELETION_UNCHANGED;
     struct tt_err why;
     tt_err_init(&why);
     if (tt_pass_check_protection(pass, view, &why) != TT_OK) {

@@ -302,7 +302,7 @@ static const struct tt_controller declaration = {
     .is_pausable = true,
     .component = "credential-controller",
     .resource = {.group = TT_SECRETS_GROUP, .plural = "credentialleases"},
-    .watches = {{TT_SECRETS_GROUP, "credentialsources", TT_ENQUEUE_ALL}},
+    .watches = {{TT_SECRETS_GROUP, "credentialsources", .enqueue = TT_ENQUEUE_ALL}},
     .reconcile_object = reconcile_lease,
     .finalizer = TT_LEASE_FINALIZER,
 };

@@ -150,7 +150,7 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
                                 NULL};
     const char *const values[] = {
         hosts.ptr, addresses.ptr, port,      database, user,   password, pq_ssl_mode(job), ca_path,
-        NO_FILE,   NO_FILE,       "disable", "5",      "UTF8", "tutti",  OPTIONS,          NULL};
+        NO_FILE,   NO_FILE,       "disable", "5",      "UTF8", "tutti",  (OPTIONS),        NULL};
     if (pq->code == TT_OK) {
         pq->conn = pq->connectdbParams(keys, values, 0);
         if (pq->status(pq->conn) != CONNECTION_OK) {

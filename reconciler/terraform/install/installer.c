@@ -141,9 +141,8 @@ static void finished(uv_work_t *work, int status)
         TT_LOG(TT_LOG_INFO, "terraform", "installed a provider", TT_F_C("source", entry->address),
                TT_F_C("version", entry->job->version), TT_F_C("origin", entry->job->origin));
     }
-    while (!tt_list_empty(&entry->requests)) {
-        notify(entry,
-               TT_CONTAINER_OF(tt_list_pop_front(&entry->requests), struct tf_install, link));
+    for (struct tt_list *link; (link = tt_list_pop_front(&entry->requests)) != NULL;) {
+        notify(entry, TT_CONTAINER_OF(link, struct tf_install, link));
     }
     for (size_t i = 0; i < RUNNING_MAX; i++) {
         installer->running[i] = installer->running[i] == entry ? NULL : installer->running[i];
