@@ -72,7 +72,13 @@ bind_update() {
 }
 
 bind_stop() {
-    local pid
+    local pid tries
     pid=$(bind_pid "$1") || return 0
     kill "$pid"
+    # named writes its zones while it shuts down, and callers delete the directory next.
+    for ((tries = 0; tries < 1500; tries++)); do
+        [ -e "/proc/$pid/exe" ] || return 0
+        sleep 0.02
+    done
+    kill -KILL "$pid" 2>/dev/null || true
 }
