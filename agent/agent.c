@@ -438,6 +438,7 @@ static void open_sources(struct agent *agent)
                                          .clock = tt_clock_real(),
                                          .root = agent->options.root,
                                          .node_name = agent->options.name,
+                                         .options = &agent->options.eviction,
                                          .changed = refs_changed,
                                          .ctx = agent};
     agent->refs = refs_new(agent->loop, agent->client, refs_changed, agent);

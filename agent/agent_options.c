@@ -11,7 +11,7 @@
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 29,
+    OPTION_COUNT = 30,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
     SHUTDOWN_S_MAX = 3600,
@@ -67,6 +67,9 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Disk usage at which the removal of images stops (default: 80)"},
         {"minimum-image-ttl-duration", 0, TT_OPTION_STRING, &o->image_age, "DURATION",
          "Time for which an image is kept after a container was created from it (default: 2m)"},
+        {"volume-namespace-share", 0, TT_OPTION_U64, &o->eviction.volume_percent, "PERCENT",
+         "Share of the available disk space that the persistent volumes of one namespace can "
+         "reserve; 0 creates volumes as directories without any limit (default: 90)"},
         {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
          "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
          "(default: tutti)"},
@@ -227,7 +230,9 @@ static int read_eviction(struct agent_options *o, struct tt_err *err)
             err, TT_EBADREQUEST,
             "--image-gc-high-threshold must be between --image-gc-low-threshold and 100");
     }
-    return TT_OK;
+    return eviction->volume_percent <= 100
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "--volume-namespace-share must be at most 100");
 }
 
 /* Resolves an optional directory. Only one agent per machine can use the standard one. */
@@ -298,19 +303,20 @@ static int check(struct agent_options *o, struct tt_err *err)
 int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct tt_err *err)
 {
     struct agent_options *o = ret;
-    *o = (struct agent_options){.listen = "127.0.0.1:10250",
-                                .runtime_endpoint = "unix:///run/containerd/containerd.sock",
-                                .pod_network = "tutti",
-                                .ingress_listen = "0.0.0.0",
-                                .pids_limit = PIDS_DEFAULT,
-                                .shutdown_s = SHUTDOWN_S,
-                                .shutdown_critical_s = SHUTDOWN_CRITICAL_S,
-                                .eviction_hard = THRESHOLDS_DEFAULT,
-                                .system_reserved = "",
-                                .transition_period = "5m",
-                                .image_age = "2m",
-                                .eviction = {.image_high_percent = 85, .image_low_percent = 80},
-                                .log_level = "info"};
+    *o = (struct agent_options){
+        .listen = "127.0.0.1:10250",
+        .runtime_endpoint = "unix:///run/containerd/containerd.sock",
+        .pod_network = "tutti",
+        .ingress_listen = "0.0.0.0",
+        .pids_limit = PIDS_DEFAULT,
+        .shutdown_s = SHUTDOWN_S,
+        .shutdown_critical_s = SHUTDOWN_CRITICAL_S,
+        .eviction_hard = THRESHOLDS_DEFAULT,
+        .system_reserved = "",
+        .transition_period = "5m",
+        .image_age = "2m",
+        .eviction = {.image_high_percent = 85, .image_low_percent = 80, .volume_percent = 90},
+        .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);
     const struct tt_option_set set = {table, OPTION_COUNT};

@@ -25,7 +25,7 @@ packages_of() {
         ;;
     run)
         echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables \
-            slirp4netns
+            slirp4netns e2fsprogs
         ;;
     browser)
         echo chromium chromium-driver fonts-inter

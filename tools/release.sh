@@ -109,8 +109,8 @@ Maintainer: the tutti developers <tutti@localhost>
 Section: admin
 Priority: optional
 Depends: libc6 (>= $(release_libc "$tree")), libssl3 (>= 3.0.0), libcurl4 (>= 7.88), systemd
-Recommends: ca-certificates, containerd, git (>= 1:2.37), gpgv, haproxy, libpq5, libzip4 | libzip5,
- openssh-client, runc, tzdata
+Recommends: ca-certificates, containerd, e2fsprogs, git (>= 1:2.37), gpgv, haproxy, libpq5,
+ libzip4 | libzip5, openssh-client, runc, tzdata
 Installed-Size: $(du -sk "$tree" | cut -f1)
 Description: replicated control plane
  Server, node agent and command line of tutti. Installing or upgrading starts and

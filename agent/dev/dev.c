@@ -210,6 +210,7 @@ static int start_agent(struct dev *dev, struct tt_err *err)
                  dev_address(s, DEV_NODE_IP, DEV_PORT_AGENT), "--ca", dev_path(s, "ca.crt"),
                  "--cert", dev_path(s, "pki/agent.crt"), "--key", dev_path(s, "pki/agent.key"),
                  "--runtime-endpoint", dev_format(s, "unix://%s/" DEV_CONTAINERD_SOCKET, s->dir),
+                 "--volume-namespace-share", "0", /* reserves no space on a workstation */
                  "--ingress-listen", DEV_NODE_IP, "--log-level", dev->options.log_level),
         err);
     return r != TT_OK ? r : retry(dev, wait_until_node_is_ready, check_node, err);

@@ -38,6 +38,7 @@ struct eviction_options {
     uint64_t transition_ms;                         /* how long a condition outlasts its cause */
     uint64_t image_high_percent, image_low_percent; /* usage that starts and ends a collection */
     uint64_t image_age_ms;                          /* younger images are kept */
+    uint64_t volume_percent; /* a namespace's share of the disk for volumes; 0 = no limits */
 };
 struct observation {
     int64_t available;

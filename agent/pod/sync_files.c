@@ -59,10 +59,23 @@ static void log_refresh_failed(const struct sync_pod *sp, const struct tt_err *e
     }
 }
 
+void sync_report_volumes(const struct sync_pod *sp, const struct volumes *volumes)
+{
+    const struct tt_err *cause = volumes_unenforced(volumes);
+    if (cause != NULL) {
+        TT_LOG(TT_LOG_WARN, "sync", "created a volume without a size limit", TT_F_C("uid", sp->uid),
+               TT_F_ERR(cause));
+        events_pod(sp->sync->config.events, (struct events_subject){sp->pod, SIZE_MAX},
+                   EVENTS_WARNING, "VolumeCapacityNotEnforced",
+                   "The node created a volume without a size limit: %s", tt_err_cause(cause));
+    }
+}
+
 static void applied(struct files_job *job, const struct tt_err *err)
 {
     struct work *work = job->ctx;
     struct sync_pod *sp = work->sp;
+    sync_report_volumes(sp, work->volumes);
     if (err != NULL) { /* e.g. a full disk: retry even if no object changes */
         log_refresh_failed(sp, err);
         sp->volumes_stale = true;

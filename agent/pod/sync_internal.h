@@ -187,8 +187,9 @@ void sync_refresh_volumes(struct sync_pod *sp);
  * work limit of the current sync pass. */
 int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
                       struct volumes **ret_volumes, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the current sync pass has reached its limit of work on volumes and must defer
- * further work. */
+/* Records a warning if volumes_apply had to create a volume without a size limit. */
+void sync_report_volumes(const struct sync_pod *sp, const struct volumes *volumes);
+/* Reports whether the current sync pass has reached its limit of work on volumes. */
 bool sync_is_over_budget(const struct sync *sync);
 void sync_clean(struct sync_pod *sp);
 /* Initializes `request` and requests the Service environment variables for a container of `pod`;

@@ -5,9 +5,8 @@
  *   stop     preStop hook within the grace period -> stop with the remaining time
  *
  * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Pulls, hooks
- * and stops are not: they mostly wait, for as long as the pod's author chooses, and must not block
- * other pods. Deletion does not wait for a postStart hook either: the step releases its slot so
- * that the stop can be planned, and finishes when its hook does.
+ * and stops are not: they wait as long as the pod's author chooses, and must not block other pods.
+ * A step in a postStart hook releases its slot, so that a deletion can plan the stop meanwhile.
  *
  * A failed start records a reason and message in the slot and backs off from 10 s, doubling up to 5
  * min. Waiting for an object that has not been fetched yet does not increase the backoff. */
@@ -595,6 +594,7 @@ static void mount_failed(struct step *step, const struct tt_err *err)
 static void volumes_ready(struct files_job *job, const struct tt_err *err)
 {
     struct step *step = job->ctx;
+    sync_report_volumes(step->sp, step->volumes);
     if (err != NULL) {
         mount_failed(step, err);
     } else {

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "agent/volumes/disk_image.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -230,6 +231,7 @@ static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed
                        TT_STR_ARG(claim));
     }
     *ret_claimed = claimed_of(volume);
+    ret_claimed->options = claims->config.options;
     return TT_OK;
 }
 
@@ -343,7 +345,8 @@ static void report_removal(struct removal *removal)
 static int remove_directory(struct files_job *job, struct tt_err *err)
 {
     const struct removal *removal = job->ctx;
-    return tt_dir_remove_tree(removal->directory, err);
+    int r = disk_image_remove(removal->directory, err);
+    return r == TT_OK ? tt_dir_remove_tree(removal->directory, err) : r;
 }
 
 static void removed(struct files_job *job, const struct tt_err *err)

@@ -1,6 +1,6 @@
 /* Resolves this node's PersistentVolumeClaims to directories, and reclaims the volumes that were
- * provisioned here. A volume of the class local is the directory ROOT/volumes/NAME, created when
- * the first pod needs it.
+ * provisioned here. A volume of the class local is ROOT/volumes/NAME, a directory or a link into
+ * an image (disk_image.h), and is created when the first pod needs it.
  *
  * The module receives all PersistentVolumes. It removes a directory only if the claim is deleted,
  * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_reclaimable). It
@@ -15,17 +15,19 @@
 #ifndef AGENT_VOLUMES_CLAIMS_H
 #define AGENT_VOLUMES_CLAIMS_H
 
+#include "agent/eviction/thresholds.h"
 #include "agent/request.h"
 #include "agent/volumes/files.h"
 #include "base/clock.h"
 
 /* The volume of a claim. Strings are valid until the next loop iteration. */
 struct claimed {
-    const char *directory; /* absolute */
-    const char *type;      /* hostPath type; "" = any */
-    bool is_provisioned;   /* the agent creates the directory */
-    bool is_new;           /* its creation has not been recorded yet */
-    int64_t size;          /* capacity in bytes, which must be free at creation */
+    const char *directory;                  /* absolute */
+    const char *type;                       /* hostPath type; "" = any */
+    bool is_provisioned;                    /* the agent creates the directory */
+    bool is_new;                            /* its creation has not been recorded yet */
+    int64_t size;                           /* capacity in bytes, which must be free at creation */
+    const struct eviction_options *options; /* outlives the agent's jobs; NULL = no limits */
 };
 /* The interface for resolving claims, which tests replace. */
 struct claim_source {
@@ -40,12 +42,13 @@ struct claims;
 struct claims_config {
     /* request_send, or a test double. */
     int (*send)(struct tt_api_client *client, const struct request *request, struct tt_err *err);
-    struct tt_api_client *client; /* borrowed; passed to send */
-    struct tt_loop *loop;         /* borrowed */
-    const struct tt_clock *clock; /* borrowed */
-    const char *root;             /* borrowed; the data directory */
-    const char *node_name;        /* borrowed */
-    void (*changed)(void *ctx);   /* a claim was bound on this node, or unblocked */
+    struct tt_api_client *client;           /* borrowed; passed to send */
+    struct tt_loop *loop;                   /* borrowed */
+    const struct tt_clock *clock;           /* borrowed */
+    const char *root;                       /* borrowed; the data directory */
+    const char *node_name;                  /* borrowed */
+    const struct eviction_options *options; /* borrowed; the limits of new volumes */
+    void (*changed)(void *ctx);             /* a claim was bound on this node, or unblocked */
     void *ctx;
 };
 struct claims *claims_new(const struct claims_config *config);

@@ -16,11 +16,13 @@
 #include <unistd.h>
 
 #include "agent/volumes/collect.h"
+#include "agent/volumes/disk_image.h"
 #include "agent/volumes/memory_fs.h"
 #include "agent/volumes/mounts.h"
 #include "agent/volumes/unmount.h"
 #include "base/file.h"
 #include "model/kinds/storage/claim_name.h"
+#include "model/kinds/storage/volume.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -55,6 +57,9 @@ struct volumes {
     size_t item_count;                 /* at most spec.volumes */
     const char **log_directories;      /* in the arena; absolute, one per container */
     size_t log_count;                  /* at most the pod's containers */
+    const char *namespace;             /* in the arena; the pod's */
+    const char *provisioned;           /* in the arena; ROOT/volumes/ */
+    struct tt_err unenforced;          /* why a new volume did not get an image */
 };
 
 static int format(char out[VOLUMES_PATH_SIZE], struct tt_err *err, const char *fmt, ...)
@@ -276,7 +281,10 @@ static int plan_all(const char *root, const struct env_context *context, struct 
     plan->items = tt_arena_alloc(plan->arena, (yyjson_arr_size(list) + 1) * sizeof *plan->items);
     plan->log_directories =
         tt_arena_alloc(plan->arena, (pod->container_count + 1) * sizeof(const char *));
-    if (plan->items == NULL || plan->log_directories == NULL) {
+    plan->namespace = tt_arena_printf(plan->arena, "%s", pod->namespace);
+    plan->provisioned = tt_arena_printf(plan->arena, "%s/" TT_VOLUME_DIRECTORY, root);
+    if (plan->items == NULL || plan->log_directories == NULL || plan->namespace == NULL ||
+        plan->provisioned == NULL) {
         return TT_TOO_LARGE(err, "the volume data of the pod");
     }
     int r = volumes_pod_path(root, pod->uid, plan->directory, err);
@@ -383,26 +391,10 @@ static int parent_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_er
     return format(out, err, "%.*s", end != NULL ? (int)(end - path) : 0, path);
 }
 
-/* Creates a provisioned volume's directory. Its size is checked only now, and not enforced
- * later. */
-static int provision(const struct claimed *claimed, struct tt_err *err)
+/* Creates a volume as a directory, whose size is checked only now. */
+static int create_directory(const struct claimed *claimed, const char *parent, struct tt_err *err)
 {
-    char parent[VOLUMES_PATH_SIZE];
     struct statvfs fs;
-    int r = parent_of(claimed->directory, parent, err);
-    if (r != TT_OK || tt_path_exists(claimed->directory)) {
-        return r;
-    }
-    if (!claimed->is_new) {
-        return TT_FAIL(err, TT_ENOTFOUND,
-                       "its data is missing: %s no longer exists (check that its disk is mounted, "
-                       "or delete the claim to start with an empty volume)",
-                       claimed->directory);
-    }
-    r = tt_dir_create(parent, PRIVATE_MODE, err);
-    if (r != TT_OK) {
-        return r;
-    }
     if (statvfs(parent, &fs) != 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", parent);
     }
@@ -413,10 +405,53 @@ static int provision(const struct claimed *claimed, struct tt_err *err)
                        "the claim requests %llu MiB, but the node has only %llu MiB free",
                        (unsigned long long)size_mib, (unsigned long long)free_mib);
     }
-    r = tt_dir_create(claimed->directory, SHARED_MODE, err);
+    int r = tt_dir_create(claimed->directory, SHARED_MODE, err);
     return r != TT_OK || chmod(claimed->directory, SHARED_MODE) == 0
                ? r
                : TT_FAIL_ERRNO(err, errno, "%s", claimed->directory);
+}
+
+/* Creates a provisioned volume if it is new, and mounts it if it has an image. */
+static int provision(struct volumes *plan, const struct claimed *claimed, struct tt_err *err)
+{
+    const struct disk_image_spec spec = {plan->namespace, claimed->size, claimed->options};
+    char parent[VOLUMES_PATH_SIZE];
+    struct tt_err cause;
+    if (tt_path_exists(claimed->directory)) {
+        return disk_image_mount(claimed->directory, err);
+    }
+    if (!claimed->is_new) {
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "its data is missing: %s no longer exists (check that its disk is mounted, "
+                       "or delete the claim to start with an empty volume)",
+                       claimed->directory);
+    }
+    int r = parent_of(claimed->directory, parent, err);
+    r = r == TT_OK ? tt_dir_create(parent, PRIVATE_MODE, err) : r;
+    if (r != TT_OK || spec.options == NULL || spec.options->volume_percent == 0) {
+        return r != TT_OK ? r : create_directory(claimed, parent, err);
+    }
+    tt_err_init(&cause);
+    r = disk_image_create(claimed->directory, &spec, &cause);
+    if (r == TT_EUNAVAILABLE) {
+        plan->unenforced = cause;
+        return create_directory(claimed, parent, err);
+    }
+    if (r != TT_OK && err != NULL) {
+        *err = cause;
+    }
+    return r;
+}
+
+/* Mounts the provisioned volume to which a pod's `link` points. After a reboot, this lets the pod
+ * start while the servers are unreachable. */
+static int mount_linked(const struct volumes *plan, const char *link, struct tt_err *err)
+{
+    char target[PATH_MAX] = "";
+    bool is_provisioned = readlink(link, target, sizeof target - 1) > 0 &&
+                          tt_str_starts(tt_str_c(target), tt_str_c(plan->provisioned)) &&
+                          strchr(target + strlen(plan->provisioned), '/') == NULL;
+    return is_provisioned ? disk_image_mount(target, err) : TT_OK;
 }
 
 static int link_to(const char *target, const char *link, struct tt_err *err)
@@ -435,19 +470,19 @@ static int link_to(const char *target, const char *link, struct tt_err *err)
     return r;
 }
 
-static int apply_claim(const struct item *item, struct tt_err *err)
+static int apply_claim(struct volumes *plan, const struct item *item, struct tt_err *err)
 {
     const struct claimed *claimed = &item->claimed;
     if (item->unknown != NULL) {
         if (tt_path_exists(item->directory)) {
-            return TT_OK;
+            return mount_linked(plan, item->directory, err);
         }
         if (err != NULL) {
             *err = *item->unknown;
         }
         return item->unknown->code;
     }
-    int r = claimed->is_provisioned ? provision(claimed, err)
+    int r = claimed->is_provisioned ? provision(plan, claimed, err)
                                     : apply_host_path(claimed->directory, item->type, err);
     if (r == TT_OK && claimed->is_provisioned) {
         r = apply_fs_group(claimed->directory, item->group, err);
@@ -497,7 +532,7 @@ static int apply_projected(const struct item *item, struct tt_err *err)
                       : r;
 }
 
-static int apply_item(const struct item *item, struct tt_err *err)
+static int apply_item(struct volumes *plan, const struct item *item, struct tt_err *err)
 {
     int r;
     switch (item->kind) {
@@ -508,7 +543,7 @@ static int apply_item(const struct item *item, struct tt_err *err)
         r = apply_empty(item, err);
         break;
     case ITEM_CLAIM:
-        r = apply_claim(item, err);
+        r = apply_claim(plan, item, err);
         break;
     case ITEM_HOST_PATH:
     default:
@@ -518,16 +553,21 @@ static int apply_item(const struct item *item, struct tt_err *err)
     return r != TT_OK ? TT_WRAP(err, r, "volume \"%s\"", item->volume) : TT_OK;
 }
 
-int volumes_apply(const struct volumes *plan, struct tt_err *err)
+int volumes_apply(struct volumes *plan, struct tt_err *err)
 {
     int r = tt_dir_create(plan->directory, PRIVATE_MODE, err);
     for (size_t i = 0; r == TT_OK && i < plan->item_count; i++) {
-        r = apply_item(&plan->items[i], err);
+        r = apply_item(plan, &plan->items[i], err);
     }
     for (size_t i = 0; r == TT_OK && i < plan->log_count; i++) {
         r = tt_dir_create(plan->log_directories[i], PRIVATE_MODE, err);
     }
     return r;
+}
+
+const struct tt_err *volumes_unenforced(const struct volumes *plan)
+{
+    return plan->unenforced.code != TT_OK ? &plan->unenforced : NULL;
 }
 
 /* ---- removal ---- */

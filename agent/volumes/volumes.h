@@ -45,7 +45,9 @@ TT_DEFINE_AUTO(volumes)
  * updates the volumes' content. Idempotent. A volume whose source was not available yet keeps its
  * content, or fails with TT_EBUSY if it has none. A provisioned volume fails with TT_ENOSPACE if it
  * does not fit, or with TT_ENOTFOUND if its directory has disappeared. */
-int volumes_apply(const struct volumes *plan, struct tt_err *err) TT_MUST_USE;
+int volumes_apply(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
+/* Returns the reason why volumes_apply had to create a volume without a size limit, or NULL. */
+const struct tt_err *volumes_unenforced(const struct volumes *plan);
 /* Removes a pod's mounts, directory and logs. The data of its hostPath and PersistentVolumeClaim
  * volumes is kept. Succeeds if there is nothing to remove. */
 int volumes_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;

@@ -23,7 +23,6 @@ struct tt_field_warning {
 #define TT_WARN_NO_EFFECT "not supported yet: the field is stored but has no effect"
 #define TT_WARN_NO_START  "not supported yet: the pod's containers will not start"
 #define TT_WARN_NO_LIMIT  "not supported yet: this limit is not enforced"
-#define TT_WARN_NO_QUOTA  "the node must have this much free space initially; usage is not limited"
 #define TT_WARN_NO_RWOP   "not supported yet: treated as ReadWriteOnce"
 
 /* Adds to ret_issues a warning for each unsupported field in an object of a built-in kind,

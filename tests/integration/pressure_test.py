@@ -25,7 +25,8 @@ DISK_MIB = 128
 FREE_MIB = "$(df -m /v | awk 'END { print $(NF - 2) }')"  # as a pod's shell computes it
 POD_MEMORY_MIB = 200
 MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-duration", "1s"]
+OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-duration", "1s",
+           "--volume-namespace-share", "0"]  # only a volume without a limit can cause pressure
 # Only some tests reserve memory, because files on the tmpfs count as memory too.
 RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
 

@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import lan  # noqa: E402
 from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
-from nodes import Nodes, skip_reason  # noqa: E402
+from nodes import Nodes, mounts_below, skip_reason  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 EXAMPLE = f"{ROOT}/docs/examples/workloads/volumes.yaml"  # pod notes-0 logs each of its starts
@@ -87,8 +87,32 @@ class VolumesTest(unittest.TestCase):
         self.ctl.ok("wait", "pod/notes-0", "--for=delete", f"--timeout={HANG_S}s")
         self.assertEqual(starts(), 2)
         self.ctl.ok("delete", "pvc/notes-notes-0")
-        wait_for("the end of the directory", lambda: not self.directories(), 10)
+        wait_for("the end of the directory", lambda: not self.directories(), HANG_S)
         wait_for("the end of the volume", lambda: "pvc-" not in self.ctl.ok("get", "pv"), 10)
+
+    @unittest.skipUnless(os.path.exists("/dev/loop-control") and os.path.exists("/sbin/mke2fs"),
+                         "needs loop devices and mke2fs")  # fmt: skip
+    def test_capacity_and_share_are_enforced(self):
+        def create(name, size, script):
+            spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+            used = [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]
+            self.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+                        "metadata": {"name": name}, "spec": spec},
+                       {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+                        "spec": pod_spec(script, volumes=used, restartPolicy="Never")})  # fmt: skip
+
+        volumes = f"{self.nodes['n1'].data_dir}/volumes"
+        create("fills", "16Mi", "dd if=/dev/zero of=/data/f bs=1M count=32 2>&1")
+        create("large", "1Pi", "exit 0")
+        self.ctl.ok("wait", "pod/fills", "--for=jsonpath={.status.phase}=Failed",
+                    f"--timeout={HANG_S}s")  # fmt: skip
+        (path,) = glob.glob(f"{volumes}/*/f")
+        self.assertIn(os.path.getsize(path) >> 20, (14, 15))
+        wait_for("the Event about the share", lambda: "of the share of namespace default"
+                 in self.ctl.ok("events", "pod/large"), HANG_S)  # fmt: skip
+        self.ctl.ok("delete", "pod/fills", "pod/large", "pvc/fills", "pvc/large")
+        wait_for("the volumes are deleted", lambda: "pvc-" not in self.ctl.ok("get", "pv"), HANG_S)
+        self.assertEqual(mounts_below(volumes) + os.listdir(f"{volumes}/.images"), [])
 
     def test_a_static_volume_is_retained(self):
         path = f"{self.cluster.dir}/by-hand"

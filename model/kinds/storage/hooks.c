@@ -9,7 +9,6 @@ static const struct tt_field_warning persistent_volume_claim_warnings[] = {
     {"spec.dataSource", NULL, TT_WARN_NO_EFFECT},
     {"spec.dataSourceRef", NULL, TT_WARN_NO_EFFECT},
     {"spec.resources.limits", NULL, TT_WARN_NO_LIMIT},
-    {"spec.resources.requests.storage", NULL, TT_WARN_NO_QUOTA},
     {"spec.volumeAttributesClassName", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeMode", "Block", TT_WARN_NO_START},
     {.path = NULL},

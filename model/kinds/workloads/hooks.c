@@ -18,7 +18,6 @@ static const struct tt_field_warning stateful_set_warnings[] = {
     {"spec.volumeClaimTemplates.spec.volumeAttributesClassName", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeClaimTemplates.spec.volumeMode", "Block", TT_WARN_NO_START},
     {"spec.volumeClaimTemplates.spec.resources.limits", NULL, TT_WARN_NO_LIMIT},
-    {"spec.volumeClaimTemplates.spec.resources.requests.storage", NULL, TT_WARN_NO_QUOTA},
     {.path = NULL},
 };
 

@@ -6,6 +6,8 @@
 #include <stddef.h>
 
 #include <cmocka.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <pthread.h>
 #include <sched.h>
@@ -15,10 +17,13 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "agent/volumes/disk_image.h"
 #include "agent/volumes/files.h"
 #include "agent/volumes/memory_fs.h"
+#include "agent/volumes/unmount.h"
 #include "agent/volumes/volumes.h"
 #include "base/file.h"
 
@@ -103,6 +108,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     TT_IGNORE(volumes_remove(f->root, "u-1", NULL));
+    TT_IGNORE(unmount_all_below(f->root, NULL));
     TT_IGNORE(tt_dir_remove_tree(f->root, NULL));
     pod_unref(f->pod);
     tt_arena_free(f->arena);
@@ -345,6 +351,7 @@ enum { PODS = 3, JOBS_PER_POD = 4, JOBS = PODS * JOBS_PER_POD };
 struct fake_claim {
     struct claimed claimed; /* the claim's volume */
     bool is_known;          /* the servers have reported the claim */
+    bool is_unenforced;     /* output: the volume was created without a limit */
 };
 
 static int find_claim(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed *ret_claimed,
@@ -362,22 +369,25 @@ static int prepare_claim(const struct fixture *f, const struct pod *pod,
     const struct env_context context = {.pod = pod, .claims = {find_claim, fake_claim}};
     TT_AUTO(volumes) plan = NULL;
     int r = volumes_plan(f->root, &context, &plan, NULL);
-    return r == TT_OK ? volumes_apply(plan, NULL) : r;
+    r = r == TT_OK ? volumes_apply(plan, NULL) : r;
+    fake_claim->is_unenforced = plan != NULL && volumes_unenforced(plan) != NULL;
+    return r;
 }
+
+static const char claim_pod_json[] =
+    "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
+    "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"data\","
+    "\"persistentVolumeClaim\":{\"claimName\":\"own\"}}]}}";
 
 static void claimed_volume_outlives_pod(void **state)
 {
-    static const char json[] =
-        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
-        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"data\","
-        "\"persistentVolumeClaim\":{\"claimName\":\"own\"}}]}}";
     struct fixture *f = *state;
     struct fake_claim fake_claim = {
         .claimed = {.type = "", .is_provisioned = true, .is_new = true, .size = INT64_MAX}};
     struct pod *pod;
     char directory[128];
     char path[256];
-    assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
+    assert_int_equal(pod_new(tt_str_c(claim_pod_json), &pod, NULL), TT_OK);
     (void)snprintf(directory, sizeof directory, "%s/volumes/v1", f->root);
     fake_claim.claimed.directory = directory;
     assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_EBUSY);
@@ -403,6 +413,147 @@ static void claimed_volume_outlives_pod(void **state)
     assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_ENOTFOUND);
     assert_false(tt_path_exists(directory));
     pod_unref(pod);
+}
+
+/* ---- images ---- */
+
+enum { MIB = 1 << 20 };
+static const struct eviction_options limits = {
+    .hard = {[EVICTION_NODEFS] = {.amount = 16 * MIB, .ppm = -1}}, .volume_percent = 50};
+
+static const char *in_volumes(const struct fixture *f, const char *below)
+{
+    return tt_arena_printf(f->arena, "%s/volumes/%s", f->root, below);
+}
+
+/* Puts the volumes on a disk of 64 MiB, and returns a new claim of 8 MiB for the fixture's pod. */
+static struct fake_claim small_disk(struct fixture *f)
+{
+    needs_mounts(f);
+    if (access("/dev/loop-control", W_OK) != 0 || access("/sbin/mke2fs", X_OK) != 0) {
+        print_message("skipped: no loop devices or no mke2fs\n");
+        skip();
+    }
+    assert_int_equal(mkdir(in_volumes(f, ""), 0700), 0);
+    assert_int_equal(mount("none", in_volumes(f, ""), "tmpfs", 0, "size=64m"), 0);
+    pod_unref(f->pod);
+    assert_int_equal(pod_new(tt_str_c(claim_pod_json), &f->pod, NULL), TT_OK);
+    return (struct fake_claim){.claimed = {.directory = in_volumes(f, "v1"),
+                                           .type = "",
+                                           .is_provisioned = true,
+                                           .is_new = true,
+                                           .size = 8 * MIB,
+                                           .options = &limits},
+                               .is_known = true};
+}
+
+/* Writes a file until its file system is full, syncs it and returns its size. */
+static int64_t fill(const char *path)
+{
+    static const char block[1 << 16];
+    int64_t size = 0;
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    for (ssize_t written; (written = write(fd, block, sizeof block)) > 0;) {
+        size += written;
+    }
+    assert_int_equal(errno, ENOSPC);
+    assert_int_equal(fsync(fd), 0);
+    assert_int_equal(close(fd), 0);
+    return size;
+}
+
+/* Removes an image, and retries while another program, such as udev, has its device open. */
+static int remove_image(const char *path)
+{
+    int r = TT_EBUSY;
+    for (time_t end = time(NULL) + 60; r == TT_EBUSY && time(NULL) < end; (void)sched_yield()) {
+        r = disk_image_remove(path, NULL);
+    }
+    return r;
+}
+
+static void volume_holds_its_capacity_even_on_a_full_disk(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_claim claim = small_disk(f);
+    struct statvfs fs;
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_false(claim.is_unenforced);
+    assert_false(tt_path_exists(in_volumes(f, "v1/lost+found")));
+    assert_in_range(fill(in_volumes(f, "filler")), 48 * MIB, 52 * MIB);
+    assert_in_range(fill(in_volumes(f, "v1/file")), 7 * MIB, 8 * MIB);
+    assert_int_equal(statvfs(in_volumes(f, "v1"), &fs), 0);
+    assert_in_range(fs.f_files, 512, 1024);
+}
+
+static void image_is_mounted_again(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_claim claim = small_disk(f);
+    const char *word = in_volumes(f, "v1/word"), *point = in_volumes(f, ".images/v1/mount");
+    struct stat held, mounted;
+    /* An image that a crash left incomplete is replaced. */
+    assert_int_equal(tt_dir_create(point, 0700, NULL), TT_OK);
+    assert_int_equal(
+        tt_file_write_atomic(in_volumes(f, ".images/v1/image"), TT_STR("x"), 0600, NULL), TT_OK);
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_int_equal(tt_file_write_atomic(word, TT_STR("kept"), 0600, NULL), TT_OK);
+    /* A file system that is still in use keeps its device. */
+    int fd = open(word, O_RDONLY | O_CLOEXEC);
+    assert_int_equal(umount2(point, MNT_DETACH), 0);
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_true(fstat(fd, &held) == 0 && stat(word, &mounted) == 0 &&
+                held.st_dev == mounted.st_dev);
+    assert_int_equal(close(fd), 0);
+    /* After a reboot, nothing can be written until the mount, which does not need the servers. */
+    assert_int_equal(umount(point), 0);
+    assert_int_equal(tt_file_write_atomic(word, TT_STR("lost"), 0600, NULL), TT_ENOTFOUND);
+    claim.is_known = false;
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_holds(f, "data/word", "kept");
+    /* A missing image is not replaced. */
+    assert_int_equal(remove_image(claim.claimed.directory), TT_OK);
+    claim.is_known = true;
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_ENOTFOUND);
+}
+
+static void namespace_gets_a_share_of_the_disk(void **state)
+{
+    struct fixture *f = *state;
+    struct disk_image_spec spec = {.namespace = "shop", .capacity = 6 * MIB, .options = &limits};
+    (void)small_disk(f); /* the share is 24 MiB, and each image has 10 MiB */
+    assert_int_equal(disk_image_create(in_volumes(f, "a"), &spec, NULL), TT_OK);
+    assert_int_equal(disk_image_create(in_volumes(f, "b"), &spec, NULL), TT_OK);
+    assert_int_equal(disk_image_create(in_volumes(f, "c"), &spec, NULL), TT_ENOSPACE);
+    assert_false(tt_path_exists(in_volumes(f, "c")));
+    int fd = open(in_volumes(f, "b"), O_RDONLY | O_CLOEXEC);
+    assert_int_equal(disk_image_remove(in_volumes(f, "b"), NULL), TT_EBUSY);
+    assert_int_equal(disk_image_create(in_volumes(f, "c"), &spec, NULL), TT_ENOSPACE);
+    assert_int_equal(close(fd), 0);
+    assert_int_equal(remove_image(in_volumes(f, "b")), TT_OK);
+    spec.capacity = INT64_MAX;
+    assert_int_equal(disk_image_create(in_volumes(f, "c"), &spec, NULL), TT_ENOSPACE);
+    spec.capacity = 11 * MIB;
+    assert_int_equal(disk_image_create(in_volumes(f, "c"), &spec, NULL), TT_ENOSPACE);
+    spec.namespace = "other";
+    assert_int_equal(disk_image_create(in_volumes(f, "c"), &spec, NULL), TT_OK);
+}
+
+static void node_without_loop_devices_uses_a_directory(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_claim claim = small_disk(f);
+    assert_int_equal(mount("none", "/dev", "tmpfs", 0, NULL), 0);
+    int r = prepare_claim(f, f->pod, &claim);
+    assert_int_equal(umount("/dev"), 0);
+    assert_int_equal(r, TT_OK);
+    assert_true(claim.is_unenforced);
+    assert_int_equal(tt_file_write_atomic(in_volumes(f, "v1/word"), TT_STR("kept"), 0600, NULL),
+                     TT_OK);
+    /* An existing directory stays one. */
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_holds(f, "data/word", "kept");
+    assert_false(tt_path_exists(in_volumes(f, ".images/v1")));
 }
 
 struct jobs {
@@ -506,6 +657,10 @@ int main(void)
         TEST(mounts_on_the_node_are_limited),
         TEST(secrets_are_kept_in_memory),
         TEST(claimed_volume_outlives_pod),
+        TEST(volume_holds_its_capacity_even_on_a_full_disk),
+        TEST(image_is_mounted_again),
+        TEST(namespace_gets_a_share_of_the_disk),
+        TEST(node_without_loop_devices_uses_a_directory),
         TEST(a_changed_secret_replaces_the_old_in_the_same_mount),
         TEST(token_is_in_memory_and_replaced_on_renewal),
         TEST(token_is_private_if_the_pod_names_its_user),
