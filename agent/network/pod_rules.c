@@ -31,6 +31,11 @@
     "rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                             \
     "\" } fib saddr . iif oif missing drop"
 
+/* The fib expression accepts these sources in broadcasts, for DHCP. */
+#define UNSPECIFIED                                                                                \
+    "rule spoofed ip saddr 0.0.0.0/8 iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK          \
+    "\" } drop"
+
 #define REJECT_EXTERNAL_DNS "rule to_dns iifname != { \"lo\", \"" POD_LINK_PREFIX "*\" } reject"
 #define TO_DNS              "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " jump to_dns"
 #define LIMIT_CONNECTIONS                                                                          \
@@ -97,6 +102,7 @@ static const char *const base_lines[] = {
     ADDRESS_PORTS,
     "chain spoofed { type filter hook prerouting priority -300; }",
     SPOOFED,
+    UNSPECIFIED,
     "chain wrapped { type filter hook input priority 0; }",
     "chain wrapping { type filter hook forward priority 0; }",
     "chain knowing { type filter hook input priority 0; }",

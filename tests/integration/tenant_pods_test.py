@@ -182,6 +182,17 @@ class TenantPodsTest(unittest.TestCase):
         self.assertEqual(socket.inet_ntoa(raw.recv(100)[38:42]), self.attacker.address)
         self.assertEqual(lan.sh("ip neighbour show 172.30.0.1", node.enter), "")
 
+    def test_pod_cannot_send_from_the_unspecified_address(self):
+        """No namespace would be charged for the connections that such packets create."""
+        server = self.udp_socket(self.nodes["n1"].place)
+        server.bind(("", 9))
+        with self.attacker.inside():
+            raw = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM))
+        for source in ("0.0.0.0", self.attacker.address):
+            raw.sendto(udp_packet(source, "255.255.255.255", 9, b""),
+                       ("eth0", 0x800, 0, 0, b"\xff" * 6))  # fmt: skip
+        self.assertEqual(server.recvfrom(100)[1][0], self.attacker.address)
+
     def udp_socket(self, place):
         with place.inside():
             opened = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
