@@ -109,8 +109,7 @@ static int check_one(const struct tt_token_source *source, struct tt_map *cache,
                      const struct bound *bound, struct tt_err *err)
 {
     const struct tt_item *item =
-        cache != NULL ? find_item(source->version, bound->resource, bound->ns, bound->object.name)
-                      : NULL;
+        find_item(source->version, bound->resource, bound->ns, bound->object.name);
     const struct cached *entry = item != NULL ? tt_map_get(cache, item->key) : NULL;
     bool is_valid;
     if (entry != NULL && entry->revision == item->mod_revision) {
@@ -144,12 +143,6 @@ int tt_token_check_cached(const struct tt_token_source *source, struct tt_map *c
         }
     }
     return r;
-}
-
-int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
-                   struct tt_err *err)
-{
-    return tt_token_check_cached(source, NULL, token, err);
 }
 
 uint64_t tt_token_stamp(const struct tt_version *version, const struct tt_account_token *token)

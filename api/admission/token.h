@@ -25,14 +25,12 @@ struct tt_token_source {
  * deletionTimestamp passed more than TT_TOKEN_SKEW_S ago. */
 int tt_token_find(const struct tt_token_source *source, const char *resource, struct tt_str ns,
                   struct tt_str name, yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
-/* Checks that every object that the token is bound to exists with the expected uid, and returns
- * TT_ENOTFOUND otherwise. An object whose deletionTimestamp passed more than TT_TOKEN_SKEW_S ago
- * counts as missing. The node in a pod's token is informational and is not checked. */
-int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
-                   struct tt_err *err) TT_MUST_USE;
 /* Creates a cache of the uids and deletion times of bound objects. Free it with tt_map_free. */
 struct tt_map *tt_token_cache_new(void);
-/* Checks like tt_token_check, but parses each revision of an object once for all its tokens. */
+/* Checks that every object that the token is bound to exists with the expected uid, and returns
+ * TT_ENOTFOUND otherwise. An object whose deletionTimestamp passed more than TT_TOKEN_SKEW_S ago
+ * counts as missing. The node in a pod's token is informational and is not checked. Parses each
+ * revision of an object once for all its tokens. */
 int tt_token_check_cached(const struct tt_token_source *source, struct tt_map *cache,
                           const struct tt_account_token *token, struct tt_err *err) TT_MUST_USE;
 /* Returns the highest modification revision among the objects that a ServiceAccount token is bound

@@ -42,7 +42,7 @@ struct tt_account_token {
 int tt_account_token_sign(const struct tt_token_key *key, const struct tt_account_token *token,
                           struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
 /* Parses the JWT `text` into *ret_token and verifies its signature, issuer, form and validity at
- * `wall_ms` (Unix time). The caller must check the audience and the bound objects (tt_token_check).
+ * `wall_ms` (Unix time). The caller must check the audience and the bound objects (token.h).
  * Returns TT_ENOTFOUND if its key is no longer live or is not in `keys`, which may be older than
  * the token. */
 int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *keys,

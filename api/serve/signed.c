@@ -33,6 +33,7 @@ struct api_signing_keys {
 /* The inputs of one check. */
 struct lookup {
     struct api_signing_keys *keys; /* the worker's */
+    struct tt_map *objects;        /* the worker's cache of ServiceAccounts */
     struct tt_token_source source;
     struct tt_signature signature;
 };
@@ -57,6 +58,7 @@ static int lookup_init(struct lookup *lookup, struct api_request *rq, struct tt_
     }
     *lookup = (struct lookup){
         .keys = worker->signing_keys,
+        .objects = worker->bearers.objects,
         .source = {version, config->sealer, rq->arena, tt_clock_wall_ms(config->clock)}};
     return tt_signature_parse(tt_http_request(rq->ex)->authorization, &lookup->signature, err);
 }
@@ -120,7 +122,8 @@ static int verify_stored(const struct lookup *lookup, const struct tt_http_reque
 {
     struct tt_access_key stored;
     struct tt_signing_key key;
-    int r = tt_access_key_read(&lookup->source, lookup->signature.key_id, &stored, err);
+    int r = tt_access_key_read(&lookup->source, lookup->objects, lookup->signature.key_id, &stored,
+                               err);
     if (r != TT_OK) {
         return r;
     }
@@ -190,7 +193,7 @@ int api_signature_confirm(struct api_request *rq, struct tt_version *version, st
     struct tt_access_key key;
     int r = lookup_init(&lookup, rq, version, err);
     if (r == TT_OK && find_cached(&lookup) == NULL) {
-        r = tt_access_key_read(&lookup.source, lookup.signature.key_id, &key, err);
+        r = tt_access_key_read(&lookup.source, lookup.objects, lookup.signature.key_id, &key, err);
     }
     if (r == TT_ENOTFOUND) {
         r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */

@@ -9,8 +9,8 @@
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
 
-/* Returns the caller's account. Anonymous callers are exempt, because they can only join and check
- * health, and one of them could otherwise make a load balancer's health checks fail. */
+/* Returns the caller's account. Anonymous callers are exempt, because one of them could otherwise
+ * make a load balancer's health checks fail; see api_throttle_public for the exception. */
 static uint64_t account_of(const struct tt_subject *subject)
 {
     const struct tt_str prefix = TT_STR("system:serviceaccount:");
@@ -48,6 +48,29 @@ int api_throttle_admit(struct api_request *rq, struct tt_err *err)
 {
     rq->account = account_of(&rq->subject);
     return check(rq, 0, err);
+}
+
+int api_throttle_public(struct api_request *rq, struct tt_str ns,
+                        int (*handle)(struct api_request *rq, struct tt_err *err),
+                        struct tt_err *err)
+{
+    if (rq->subject.kind != TT_SUBJECT_ANONYMOUS) {
+        return handle(rq, err);
+    }
+    const char *name = tt_arena_printf(rq->arena, "system:anonymous:%.*s", TT_STR_ARG(ns));
+    if (name == NULL) {
+        return api_no_memory(err);
+    }
+    rq->account = tt_cpu_account(tt_str_c(name));
+    int r = check(rq, 0, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    r = handle(rq, err);
+    tt_cpu_share_end(cpu, step);
+    return r;
 }
 
 int api_throttle_resume(struct api_request *rq, struct tt_err *err)

@@ -11,6 +11,12 @@
 /* Sets rq->account for the authenticated caller, and returns TT_EBUSY if that account must wait.
  * Call it before impersonation, which must not change who is charged. */
 int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Runs `handle` for a public route whose cost depends on the objects of the namespace `ns`. An
+ * anonymous caller is charged to an account that all such requests for `ns` share. That is not the
+ * account of the namespace's ServiceAccounts, because anyone can send these requests. */
+int api_throttle_public(struct api_request *rq, struct tt_str ns,
+                        int (*handle)(struct api_request *rq, struct tt_err *err),
+                        struct tt_err *err) TT_MUST_USE;
 /* Returns TT_EBUSY if a suspended request must not continue, because its account has exceeded its
  * CPU share or its client has too much unsent or retained data. Without this check, a client could
  * have many requests admitted before the first one is charged for its CPU time or its response. A

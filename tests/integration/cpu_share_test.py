@@ -11,7 +11,7 @@ import resource
 import select
 import unittest
 
-from cluster import Client, Cluster, free_ports, run_tests, wait_for
+from cluster import HANG_S, Client, Cluster, free_ports, run_tests, wait_for
 from states import States
 
 NS = "/api/v1/namespaces/default"
@@ -67,6 +67,36 @@ class CpuShare(unittest.TestCase):
         self.assertIn("tutti_api_throttled_total 1\n", admin.call("GET", "/metrics").text)
         wait_for("a ThrottlingException", is_signer_throttled, step_s=0)
         wait_for("the refill", lambda: self.signer.call("ListStateMachines")[0] == 200)
+
+    def test_anonymous_webhook_requests_are_throttled_per_namespace(self):
+        large = {"name": "app", "annotations": {f"{i:x}": "" for i in range(60000)}}
+        spec = {"url": "https://example.com/app.git", "serviceAccountName": "planner",
+                "suspend": True, "webhook": {"secretRef": {"name": "hook"}}}  # fmt: skip
+        secret = {"metadata": {"name": "hook"}, "stringData": {"token": "secret", "a": "x" * 10**6}}
+        self.cluster.call("POST", f"{NS}/secrets", secret, codes=(201,))
+        self.cluster.call("POST", "/apis/delivery.tutti.dev/v1/namespaces/default/gitrepositories",
+                          {"metadata": large, "spec": spec}, codes=(201,))  # fmt: skip
+        anonymous = self.enterContext(self.cluster.client(user=""))
+
+        def notify(namespace):
+            return anonymous.call("POST", f"/tutti/v1/hooks/git/{namespace}/app", "{}",
+                                  {"X-Gitlab-Token": "secret"}).code  # fmt: skip
+
+        began_s = self.cpu_s()
+        self.assertLessEqual({notify("default") for _ in range(20)}, {202, 429})
+        if self.cpu_s() - began_s < 20 * 0.015:
+            self.skipTest("the requests may be too short to be charged")
+        wait_for("a 429", lambda: notify("default") == 429, HANG_S, step_s=0)
+        self.assertEqual(notify("other"), 401)
+        self.assertEqual(anonymous.call("GET", "/healthz").code, 200)
+        self.assertEqual(self.signer.call("ListStateMachines")[0], 200)
+
+    def test_large_secrets_are_not_read_for_unauthenticated_requests(self):
+        self.assertEqual(self.signer.call("ListStateMachines")[0], 200)
+        self.cluster.call("PATCH", f"{NS}/secrets/key",
+                          {"metadata": {"annotations": {"a": "x" * (64 << 10)}}},
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        self.assertIn("access key not found", str(self.signer.call("ListStateMachines")))
 
     def watch(self, context, account, **spec):
         """Opens a watch with a new token and returns its response."""

@@ -7,7 +7,7 @@
 #include "api/admission/plugin.h"
 #include "model/object/secret.h"
 
-enum { TEXT_SIZE_MAX = 512 };
+enum { TEXT_SIZE_MAX = 512, SECRET_SIZE_MAX = 64 << 10 };
 
 /* Decodes a value of a Secret's data into the arena. Returns TT_STR_NONE if it is absent or
  * invalid. */
@@ -109,7 +109,18 @@ static int secret_create(struct tt_admission *admission, struct tt_object *secre
 
 /* ---- lookup ---- */
 
-int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
+static bool is_too_large(const struct tt_version *version, struct tt_str ns, struct tt_str name)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ns, name};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = name.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(version, tt_buf_view(&key))
+                                     : NULL;
+    return item != NULL && item->value.bytes.len > SECRET_SIZE_MAX;
+}
+
+int tt_access_key_read(const struct tt_token_source *source, struct tt_map *cache, struct tt_str id,
                        struct tt_access_key *ret_key, struct tt_err *err)
 {
     yyjson_val *secret = NULL;
@@ -118,7 +129,9 @@ int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
     if (!tt_str_cut(&name, '.', &ns) || ns.len == 0) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "an access key ID must have the form NAMESPACE.NAME");
     }
-    int r = tt_token_find(source, "secrets", ns, name, &secret, err);
+    int r = is_too_large(source->version, ns, name)
+                ? TT_OK
+                : tt_token_find(source, "secrets", ns, name, &secret, err);
     if (r) {
         return r;
     }
@@ -134,7 +147,7 @@ int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
         return TT_FAIL(err, TT_ENOTFOUND, "the access key is incomplete");
     }
     *ret_key = key;
-    return tt_token_check(source, &key.token, err);
+    return tt_token_check_cached(source, cache, &key.token, err);
 }
 
 const struct tt_admission_plugin admission_access_key_plugin = {

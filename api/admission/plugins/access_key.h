@@ -20,8 +20,10 @@ struct tt_access_key {
 };
 /* Reads the access key `id` into *ret_key. Returns TT_ENOTFOUND if its Secret is missing,
  * incomplete or of another type, or if its ServiceAccount no longer exists with the same uid.
- * Returns TT_EUNAUTHORIZED if `id` is empty or starts with a dot. */
-int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
+ * Returns TT_EUNAUTHORIZED if `id` is empty or starts with a dot. Callers are not authenticated
+ * yet, so the cost is bounded: a Secret above 64 KiB counts as missing, and the ServiceAccount is
+ * checked through `cache` (tt_token_cache_new). */
+int tt_access_key_read(const struct tt_token_source *source, struct tt_map *cache, struct tt_str id,
                        struct tt_access_key *ret_key, struct tt_err *err) TT_MUST_USE;
 
 #endif

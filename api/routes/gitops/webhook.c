@@ -5,7 +5,7 @@
  *
  * Failure: 401 for an invalid token and for a GitRepository that is missing or has no webhook.
  * That decision reads only the local store, so an unauthenticated request causes no work on other
- * servers. */
+ * servers. Its cost depends on the size of a tenant's objects, so it is charged (throttle.h). */
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
@@ -13,6 +13,7 @@
 #include "api/admission/seal.h"
 #include "api/routes/features.h"
 #include "api/serve/audit/audit.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "lib/http/gateway.h"
 #include "model/kinds/gitops/repository.h"
@@ -177,7 +178,7 @@ static int request_fetch(struct api_request *rq, struct tt_version *version, str
                : api_no_memory(err);
 }
 
-static int handle_notification(struct api_request *rq, struct tt_err *err)
+static int serve_notification(struct api_request *rq, struct tt_err *err)
 {
     struct tt_object_ref ref = {.group = TT_STR(TT_GITOPS_GROUP),
                                 .resource = TT_STR(TT_GITOPS_PLURAL),
@@ -205,6 +206,13 @@ static int handle_notification(struct api_request *rq, struct tt_err *err)
         (struct notification){.key = tt_str_c(copy), .create_revision = item->create_revision};
     rq->op = notification;
     return request_fetch(rq, version, err);
+}
+
+static int handle_notification(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_str rest = rq->path.rest, ns;
+    return tt_str_cut(&rest, '/', &ns) ? api_throttle_public(rq, ns, serve_notification, err)
+                                       : reject(err);
 }
 
 static const struct api_route routes[] = {
