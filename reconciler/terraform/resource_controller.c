@@ -41,7 +41,13 @@ enum {
 struct resource_controller {
     struct tt_controller base; /* the embedded engine controller */
     struct tt_index *keys;     /* owned; keys of all managed resources */
+    struct tt_rbac *rbac;      /* owned; may be NULL */
 };
+
+static struct resource_controller *self_of(struct tt_controller *base)
+{
+    return TT_CONTAINER_OF(base, struct resource_controller, base);
+}
 
 static bool field_equals(const struct resource_pass *res, const char *field, const char *value)
 {
@@ -621,6 +627,15 @@ static int sync_resource(struct resource_pass *res, struct tt_err *err)
                                                             : act_with_provider(res, err);
 }
 
+/* Finds the argument that a Schedule sets. It is not in the spec, so admission has not seen it. */
+static int read_scheduled(struct resource_pass *res, struct tt_rbac **rbac, struct tt_err *err)
+{
+    int r = tt_pass_scheduled_field(res->pass, &res->view, &res->scheduled, err);
+    return r != TT_OK || res->run.state == TT_EFFECT_OPEN || tt_view_is_deleting(&res->view)
+               ? r
+               : tt_pass_admit_scheduled_field(res->pass, rbac, &res->view, &res->scheduled, err);
+}
+
 /* The key is "NAMESPACE/PLURAL/NAME". */
 static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                               struct tt_err *err)
@@ -628,7 +643,6 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
     struct resource_pass res = {.pass = pass};
     struct tt_object_ref ref = {.group = TT_STR(TF_GROUP)};
     struct tt_str rest = key;
-    (void)self;
     if (!tt_str_cut(&rest, '/', &ref.ns) || !tt_str_cut(&rest, '/', &ref.resource)) {
         return TT_OK;
     }
@@ -644,18 +658,11 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
                                            .resource = TT_STR("providers"),
                                            .name = resource_provider_name(&res)};
     r = r == TT_OK ? tt_pass_get(pass, &provider, &res.provider, err) : r;
-    if (r == TT_OK) {
-        r = tt_pass_scheduled_field(pass, &res.view, &res.scheduled, err);
-    }
-    return r == TT_OK ? sync_resource(&res, err) : r;
+    r = r == TT_OK ? read_scheduled(&res, &self_of(self)->rbac, err) : r;
+    return r == TT_OK && !pass->is_pending ? sync_resource(&res, err) : r;
 }
 
 /* ---- the controller ---- */
-
-static struct resource_controller *self_of(struct tt_controller *base)
-{
-    return TT_CONTAINER_OF(base, struct resource_controller, base);
-}
 
 static void enqueue(void *ctx, struct tt_str key)
 {
@@ -714,6 +721,7 @@ static void resource_reset(struct tt_controller *base)
 static void resource_free(struct tt_controller *base)
 {
     tt_index_free(self_of(base)->keys);
+    tt_rbac_unref(self_of(base)->rbac);
     tt_free(self_of(base));
 }
 

@@ -185,6 +185,41 @@ class Providers(ProvidersTest):
         self.cluster.call("DELETE", "/apis/cost.tutti.dev/v1/pricebooks/files")
         self.remove(path)
 
+    def test_a_schedule_cannot_set_an_argument_that_a_policy_denies(self):
+        schedules = "/apis/cost.tutti.dev/v1/namespaces/default/schedules"
+        admission = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+        rule = {"apiGroups": ["terraform.tutti.dev"], "apiVersions": ["*"],
+                "operations": ["CREATE", "UPDATE"], "resources": ["fixturefiles"]}  # fmt: skip
+        path = self.make("FixtureFile", "acl", {"name": "acl", "content": "private"})
+        self.wait_ready(path)
+
+        def create(collection, spec):
+            body = {"metadata": {"name": "acl"}, "spec": spec}
+            self.cluster.call("POST", collection, body, codes=(201,))
+            self.addCleanup(self.cluster.call, "DELETE", f"{collection}/acl", codes=(200, 404))
+
+        def targets(value):
+            return [{"providerField": {"kind": "FixtureFile", "path": "content", "running": value,
+                                       "stopped": "off"}}]  # fmt: skip
+
+        def rejections():
+            events = self.cluster.call("GET", "/api/v1/namespaces/default/events")["items"]
+            return [each["message"] for each in events if each["reason"] == "ScheduleRejected"]
+
+        create(f"{admission}ies", {"matchConstraints": {"resourceRules": [rule]}, "validations": [
+            {"expression": "object.spec.arguments.content != 'public'", "message": "not public"}]})
+        create(f"{admission}ybindings", {"policyName": "acl", "validationActions": ["Deny"]})
+        create(schedules, {"timeZone": "UTC", "windows": [{"start": "00:00", "end": "24:00"}],
+                           "targets": targets("public")})  # fmt: skip
+        wait_for("the argument is used or rejected",
+                 lambda: rejections() or self.read("acl") == "public")  # fmt: skip
+        self.assertEqual(self.read("acl"), "private")
+        self.assertIn("not public", rejections()[0])
+        self.cluster.call("PATCH", f"{schedules}/acl", {"spec": {"targets": targets("shared")}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("a permitted value is used", lambda: self.read("acl") == "shared")
+        self.remove(path)
+
     def test_a_plan_reports_replacements(self):
         path = self.make("FixtureFile", "planned", {"name": "planned", "content": "one"})
         self.wait_ready(path)

@@ -7,7 +7,7 @@
 #ifndef RECONCILER_ENGINE_COST_SCHEDULED_FIELD_H
 #define RECONCILER_ENGINE_COST_SCHEDULED_FIELD_H
 
-#include "reconciler/engine/pass.h"
+#include "reconciler/engine/deputy.h"
 
 struct tt_scheduled_field {
     const char *path;   /* dotted, below spec.arguments */
@@ -15,9 +15,17 @@ struct tt_scheduled_field {
     bool is_stop;       /* the value stops the resource */
     yyjson_val *bounds; /* the resolved bounds that chose the value */
     bool is_reached;    /* the provider reports the value */
+    yyjson_val *schedule;
 };
 /* Finds the scheduled argument of `resource`. If Schedules disagree, one that runs it wins. */
 int tt_pass_scheduled_field(struct tt_pass *pass, const struct tt_view *resource,
                             struct tt_scheduled_field *ret_field, struct tt_err *err) TT_MUST_USE;
+/* Runs admission, as a dry run, on the update of `resource` that would set the argument, for the
+ * Schedule's identity. If that rejects or changes the value, clears `field` and records an Event.
+ * The result is valid only if pass->is_pending is false afterwards. `rbac` is as for
+ * tt_pass_identity. */
+int tt_pass_admit_scheduled_field(struct tt_pass *pass, struct tt_rbac **rbac,
+                                  const struct tt_view *resource, struct tt_scheduled_field *field,
+                                  struct tt_err *err) TT_MUST_USE;
 
 #endif
