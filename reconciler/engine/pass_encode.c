@@ -55,7 +55,10 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
     }
     TT_AUTO_BUF struct tt_buf events;
     tt_buf_init(&events, TT_TXN_SIZE_MAX);
-    pass_audit_encode(pass, &events);
+    r = pass_audit_encode(pass, &events, err);
+    if (r != TT_OK) {
+        return r;
+    }
     txn.audit = tt_buf_view(&events);
     return tt_txn_encode(&txn, ret_command, err);
 }

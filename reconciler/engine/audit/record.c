@@ -1,6 +1,6 @@
-/* The events of a pass must fit the part of a transaction that its writes leave free. Changed
- * fields are omitted first, and then the events of further writes, which the store still records
- * with the identities of the first event. */
+/* Every write, read and action of a pass gets an event, or the pass fails. The events must fit the
+ * part of a transaction that the writes leave free, so changed fields and failed validations are
+ * included only in the space that the rest of the events does not need. */
 #include "reconciler/engine/audit/record.h"
 
 #include <stdio.h>
@@ -12,7 +12,12 @@
 #include "model/object/strategy.h"
 #include "store/audit.h"
 
-enum { READS_MAX = 64, WITH_CHANGES_SIZE_MAX = 96 << 10, EVENTS_SIZE_MAX = 128 << 10 };
+enum {
+    READS_MAX = 64,
+    EVENT_FIXED_SIZE = 64, /* numbers, lengths, the verb and the API */
+    WITH_CHANGES_SIZE_MAX = 96 << 10,
+    EVENTS_SIZE_MAX = 128 << 10,
+};
 #define SECRETS "o/core/secrets/"
 
 struct tt_pass_read {
@@ -38,14 +43,23 @@ struct tt_str pass_audit_user(struct tt_pass *pass)
     return keep(pass, user_of(pass->deputy));
 }
 
+/* Reports whether `read` already records that `user` reads `key`. A read on behalf of a user
+ * implies that the controller reads the Secret. */
+static bool covers(const struct tt_pass_read *read, struct tt_str key, struct tt_str user)
+{
+    return read->verb == NULL && tt_str_eq(read->key, key) &&
+           (user.len == 0 || tt_str_eq(read->user, user));
+}
+
 static void add_read(struct tt_pass *pass, struct tt_str key, struct tt_str user)
 {
     struct tt_pass_read **link = &pass->reads;
-    for (size_t count = 0; *link != NULL; link = &(*link)->next) {
-        if (tt_str_eq((*link)->key, key)) {
+    for (size_t count = 1; *link != NULL; link = &(*link)->next, count++) {
+        if (covers(*link, key, user) ||
+            count > TT_AUDIT_EVENTS_MAX) { /* the latter fails the pass */
             return;
         }
-        key = ++count == READS_MAX ? TT_STR(SECRETS) : key;
+        key = count == READS_MAX ? TT_STR(SECRETS) : key;
     }
     *link = tt_arena_alloc(pass->arena, sizeof **link); /* a full arena also fails the writes */
     if (*link != NULL) {
@@ -97,8 +111,9 @@ void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson
     tt_request_secrets(request, about->ref.ns, on_effect_secret, pass);
 }
 
-/* Appends the fields that `write` changes. Decrypts only for a write on a user's behalf. */
-static void write_changes(const struct tt_pass *pass, const struct tt_pass_write *write,
+/* Appends the fields that `write` changes. Returns false if it is not an update, or if the old
+ * object cannot be read. Decrypts only for a write on a user's behalf. */
+static bool write_changes(const struct tt_pass *pass, const struct tt_pass_write *write,
                           struct tt_buf *out)
 {
     const struct tt_item *old = write->kind == TT_OP_PUT && write->mod_revision > 0
@@ -106,16 +121,18 @@ static void write_changes(const struct tt_pass *pass, const struct tt_pass_write
                                     : NULL;
     struct tt_changes_input input = {.after = write->json};
     if (old == NULL || tt_str_starts(write->key, TT_STR("o/core/events/"))) {
-        return;
+        return old != NULL;
     }
     struct tt_object_ref ref;
     input.hides_values =
         !tt_key_parse(write->key, &ref) || tt_strategy_of(ref.group, ref.resource)->is_encrypted;
     bool is_wanted =
         !input.hides_values || write->user.len > 0 || tt_str_starts(write->key, TT_STR(SECRETS));
-    if (is_wanted && tt_item_json(pass->seal, old, pass->arena, &input.before)) {
-        tt_changes_write(out, &input);
+    if (!is_wanted || !tt_item_json(pass->seal, old, pass->arena, &input.before)) {
+        return false;
     }
+    tt_changes_write(out, &input);
+    return true;
 }
 
 static struct tt_str take_validations(const struct tt_pass *pass, struct tt_str key)
@@ -154,39 +171,83 @@ static void append_validations(const struct tt_pass *pass, struct tt_audit_event
     }
 }
 
-void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
+/* Returns an upper bound of the size of an event without its detail and changed fields. */
+static size_t event_size(const struct tt_audit_event *base, struct tt_str key, struct tt_str user)
 {
-    char user[128];
+    return EVENT_FIXED_SIZE + base->user.len + base->owner.len + key.len + user.len;
+}
+
+static bool is_object(const struct tt_pass_write *write)
+{
+    return tt_str_starts(write->key, TT_STR("o/"));
+}
+
+/* Returns the number of events that the pass requires, and stores their size in *ret_size. */
+static size_t count_required(const struct tt_pass *pass, const struct tt_audit_event *base,
+                             size_t *ret_size)
+{
+    size_t count = 0;
+    *ret_size = 0;
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        if (is_object(write)) {
+            count++;
+            *ret_size += event_size(base, write->key, write->user);
+        }
+    }
+    for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
+        count++;
+        *ret_size += event_size(base, read->key, read->user) + read->detail.len;
+    }
+    return count;
+}
+
+/* Appends a copy of `event` for each object write. `size` is that of the required events. */
+static void append_writes(const struct tt_pass *pass, struct tt_audit_event event, size_t size,
+                          struct tt_buf *events)
+{
     TT_AUTO_BUF struct tt_buf changes;
     tt_buf_init(&changes, TT_CHANGES_BUFFER_SIZE);
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        if (!is_object(write)) {
+            continue;
+        }
+        bool has_room = size < WITH_CHANGES_SIZE_MAX;
+        tt_buf_reset(&changes);
+        /* A status write is attributed to the controller, not to a user. */
+        bool is_report = (has_room || write->user.len > 0) &&
+                         write_changes(pass, write, &changes) && changes.len == 0;
+        event.verb = verb_of(write);
+        event.detail = size < EVENTS_SIZE_MAX ? take_validations(pass, write->key) : TT_STR("");
+        event.key = write->key;
+        event.on_behalf_of = write->user;
+        event.diff = has_room ? tt_buf_view(&changes) : TT_STR("");
+        event.is_system = write->user.len == 0 || is_report;
+        size += event.detail.len + event.diff.len;
+        tt_audit_event_encode(events, &event);
+    }
+}
+
+int pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events, struct tt_err *err)
+{
+    char user[128];
+    size_t size;
     if (!tt_audit_is_enabled(pass->version)) {
-        return;
+        return TT_OK;
     }
     /* Truncation is harmless. */
     (void)snprintf(user, sizeof user, "system:controller:%s",
                    pass->controller != NULL ? pass->controller : "events");
     struct tt_audit_event event = {
         .user = tt_str_c(user), .api = TT_STR("controller"), .owner = tt_utf8_head(pass->key, 320)};
-    for (size_t i = 0; i < pass->write_count && events->len < EVENTS_SIZE_MAX; i++) {
-        const struct tt_pass_write *write = &pass->writes[i];
-        if (!tt_str_starts(write->key, TT_STR("o/"))) {
-            continue;
-        }
-        tt_buf_reset(&changes);
-        if (events->len < WITH_CHANGES_SIZE_MAX) {
-            write_changes(pass, write, &changes);
-        }
-        event.verb = verb_of(write);
-        event.detail = take_validations(pass, write->key);
-        event.key = write->key;
-        event.on_behalf_of = write->user;
-        event.diff = tt_buf_view(&changes);
-        /* A status write is attributed to the controller, not to a user. */
-        bool is_report = write->kind == TT_OP_PUT && write->mod_revision > 0 && changes.len == 0;
-        event.is_system = write->user.len == 0 || is_report;
-        tt_audit_event_encode(events, &event);
+    if (count_required(pass, &event, &size) > TT_AUDIT_EVENTS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the pass requires more than %d audit records: it reads Secrets on behalf "
+                       "of too many users",
+                       TT_AUDIT_EVENTS_MAX);
     }
-    event.diff = TT_STR("");
+    append_writes(pass, event, size, events);
     for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
         event.verb = verb_of_read(read);
         event.detail = read->detail;
@@ -196,4 +257,5 @@ void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events)
         tt_audit_event_encode(events, &event);
     }
     append_validations(pass, event, events); /* last, so that they cannot displace a read */
+    return TT_OK;
 }

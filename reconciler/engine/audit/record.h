@@ -6,7 +6,7 @@
  *
  * Ownership: reads are kept in the pass's arena.
  * Thread: the pass's.
- * Errors: none; if a pass reads too many Secrets to name, it is recorded as listing all. */
+ * Errors: see pass_audit_encode. Reads beyond the first 64 are recorded as one list per user. */
 #ifndef RECONCILER_ENGINE_AUDIT_RECORD_H
 #define RECONCILER_ENGINE_AUDIT_RECORD_H
 
@@ -28,8 +28,10 @@ void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson
 /* Returns the name of pass->deputy in the pass's arena, or "". */
 struct tt_str pass_audit_user(struct tt_pass *pass);
 /* Appends the audit events for the pass's object writes, Secret reads and actions to `events`,
- * unless the cluster's feature level has no audit log. Omits the changed fields once `events` holds
- * 96 KiB, and further writes once it holds 128 KiB. */
-void pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events);
+ * unless the cluster's feature level has no audit log. Omits changed fields beyond a total of
+ * 96 KiB, and failed validations beyond 128 KiB. Returns TT_ETOOLARGE if the pass requires more
+ * than TT_AUDIT_EVENTS_MAX events. */
+int pass_audit_encode(const struct tt_pass *pass, struct tt_buf *events,
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

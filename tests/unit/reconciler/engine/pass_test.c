@@ -1,5 +1,11 @@
-/* Tests that a pass reports conflicting and impossible writes as errors. */
+/* Tests that a pass rejects conflicting and impossible writes, and describes itself to the audit
+ * log. */
 #include "tests/unit/reconciler/world.h"
+
+#include "api/admission/deputy.h"
+#include "reconciler/engine/audit/record.h"
+#include "store/audit.h"
+#include "tests/unit/store/store_support.h"
 
 static struct world *start(void)
 {
@@ -53,11 +59,125 @@ static void impossible_writes_fail(void **state)
     world_free(world);
 }
 
+/* Counts the records that the audit log attributes to the user bob. */
+struct tally {
+    struct tt_audit_sink sink;
+    size_t updates, gets, lists;
+};
+
+static void on_record(struct tt_audit_sink *sink, enum tt_audit_chain chain,
+                      const struct tt_audit_head *before, struct tt_str bytes)
+{
+    struct tally *tally = TT_CONTAINER_OF(sink, struct tally, sink);
+    struct tt_audit_record record;
+    (void)before;
+    assert_true(tt_audit_record_decode(bytes, &record));
+    if (chain == TT_AUDIT_USERS && tt_str_eq_c(record.event.on_behalf_of, "bob")) {
+        tally->updates += tt_str_eq_c(record.event.verb, "update");
+        tally->gets += tt_str_eq_c(record.event.verb, "get");
+        tally->lists += tt_str_eq_c(record.event.verb, "list");
+    }
+}
+
+static struct world *start_audited(struct tally *tally)
+{
+    struct world *world = start();
+    *tally = (struct tally){.sink.append = on_record};
+    test_raise(world->store, &world->index);
+    tt_store_audit_to(world->store, &tally->sink);
+    return world;
+}
+
+/* Updates a ConfigMap so that the list of its changed fields takes about 3 KiB. */
+static void add_many_fields(struct tt_pass *pass, const char *name)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", "default", name);
+    struct tt_view view;
+    struct tt_object object;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
+    for (int i = 0; i < 24; i++) {
+        const char *path = tt_arena_printf(pass->arena, "data.k%090d", i);
+        assert_true(tt_json_set_str(object.doc, object.root, path, TT_STR("v")));
+    }
+    assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), TT_OK);
+}
+
+static void every_write_of_a_large_pass_is_attributed_to_its_user(void **state)
+{
+    (void)state;
+    const struct tt_deputy bob = {.subject.user = TT_STR("bob")};
+    struct tally tally;
+    struct world *world = start_audited(&tally);
+    const char *names[TT_PASS_WRITES_MAX];
+    for (int i = 0; i < TT_PASS_WRITES_MAX; i++) {
+        names[i] = tt_arena_printf(world->scratch, "c%0250d", i);
+        world_create(world, "v1", "ConfigMap", "default",
+                     tt_arena_printf(world->scratch,
+                                     "{\"metadata\":{\"name\":\"%s\"},\"data\":{\"a\":\"b\"}}",
+                                     names[i]));
+    }
+    struct tt_pass *pass = world_pass(world);
+    pass->key = tt_str_c(names[0]);
+    for (int i = 0; i < TT_PASS_WRITES_MAX; i++) {
+        pass->deputy = i > 0 ? &bob : NULL; /* the first event has no user to inherit */
+        add_many_fields(pass, names[i]);
+    }
+    world_commit(world, pass);
+    assert_int_equal(tally.updates, TT_PASS_WRITES_MAX - 1);
+    world_free(world);
+}
+
+static void read_secret(struct tt_pass *pass, const char *user, int number)
+{
+    const struct tt_deputy deputy = {.subject.user = tt_str_c(user)};
+    pass->deputy = &deputy;
+    tt_pass_audit_read(
+        pass, tt_str_c(tt_arena_printf(pass->arena, "o/core/secrets/default/s%d", number)));
+    pass->deputy = NULL;
+}
+
+static void secret_reads_are_attributed_to_every_user(void **state)
+{
+    (void)state;
+    struct tally tally;
+    struct world *world = start_audited(&tally);
+    struct tt_pass *pass = world_pass(world);
+    for (int i = 0; i < 200; i++) {
+        read_secret(pass, "alice", i / 2);
+        read_secret(pass, "bob", i / 2);
+    }
+    assert_int_equal(create_generated(pass), TT_OK);
+    world_commit(world, pass);
+    assert_int_equal(tally.gets, 32);
+    assert_int_equal(tally.lists, 1);
+    world_free(world);
+}
+
+static void a_pass_fails_if_the_store_would_ignore_a_record(void **state)
+{
+    (void)state;
+    struct tally tally;
+    struct tt_bytes *command = NULL;
+    struct world *world = start_audited(&tally);
+    struct tt_pass *pass = world_pass(world);
+    for (int i = 0; i < TT_AUDIT_EVENTS_MAX; i++) {
+        read_secret(pass, tt_arena_printf(pass->arena, "user%d", i), 0);
+    }
+    assert_int_equal(create_generated(pass), TT_OK);
+    assert_int_equal(tt_pass_encode(pass, TT_STR("test"), &command, NULL), TT_ETOOLARGE);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_generated_name_that_the_pass_has_used_is_drawn_again),
         cmocka_unit_test(impossible_writes_fail),
+        cmocka_unit_test(every_write_of_a_large_pass_is_attributed_to_its_user),
+        cmocka_unit_test(secret_reads_are_attributed_to_every_user),
+        cmocka_unit_test(a_pass_fails_if_the_store_would_ignore_a_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
