@@ -218,7 +218,7 @@ static struct tt_str next_member(const char **dotted)
 
 yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted)
 {
-    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && dotted != NULL; i++) {
+    while (root != NULL && dotted != NULL) {
         struct tt_str name = next_member(&dotted);
         root = yyjson_mut_obj_getn(root, name.ptr, name.len);
     }
@@ -227,7 +227,7 @@ yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted)
 
 yyjson_val *tt_json_get(yyjson_val *root, const char *dotted)
 {
-    for (int i = 0; i < PATH_PARTS_MAX && root != NULL && dotted != NULL; i++) {
+    while (root != NULL && dotted != NULL) {
         struct tt_str name = next_member(&dotted);
         root = yyjson_obj_getn(root, name.ptr, name.len);
     }

@@ -218,6 +218,22 @@ static void paths_are_read_set_and_removed(void **state)
     assert_false(tt_json_set_str(doc, root, "spec.replicas.x", TT_STR("y")));
 }
 
+static void a_long_path_does_not_select_an_ancestor(void **state)
+{
+    static const char path[] = "a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.b"; /* 17 parts */
+    struct fixture *f = *state;
+    yyjson_mut_doc *doc = tt_json_new(f->arena);
+    yyjson_mut_val *root = yyjson_mut_obj(doc);
+    yyjson_doc *frozen = NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 256);
+    assert_true(tt_json_set_str(doc, root, "a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a", TT_STR("x")));
+    assert_null(tt_json_mut_get(root, path));
+    tt_json_mut_write(&text, root);
+    assert_int_equal(tt_json_read(f->arena, tt_buf_view(&text), &frozen, NULL), TT_OK);
+    assert_null(tt_json_get(yyjson_doc_get_root(frozen), path));
+}
+
 static void a_path_can_be_set_through_null(void **state)
 {
     struct fixture *f = *state;
@@ -339,6 +355,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_objects_keep_the_last_duplicate_too, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_arena_is_an_error_not_a_crash, setup, teardown),
         cmocka_unit_test_setup_teardown(paths_are_read_set_and_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_long_path_does_not_select_an_ancestor, setup, teardown),
         cmocka_unit_test_setup_teardown(a_path_can_be_set_through_null, setup, teardown),
         cmocka_unit_test_setup_teardown(whole_numbers_compare_by_value_and_order_does_not_matter,
                                         setup, teardown),
