@@ -197,6 +197,9 @@ struct pod_resources pod_requests(const struct pod *pod)
     }
     sum.cpu_milli = peak.cpu_milli > sum.cpu_milli ? peak.cpu_milli : sum.cpu_milli;
     sum.memory = peak.memory > sum.memory ? peak.memory : sum.memory;
+    yyjson_val *overhead = yyjson_obj_get(pod->spec, "overhead");
+    sum.cpu_milli += tt_amount_of(TT_CPU, overhead);
+    sum.memory += tt_amount_of(TT_MEMORY, overhead);
     return sum;
 }
 
@@ -328,7 +331,11 @@ bool pod_ports_conflict(const struct pod *a, const struct pod *b)
 struct tt_str pod_hostname(const struct pod *pod)
 {
     struct tt_str name = tt_json_get_str(pod->spec, "hostname");
-    return tt_str_head(name.len > 0 ? name : tt_str_c(pod->name), HOSTNAME_MAX);
+    name = tt_str_head(name.len > 0 ? name : tt_str_c(pod->name), HOSTNAME_MAX);
+    while (tt_str_ends(name, TT_STR("-")) || tt_str_ends(name, TT_STR("."))) {
+        name.len--;
+    }
+    return name;
 }
 
 const char *pod_qos(const struct pod *pod)

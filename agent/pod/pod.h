@@ -64,7 +64,7 @@ void pod_unref(struct pod *pod); /* accepts NULL */
 size_t pod_find(const struct pod *pod, struct tt_str container);
 /* Returns the pod's effective CPU and memory requests. Each is the larger of the sum over all
  * regular and sidecar containers, and any one init container plus the sidecars that precede it. A
- * container counts with the lower of its desired and allocated request. Excludes spec.overhead. */
+ * container counts with the lower of its desired and allocated request. Includes spec.overhead. */
 struct pod_resources pod_requests(const struct pod *pod);
 /* Returns the pod's effective limit: the containers' allocated limits, combined as in pod_requests,
  * plus spec.overhead. Returns 0 if any regular or init container has no limit. */
@@ -92,7 +92,8 @@ struct pod_apparmor {
 struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_container *container);
 /* Reports whether the two pods request a conflicting host port. */
 bool pod_ports_conflict(const struct pod *a, const struct pod *b);
-/* Returns spec.hostname, or else the pod's name, truncated to the length of a DNS label. */
+/* Returns spec.hostname, or else the pod's name, truncated to the length of a DNS label and
+ * without trailing hyphens and dots. */
 struct tt_str pod_hostname(const struct pod *pod);
 /* Returns the QoS class: "Guaranteed", "Burstable" or "BestEffort". */
 const char *pod_qos(const struct pod *pod);

@@ -62,6 +62,7 @@ int probe_init_http(struct probe *probe, const struct probe_subject *subject, yy
     size_t n;
     yyjson_val *header;
     bool has_host = false;
+    bool has_user_agent = false;
     probe_init_tcp(probe, subject, get);
     tt_buf_init(request, REQUEST_MAX);
     if (!is_clean(tt_str_c(probe->host))) {
@@ -76,13 +77,17 @@ int probe_init_http(struct probe *probe, const struct probe_subject *subject, yy
         struct tt_str value = tt_json_get_str(header, "value");
         if (is_clean(name) && is_clean(value)) {
             has_host = has_host || tt_str_eq_nocase(name, TT_STR("host"));
+            has_user_agent |= tt_str_eq_nocase(name, TT_STR("user-agent"));
             tt_buf_printf(request, "%.*s: %.*s\r\n", TT_STR_ARG(name), TT_STR_ARG(value));
         }
     }
     if (!has_host) {
         tt_buf_printf(request, "Host: %s:%u\r\n", probe->host, probe->port);
     }
-    tt_buf_c(request, "User-Agent: tutti-probe\r\nConnection: close\r\n\r\n");
+    if (!has_user_agent) {
+        tt_buf_c(request, "User-Agent: tutti-probe\r\n");
+    }
+    tt_buf_c(request, "Connection: close\r\n\r\n");
     probe->request = request->ptr;
     probe->request_size = request->len;
     probe->is_tls = tt_str_eq_c(tt_json_get_str(get, "scheme"), "HTTPS");

@@ -1,4 +1,5 @@
-/* Tests that a pod's security settings are enforced, or else the pod is rejected with a reason. */
+/* Tests that a pod's security settings are enforced, or else the pod is rejected with a reason,
+ * and the values that the agent derives from a pod's spec. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -187,6 +188,31 @@ static void unsafe_sysctls_and_user_namespaces_are_rejected(void **state)
     }
 }
 
+static void requests_include_the_overhead(void **state)
+{
+    (void)state;
+    struct pod *pod = pod_of("\"overhead\":{\"cpu\":\"250m\",\"memory\":\"1Ki\"},", "");
+    assert_int_equal(pod_requests(pod).cpu_milli, 250);
+    assert_int_equal(pod_requests(pod).memory, 1024);
+    pod_unref(pod);
+}
+
+static void truncated_hostname_ends_with_a_letter_or_digit(void **state)
+{
+    (void)state;
+    static const char *const tails[] = {"---b", "00.b"};
+    for (size_t i = 0; i < 2; i++) {
+        struct pod *pod = NULL;
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"%060d%s\"},"
+                         "\"spec\":{\"containers\":[{\"name\":\"c\"}]}}",
+                         0, tails[i]);
+        assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
+        assert_int_equal(pod_hostname(pod).len, 60 + 2 * i);
+        pod_unref(pod);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +221,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(seccomp_profiles_stay_in_their_directory, setup, teardown),
         cmocka_unit_test_setup_teardown(unsafe_sysctls_and_user_namespaces_are_rejected, setup,
                                         teardown),
+        cmocka_unit_test(requests_include_the_overhead),
+        cmocka_unit_test(truncated_hostname_ends_with_a_letter_or_digit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

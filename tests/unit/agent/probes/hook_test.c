@@ -120,6 +120,19 @@ static void any_http_response_is_success(void **state)
     run(&world);
     assert_int_equal(world.code, TT_OK);
     assert_memory_equal(world.received, "GET /bye?a=b HTTP/1.1\r\n", 23);
+    assert_non_null(strstr(world.received, "\r\nUser-Agent: tutti-probe\r\n"));
+}
+
+static void custom_user_agent_replaces_the_default(void **state)
+{
+    struct world world = {.code = 1, .reply = UNKNOWN};
+    (void)state;
+    setup(&world, "\"httpGet\":{\"port\":\"web\",\"httpHeaders\":[{\"name\":\"user-agent\","
+                  "\"value\":\"mine\"}]}");
+    assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
+    run(&world);
+    assert_non_null(strstr(world.received, "\r\nuser-agent: mine\r\n"));
+    assert_null(strstr(world.received, "tutti-probe"));
 }
 
 static void path_cannot_end_the_request_line(void **state)
@@ -177,6 +190,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_http_response_is_success),
+        cmocka_unit_test(custom_user_agent_replaces_the_default),
         cmocka_unit_test(path_cannot_end_the_request_line),
         cmocka_unit_test(http_hook_without_response_fails),
         cmocka_unit_test(sleep_is_capped_by_timeout),
