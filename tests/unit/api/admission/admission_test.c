@@ -5,6 +5,8 @@
 
 #include <cmocka.h>
 
+#include "api/admission/delivered/delivered.h"
+#include "api/admission/deputy.h"
 #include "api/admission/object.h"
 #include "api/admission/plugin.h"
 #include "api/admission/seal.h"
@@ -629,6 +631,79 @@ static void delivery_encryption_follows_its_payload(void **state)
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define COST       "cost.tutti.dev/v1"
+#define EVENTS     "events.tutti.dev/v1"
+#define WORKFLOW   "workflow.tutti.dev/v1"
+#define TASK(resource, parameters)                                                                 \
+    "'spec':{'definition':'{`StartAt`:`a`,`States`:{`a`:{`Type`:`Task`,`End`:true,`Resource`:"     \
+    "`arn:aws:states:::" resource "`,`Parameters`:{" parameters "}}}}'}"
+
+/* In `members`, ' stands for a quotation mark and ` for an escaped one. */
+static const struct {
+    const char *api_version, *kind, *members;
+    const char *message; /* NULL: allowed */
+} delivered_cases[] = {
+    {"v1", "Secret", "'type':'Opaque'", NULL},
+    {"v1", "Secret", "'type':'kubernetes.io/service-account-token'", "serviceaccounts/token"},
+    {"v1", "Secret", "'type':'tutti.dev/access-key'", "serviceaccounts/token"},
+    {"site.tutti.dev/v1", "Placement", "'spec':{}", "set spec.serviceAccountName"},
+    {COST, "IdlePolicy", "'spec':{}", "set spec.serviceAccountName"},
+    {COST, "Schedule", "'spec':{'holidaysFrom':{'configMapName':'c'}}", "get configmaps"},
+    {COST, "ScalingBound", "'spec':{'source':'Safety'}", "only cluster administrators"},
+    {COST, "MetricSource", "'spec':{'pods':{}}", "get pods/proxy"},
+    {COST, "MetricSource", "'spec':{'http':{'secretRef':{'name':'s'}}}", "get secrets"},
+    {"autoscaling.k8s.io/v1", "VerticalPodAutoscaler",
+     "'spec':{'targetRef':{'apiVersion':'apps/v1','kind':'Deployment','name':'d'},"
+     "'updatePolicy':{'updateMode':'Recreate'}}",
+     "permission to patch"},
+    {EVENTS, "WorkflowSchedule", "'spec':{'overlap':'Replace'}", "patch executions"},
+    {EVENTS, "ObjectSource", "'spec':{'apiVersion':'v1','kind':'Pod','topic':'t'}", "watch pods"},
+    {"infra.tutti.dev/v1", "S3Bucket", "'spec':{'credentialsSecretRef':{'name':'s'}}",
+     "get secrets"},
+    {WORKFLOW, "Function", "'spec':{'secret':'s'}", "get secrets"},
+    {WORKFLOW, "Task", "'spec':{'publisher':{'user':'other'}}", "spec.publisher.user"},
+    {WORKFLOW, "Execution", "'spec':{'stateMachine':'m'}", NULL},
+    {WORKFLOW, "Execution", "'spec':{'definition':'{}'}", "create statemachines"},
+    {WORKFLOW, "StateMachine", TASK("states:startExecution", "`StateMachineArn`:`m`"),
+     "create executions"},
+    {WORKFLOW, "StateMachine",
+     TASK("http:invoke", "`ApiEndpoint`:`https://a`,`Method`:`GET`,`Authentication.$`:`$`"),
+     "get secrets"},
+    {WORKFLOW, "StateMachine", TASK("aws-sdk:s3:listBuckets", ""), "use awsaccounts"},
+};
+
+static void delivered_objects_require_the_permissions_that_they_use(void **state)
+{
+    struct bench *b = *state;
+    b->admission.kinds = b->kinds;
+    b->admission.subject = tt_deputy_account(b->arena, TT_STR("live"), TT_STR("nobody"));
+    for (size_t i = 0; i < sizeof delivered_cases / sizeof delivered_cases[0]; i++) {
+        const char *message = delivered_cases[i].message;
+        yyjson_mut_doc *doc = NULL;
+        struct tt_err err;
+        TT_AUTO_BUF struct tt_buf json;
+        tt_buf_init(&json, 4096);
+        tt_err_init(&err);
+        const char *text = tt_arena_printf(
+            b->arena,
+            "{'apiVersion':'%s','kind':'%s','metadata':{'namespace':'live','name':'x'},%s}",
+            delivered_cases[i].api_version, delivered_cases[i].kind, delivered_cases[i].members);
+        for (const char *c = text; *c != '\0'; c++) {
+            tt_buf_str(&json, *c == '\''  ? TT_STR("\"")
+                              : *c == '`' ? TT_STR("\\\"")
+                                          : tt_str(c, 1));
+        }
+        assert_int_equal(tt_json_parse(b->arena, tt_buf_view(&json), TT_JSON_DUPLICATES_REJECT,
+                                       NULL, &doc, NULL),
+                         TT_OK);
+        int r = tt_authorize_delivered(&b->admission, yyjson_mut_doc_get_root(doc), NULL, &err);
+        if (message == NULL ? r != TT_OK
+                            : r != TT_EFORBIDDEN || strstr(tt_err_cause(&err), message) == NULL) {
+            fail_msg("%s: %s", text, r == TT_OK ? "allowed" : tt_err_cause(&err));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -655,6 +730,7 @@ int main(void)
         TEST(grace_period_is_capped),
         TEST(secrets_are_never_stored_plain),
         TEST(delivery_encryption_follows_its_payload),
+        TEST(delivered_objects_require_the_permissions_that_they_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
