@@ -187,7 +187,7 @@ int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct t
     if (r == TT_OK) {
         r = tt_pass_delete(pass, &view, -1, err);
     }
-    if (r == TT_OK) {
+    if (r == TT_OK && tt_pass_has_written(pass, pod->key)) {
         tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulDelete", "Deleted pod: %.*s",
                       TT_STR_ARG(view.ref.name));
     }

@@ -48,7 +48,7 @@ bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of a pod, with its default grace period, to the pass and records a
- * SuccessfulDelete Event about `owner`, even if tt_pass_delete skips a protected pod. Invalidates
+ * SuccessfulDelete Event about `owner`, unless the pod is protected or already deleted. Invalidates
  * the view of the last tt_pass_peek. */
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
                struct tt_err *err) TT_MUST_USE;

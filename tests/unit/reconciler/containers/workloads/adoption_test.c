@@ -4,6 +4,7 @@
 #include "tests/unit/reconciler/settle.h"
 
 #include "base/rng.h"
+#include "model/stack/inventory.h"
 #include "reconciler/containers/containers.h"
 
 enum { STEPS = 300, REPLICAS = 3 };
@@ -137,11 +138,38 @@ static void sets_stay_complete_under_random_relabelling(void **state)
     }
 }
 
+static void a_protected_surplus_pod_is_not_reported_as_deleted(void **state)
+{
+    struct world *world = *state;
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 256);
+    tt_buf_c(&row, "{\"kind\":\"Pod\",\"group\":\"\",\"resource\":\"pods\","
+                   "\"namespace\":\"default\",\"name\":\"p\",\"protect\":true}");
+    assert_int_equal(
+        tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), TT_STR("default.s.p"), &row, NULL), TT_OK);
+    world_commit(world, pass);
+    world_create(world, "v1", "Pod", "default",
+                 "{\"metadata\":{\"name\":\"p\",\"labels\":{\"app\":\"red\"},\"annotations\":{"
+                 "\"" TT_STACK_ANNOTATION "\":\"default/s\"}},"
+                 "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
+    world_create(
+        world, "apps/v1", "ReplicaSet", "default",
+        "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"replicas\":0,\"selector\":{"
+        "\"matchLabels\":{\"app\":\"red\"}},\"template\":{\"metadata\":{\"labels\":{"
+        "\"app\":\"red\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}");
+    world_settle(world);
+    assert_true(world_has_event(world, "Pod/p Warning DeletionBlocked"));
+    assert_false(world_has_event(world, "SuccessfulDelete"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_pod_that_is_relabelled_is_adopted, setup, teardown),
         cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_protected_surplus_pod_is_not_reported_as_deleted, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
