@@ -149,7 +149,7 @@ static bool is_word(struct tt_str word)
     for (size_t i = 0; i < word.len; i++) {
         char c = word.ptr[i];
         bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-        if (!is_letter && strchr(".:-_", c) == NULL) {
+        if (!is_letter && tt_str_find(TT_STR(".:-_"), c) < 0) {
             return false;
         }
     }

@@ -129,6 +129,9 @@ static void command_injection_is_rejected(void **state)
     assert_string_equal(line_of("[{\"do\":\"leave\",\"name\":\"\"}]"), "");
     assert_string_equal(line_of("[{\"do\":\"explode\",\"name\":\"a\"}]"), "");
     assert_string_equal(line_of("[{\"do\":\"add\",\"name\":\"a\",\"ip\":\"1.2.3.4\\nquit\"}]"), "");
+    TT_AUTO_BUF struct tt_buf query;
+    tt_buf_init(&query, 256);
+    assert_false(haproxy_write_query(&query, TT_STR("web\0other")));
 }
 
 static void first_error_is_reported(void **state)
