@@ -96,11 +96,15 @@ struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits
     return limits;
 }
 
-static void measure(struct server_limits *limits)
+uint64_t server_memory(const char *root)
 {
     uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    limits->own = server_limits_for(tt_u64_min(physical, server_cgroup_memory("")),
-                                    limits->options->store_limits);
+    return tt_u64_min(physical, server_cgroup_memory(root));
+}
+
+static void measure(struct server_limits *limits)
+{
+    limits->own = server_limits_for(server_memory(""), limits->options->store_limits);
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
 }
 

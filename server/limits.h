@@ -33,6 +33,8 @@ void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf);
 /* Returns the smallest memory limit, in bytes, of this process's cgroup (v1 or v2) and its
  * ancestors, or UINT64_MAX if there is none. `root` is prepended to /proc and /sys. */
 uint64_t server_cgroup_memory(const char *root);
+/* Returns the smaller of the physical memory and server_cgroup_memory(root). */
+uint64_t server_memory(const char *root);
 /* Returns the limits for a server with `memory` bytes, unless `configured` sets them. */
 struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured);
 

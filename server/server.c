@@ -445,6 +445,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .metrics = server->metric_store,
                                       .webhooks = server->webhooks,
                                       .pod_cidr = server->options.pods,
+                                      .memory = server_memory(""),
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
                                       .sandbox = &server->options.sandbox,

@@ -33,6 +33,7 @@ struct tt_domain_env {
     const struct tt_install_options *install; /* for Terraform providers */
     struct tt_metric_store *metrics;          /* model/metrics/store.h */
     struct tt_webhook_caller *webhooks;       /* reaches pods; may be NULL */
+    uint64_t memory;                          /* bytes that the server may use; 0: unknown */
 };
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */

@@ -1,9 +1,9 @@
 /* Registers the controllers of this folder. */
 #include "reconciler/workflow/workflow.h"
 
-static struct tt_controller *create_expiry(void)
+static struct tt_controller *create_expiry(const struct tt_domain_env *env)
 {
-    return tt_expiry_controller_new(tt_executions_kept_max());
+    return tt_expiry_controller_new(tt_executions_kept_max(env->memory));
 }
 
 static struct tt_controller *create_event_log(const struct tt_domain_env *env)
@@ -13,7 +13,7 @@ static struct tt_controller *create_event_log(const struct tt_domain_env *env)
 
 static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_WORKFLOWS, .create = tt_execution_controller_new},
-    {TT_ENGINE_WORKFLOWS, .create = create_expiry},
+    {TT_ENGINE_WORKFLOWS, .create_with_env = create_expiry},
     {TT_ENGINE_WORKFLOWS, .create = tt_put_events_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = tt_state_machine_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = tt_machine_pause_controller_new},

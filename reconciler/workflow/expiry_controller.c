@@ -14,8 +14,6 @@
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
-#include <unistd.h>
-
 #include "base/intmath.h"
 #include "base/map.h"
 #include "reconciler/engine/deputy.h"
@@ -424,13 +422,10 @@ static void expiry_free(struct tt_controller *self)
     tt_free(expiry_of(self));
 }
 
-struct tt_executions_kept tt_executions_kept_max(void)
+struct tt_executions_kept tt_executions_kept_max(uint64_t memory)
 {
-    long pages = sysconf(_SC_PHYS_PAGES), page_size = sysconf(_SC_PAGESIZE);
-    /* unknown. */
-    uint64_t memory =
-        pages > 0 && page_size > 0 ? (uint64_t)pages * (uint64_t)page_size : UINT64_MAX;
-    size_t count = (size_t)tt_u64_min(KEPT_MAX, memory / 4 / EXECUTION_SIZE);
+    size_t count =
+        memory > 0 ? (size_t)tt_u64_min(KEPT_MAX, memory / 4 / EXECUTION_SIZE) : KEPT_MAX;
     return (struct tt_executions_kept){.count = count, .size = (uint64_t)count * OBJECT_SIZE};
 }
 

@@ -23,8 +23,8 @@ struct tt_executions_kept {
  * an Execution that has no TTL. */
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
 /* Returns the default limits on retained workflow executions: as many small executions as fit in a
- * quarter of the host's physical memory, at most a million, and 1,280 bytes of objects for each. */
-struct tt_executions_kept tt_executions_kept_max(void);
+ * quarter of `memory` bytes (0: unknown), at most a million, and 1,280 bytes of objects each. */
+struct tt_executions_kept tt_executions_kept_max(uint64_t memory);
 /* Creates the controller that deletes the stored copy of an old StateMachine revision once no
  * execution uses it. */
 struct tt_controller *tt_state_machine_controller_new(void);

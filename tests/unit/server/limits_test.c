@@ -61,6 +61,7 @@ static void smallest_cgroup_limit_applies(void **state)
     put(root, "proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/1\n0::/\n");
     put(root, "sys/fs/cgroup/memory/memory.limit_in_bytes", "8000\n");
     assert_int_equal(server_cgroup_memory(root), 8000);
+    assert_int_equal(server_memory(root), 8000);
     assert_int_equal(nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 

@@ -16,7 +16,7 @@ static inline int setup(void **state)
 {
     struct world *world = world_new();
     world_add(world, tt_execution_controller_new());
-    world_add(world, tt_expiry_controller_new(tt_executions_kept_max()));
+    world_add(world, tt_expiry_controller_new(tt_executions_kept_max(0)));
     world_add(world, tt_state_machine_controller_new());
     *state = world;
     return 0;

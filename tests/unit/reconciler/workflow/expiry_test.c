@@ -181,9 +181,17 @@ static void protected_execution_expires_when_its_protection_ends(void **state)
     assert_deleted(world);
 }
 
+static void the_limit_follows_the_memory(void **state)
+{
+    (void)state;
+    assert_in_range(tt_executions_kept_max(256 << 20).count, 20000, 30000);
+    assert_int_equal(tt_executions_kept_max(0).count, 1000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
+        cmocka_unit_test(the_limit_follows_the_memory),
         cmocka_unit_test_setup_teardown(expired_executions_are_deleted_in_one_commit, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(oldest_executions_are_evicted_over_the_limit, setup,

@@ -20,7 +20,7 @@ static int setup(void **state)
     struct bench *b = TT_NEW(struct bench);
     b->world = world_new();
     world_add(b->world, tt_execution_controller_new());
-    world_add(b->world, tt_expiry_controller_new(tt_executions_kept_max()));
+    world_add(b->world, tt_expiry_controller_new(tt_executions_kept_max(0)));
     world_add(b->world, tt_state_machine_controller_new());
     tt_buf_init(&b->done, 1 << 16);
     tt_buf_c(&b->done, "");
