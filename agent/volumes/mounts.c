@@ -430,13 +430,15 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
                                   : create_file(part->target, err);
     }
     int directory = open(part->volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0 || fstat(directory, &st) != 0) {
+    if (directory < 0) {
         return TT_FAIL_ERRNO(err, errno, "subPath of %s", part->volume);
     }
     int fd = open_beneath(directory, part->sub_path);
     int failed = fd < 0 ? errno : 0;
     if (failed == ENOENT && part->may_create) {
-        failed = create_beneath(directory, part->sub_path, st.st_mode & 07777);
+        failed = fstat(directory, &st) == 0
+                     ? create_beneath(directory, part->sub_path, st.st_mode & 07777)
+                     : errno;
         fd = failed == 0 ? open_beneath(directory, part->sub_path) : -1;
         failed = failed == 0 && fd < 0 ? errno : failed;
     }

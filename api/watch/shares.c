@@ -98,6 +98,9 @@ int watch_shares_join(struct watch_shares *shares, struct watch_member *member,
     struct watch_account *account =
         count != NULL ? entry_of(shares->accounts, key_of(&id), sizeof *account) : NULL;
     if (account == NULL) {
+        if (count != NULL && *count == 0) {
+            (void)tt_map_remove(shares->clients, config->client); /* just added */
+        }
         return TT_FAIL(err, TT_EBUSY, "too many clients have watches; try again later");
     }
     if (account->count++ == 0) {
