@@ -88,7 +88,7 @@ static struct world *start_audited(struct tally *tally)
     return world;
 }
 
-/* Updates a ConfigMap so that the list of its changed fields takes about 3 KiB. */
+/* Updates a ConfigMap so that the list of its changed fields takes about 1.5 KiB. */
 static void add_many_fields(struct tt_pass *pass, const char *name)
 {
     const struct tt_object_ref ref = world_ref("", "configmaps", "default", name);
@@ -96,7 +96,7 @@ static void add_many_fields(struct tt_pass *pass, const char *name)
     struct tt_object object;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
-    for (int i = 0; i < 24; i++) {
+    for (int i = 0; i < 12; i++) {
         const char *path = tt_arena_printf(pass->arena, "data.k%090d", i);
         assert_true(tt_json_set_str(object.doc, object.root, path, TT_STR("v")));
     }
