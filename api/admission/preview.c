@@ -11,7 +11,7 @@ struct tt_preview *tt_preview_new(size_t size_max)
         return NULL;
     }
     tt_arena_hold_secret(arena); /* a plan may contain data that only its reader may see */
-    *preview = (struct tt_preview){.arena = arena};
+    *preview = (struct tt_preview){.arena = arena, .timeout_ms = TT_PREVIEW_TIMEOUT_MS};
     return preview;
 }
 

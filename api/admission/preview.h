@@ -35,6 +35,7 @@ struct tt_preview {
     struct tt_preview_item *first; /* NULL if there is nothing to query */
     struct tt_preview_item *last;
     struct tt_str user;                       /* requester; limits are per user */
+    uint64_t timeout_ms;                      /* then it completes with partial results */
     struct tt_mailbox *reply;                 /* retained; done runs on its thread */
     void (*done)(struct tt_preview *preview); /* returns ownership to the requester */
     void *ctx;                                /* owned by the requester */
@@ -42,8 +43,9 @@ struct tt_preview {
     void *handler;                            /* component that it was submitted to */
     bool is_rejected;                         /* not run: the user has too many queued previews */
 };
-/* Creates an empty preview in an arena limited to `size_max` bytes. Returns NULL if it does not
- * fit. */
+enum { TT_PREVIEW_TIMEOUT_MS = 20000 };
+/* Creates an empty preview with the timeout TT_PREVIEW_TIMEOUT_MS, in an arena limited to
+ * `size_max` bytes. Returns NULL if it does not fit. */
 struct tt_preview *tt_preview_new(size_t size_max);
 void tt_preview_free(struct tt_preview *preview); /* accepts NULL */
 

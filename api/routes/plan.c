@@ -24,19 +24,20 @@
 #include "api/serve/convert.h"
 #include "api/serve/worker.h"
 #include "base/hash.h"
+#include "base/intmath.h"
 #include "base/json.h"
 #include "base/map.h"
 #include "model/stack/plan.h"
 
 enum { PLAN_CHUNK = 16 << 10, PLAN_MEMORY_MAX = 64 << 20 };
-enum { PREVIEWS_MAX = 100000, ROUNDS_MAX = 100, ROUNDS_MS = 40000 }; /* then no round starts */
+enum { PREVIEWS_MAX = 100000, ROUNDS_MAX = 100, TIMEOUT_MAX_MS = 300000 };
 
 /* The previews of one plan, across its rounds. */
 struct pending {
     struct api_request *rq;     /* NULL after the client disconnects */
     struct tt_preview *preview; /* owned, except while it is submitted */
     struct tt_map *items;       /* owned; the preview's items by object and desired spec */
-    uint64_t deadline_ms;       /* monotonic */
+    uint64_t deadline_ms;       /* monotonic; no round starts after it */
     unsigned round_count;
     bool is_submitted;
 };
@@ -421,13 +422,17 @@ static int handle_plan(struct api_request *rq, struct tt_err *err)
     struct pending *pending = TT_NEW(struct pending);
     *pending = (struct pending){.rq = rq,
                                 .preview = tt_preview_new(PLAN_MEMORY_MAX),
-                                .items = tt_map_new(PREVIEWS_MAX, NULL),
-                                .deadline_ms = tt_loop_now_ms(rq->worker->loop) + ROUNDS_MS};
+                                .items = tt_map_new(PREVIEWS_MAX, NULL)};
     rq->op = pending;
     rq->cleanup = cleanup;
     if (!pending->preview) {
         return api_no_memory(err);
     }
+    /* Providers get two thirds of the client's timeout, so that a partial plan arrives in time. */
+    if (rq->query.timeout_ms > 0) {
+        pending->preview->timeout_ms = tt_u64_min(rq->query.timeout_ms, TIMEOUT_MAX_MS) * 2 / 3;
+    }
+    pending->deadline_ms = tt_loop_now_ms(rq->worker->loop) + 2 * pending->preview->timeout_ms;
     rq->uses_rbac = true; /* the plan's content depends on the user's permissions */
     api_barrier(rq, start_plan);
     return TT_OK;

@@ -18,15 +18,17 @@ struct ctl_session {
     struct tt_kubeconfig *kubeconfig; /* owned; NULL until loaded */
     struct tt_api_blocking *client;   /* owned; NULL until connected */
     char *namespace;                  /* owned; from --namespace, else from the context */
+    uint64_t timeout_ms;              /* for each request */
 };
 
 static int connect_with(struct ctl_session *session, const struct ctl_common *common,
                         struct tt_err *err)
 {
+    session->timeout_ms = common->timeout_s > 0 ? common->timeout_s * 1000 : TIMEOUT_MS_DEFAULT;
     const struct tt_api_client_config config = {
         .kubeconfig = session->kubeconfig,
         .user_agent = "tuttictl/" TT_VERSION_TEXT,
-        .timeout_ms = common->timeout_s > 0 ? common->timeout_s * 1000 : TIMEOUT_MS_DEFAULT,
+        .timeout_ms = session->timeout_ms,
     };
     return tt_api_blocking_new(&config, &session->client, err);
 }
@@ -124,6 +126,11 @@ struct tt_str ctl_session_namespace(const struct ctl_session *session)
 const struct tt_kubeconfig *ctl_session_kubeconfig(const struct ctl_session *session)
 {
     return session->kubeconfig;
+}
+
+uint64_t ctl_session_timeout_ms(const struct ctl_session *session)
+{
+    return session->timeout_ms;
 }
 
 void ctl_response_fini(struct ctl_response *response)

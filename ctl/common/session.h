@@ -24,6 +24,8 @@ TT_DEFINE_AUTO(ctl_session)
 /* Returns the value of --namespace, or else the kubeconfig context's namespace; borrowed. */
 struct tt_str ctl_session_namespace(const struct ctl_session *session);
 const struct tt_kubeconfig *ctl_session_kubeconfig(const struct ctl_session *session);
+/* Returns the value of --request-timeout in milliseconds, or its default. */
+uint64_t ctl_session_timeout_ms(const struct ctl_session *session);
 
 struct ctl_request {
     const char *method;       /* "GET", "POST", ... */

@@ -5,8 +5,9 @@
 #include "ctl/common/output.h"
 #include "lib/json/json.h"
 
-enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
-#define PATH "/tutti/v1/plan"
+#include <inttypes.h>
+
+enum { BODY_SIZE_MAX = 8 << 20, PATH_SIZE_MAX = 64, VALUE_SHOWN_MAX = 200 };
 
 /* Replaces the "objects[N]" that starts an error message with that object's file and line. */
 static int locate_error(const struct ctl_manifest *manifest, int code, struct tt_err *err)
@@ -61,8 +62,11 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
         return TT_FAIL(err, TT_ETOOLARGE, "the manifests exceed %d MiB: plan them in smaller sets",
                        BODY_SIZE_MAX >> 20);
     }
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    tt_buf_printf(&path, "/tutti/v1/plan?timeout=%" PRIu64 "ms", ctl_session_timeout_ms(session));
     const struct ctl_request post = {
-        .method = "POST", .path = TT_STR(PATH), .body = tt_buf_view(&body)};
+        .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
     int r = ctl_send_json(session, &post, ret, err);
     return r != TT_OK && count > 0 ? locate_error(request->manifest, r, err) : r;
 }

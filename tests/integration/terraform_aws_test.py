@@ -13,6 +13,7 @@ TYPES = ["aws_vpc", "aws_subnet", "aws_security_group", "aws_s3_bucket", "aws_ia
          "aws_instance", "aws_db_instance", "aws_sqs_queue", "aws_network_acl",
          "aws_ssm_parameter", "aws_wafv2_web_acl", "aws_wafv2_web_acl_rule",
          "aws_quicksight_dashboard", "aws_cloudformation_stack"]  # fmt: skip
+PLAN_S = 300  # the longest timeout that a plan accepts
 SERVICES = ["ec2", "sts", "iam", "s3", "rds", "sqs", "ssm", "wafv2", "cloudformation"]
 TRUST = {"Version": "2012-10-17", "Statement": [{
     "Effect": "Allow", "Principal": {"Service": "ec2.amazonaws.com"},
@@ -149,12 +150,9 @@ class AwsProvider(PublishedTest):
                          "identifier": "sales"}]}]}  # fmt: skip
         for kind, arguments in ("AwsWafv2WebAclRule", rule), ("AwsQuicksightDashboard", dashboard):
             request = {"objects": [self.manifest(kind, "large", arguments=arguments)]}
-
-            def previewed(request=request):
-                (change,) = self.cluster.call("POST", "/tutti/v1/plan", request)["changes"]
-                return None if "timed out" in change.get("why", "") else change
-
-            change = wait_for(f"{kind} is planned", previewed)
+            with self.cluster.first[0].client(timeout_s=PLAN_S) as client:
+                response = client.call("POST", f"/tutti/v1/plan?timeout={PLAN_S}s", request)
+            (change,) = response.json["changes"]
             self.assertEqual((change["action"], change.get("why")), ("create", None))
 
     def test_a_cloudformation_output_reaches_another_resource(self):

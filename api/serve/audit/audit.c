@@ -224,6 +224,9 @@ static int propose(struct api_request *rq, const struct tt_buf *events, struct t
         bool has_proposed = rq->has_proposed;
         api_propose(rq, command, on_committed);
         rq->has_proposed = has_proposed; /* a record changes no object */
+        /* The wait starts now: a plan can spend minutes on its providers before it is recorded. */
+        struct api_proposal *proposal = rq->proposal;
+        proposal->op.deadline_ms += api_now_ms(rq->worker) - rq->start_ns / 1000000;
     }
     return r;
 }

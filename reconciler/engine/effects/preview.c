@@ -8,9 +8,8 @@
 #include "reconciler/engine/effects/effects.h"
 
 enum {
-    CALLS_MAX = 32,     /* concurrent */
-    USER_DIVISOR = 2,   /* one user gets half of the calls and previews */
-    TIMEOUT_MS = 20000, /* then a preview completes with partial results */
+    CALLS_MAX = 32,   /* concurrent */
+    USER_DIVISOR = 2, /* one user gets half of the calls and previews */
     TICK_MS = 100,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
@@ -197,7 +196,7 @@ static void on_submitted(struct tt_msg *msg)
     preview->is_rejected = usage_of(runner, preview->user).previews >= PREVIEWS_MAX / USER_DIVISOR;
     job->preview = preview;
     job->next = runner->is_stopping || preview->is_rejected ? NULL : preview->first;
-    job->deadline_ms = tt_loop_now_ms(runner->loop) + TIMEOUT_MS;
+    job->deadline_ms = tt_loop_now_ms(runner->loop) + preview->timeout_ms;
     tt_list_push_back(&runner->previews, &job->link);
     if (!runner->is_stopping) {
         tt_timer_start(&runner->tick, TICK_MS, TICK_MS);
