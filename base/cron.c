@@ -85,6 +85,20 @@ static bool read_field(struct tt_str text, const struct range *range, uint64_t *
     return *ret_bits != 0;
 }
 
+/* Reports whether a field contains a wildcard without a step. As in Kubernetes, and unlike in Vixie
+ * cron, a wildcard with a step above 1 restricts the field. */
+static bool is_wildcard(struct tt_str text)
+{
+    struct tt_str part;
+    while (tt_str_cut(&text, ',', &part)) {
+        if (part.len > 0 && (part.ptr[0] == '*' || part.ptr[0] == '?') &&
+            (part.len == 1 || tt_str_eq_c(tt_str_skip(part, 1), "/1"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct tt_str expand(struct tt_str text)
 {
     static const char *const macros[][2] = {{"@hourly", "0 * * * *"},   {"@daily", "0 0 * * *"},
@@ -115,8 +129,8 @@ bool tt_cron_parse(struct tt_str text, struct tt_cron *ret)
         if (count == 5 || !read_field(field, &ranges[count], &bits[count])) {
             return false;
         }
-        cron.is_any_day |= count == 2 && (field.ptr[0] == '*' || field.ptr[0] == '?');
-        cron.is_any_weekday |= count == 4 && (field.ptr[0] == '*' || field.ptr[0] == '?');
+        cron.is_any_day |= count == 2 && is_wildcard(field);
+        cron.is_any_weekday |= count == 4 && is_wildcard(field);
         count++;
     }
     if (count != 5) {
