@@ -33,8 +33,8 @@ void tt_cold_free(struct tt_cold *cold); /* accepts NULL */
 const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent);
 void tt_cold_drop(struct tt_cold_extent *extent);
-/* Asynchronously evicts from memory the cold-storage data that is already written to its file. The
- * data stays readable and is paged in on access. Call it after a bulk read. */
+/* Asynchronously unmaps the pages that are already written to the file, so that the kernel can
+ * evict them. The data stays readable and is paged in on access. Call it after a bulk read. */
 void tt_cold_trim(struct tt_cold *cold);
 /* Returns the bytes used in the extents that are written to the file. Includes dropped values until
  * their whole extent is released. */

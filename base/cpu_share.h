@@ -33,7 +33,8 @@ uint64_t tt_cpu_account(struct tt_str name);
 struct tt_cpu_step tt_cpu_share_begin(struct tt_cpu_share *share, uint64_t account);
 /* Ends a step, and records it with the CPU time that the thread has used since it began. */
 void tt_cpu_share_end(struct tt_cpu_share *share, struct tt_cpu_step step);
-/* Records a step that used `cpu_ms` and ended at `now_ms`. */
+/* Records a step that used `cpu_ms` and ended at `now_ms`. Every step counts as contention, but
+ * only one of at least TT_CPU_SLOW_MS is charged, and never to TT_CPU_EXEMPT. */
 void tt_cpu_share_record(struct tt_cpu_share *share, struct tt_cpu_step step, uint64_t cpu_ms,
                          uint64_t now_ms);
 /* Returns how long the account must wait before its next step, or 0. The account may overdraw its

@@ -26,8 +26,9 @@ struct tt_crash_handler {
     void (*crashed)(struct tt_crash_handler *handler, const struct tt_crash_site *site, int signal);
 };
 
-/* Installs the signal handlers and an alternate signal stack for the calling thread. Borrows
- * `handler` until tt_crash_thread_stop. Does nothing if it is NULL. */
+/* Installs process-wide handlers for crash signals, and an alternate signal stack for the calling
+ * thread. Borrows `handler` until tt_crash_thread_stop; it runs only if this thread crashes while
+ * its site names a controller. Does nothing if `handler` is NULL. */
 void tt_crash_thread_start(struct tt_crash_handler *handler);
 void tt_crash_thread_stop(void);
 
@@ -53,7 +54,7 @@ static inline void tt_crash_set_controller(const char *controller)
     atomic_signal_fence(memory_order_seq_cst);
 }
 
-/* Names the object that the current work queue key stands for. */
+/* Sets the store key of the object that is being processed, and keeps the rest of the site. */
 static inline void tt_crash_set_object(struct tt_str object)
 {
     tt_crash_current_site.object = object;

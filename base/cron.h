@@ -19,6 +19,8 @@ struct tt_cron {
     uint32_t weekdays;               /* bit 0: Sunday */
     bool is_any_day, is_any_weekday; /* the field is a wildcard */
 };
+/* Parses a schedule into *ret, or returns false. A day or weekday field that starts with '*' or '?'
+ * counts as unrestricted even if it has a step, so both fields must then match. */
 bool tt_cron_parse(struct tt_str text, struct tt_cron *ret);
 /* Returns the schedule's first time strictly after `after`, or INT64_MIN if there is none within
  * eight years. Times are seconds since 1970; the caller applies any time zone offset. */

@@ -16,10 +16,11 @@
 /* The size of the longest message, with its NUL. Kubernetes has the same limit for a condition. */
 enum { TT_MESSAGE_SIZE = 32 << 10 };
 
-/* Copies `text` to `out`, elided to fit and NUL-terminated, and returns the length. Keeps only the
- * start if `out_size`, which must be positive, leaves no room for the marker. */
+/* Copies `text` to `out`, elided to fit and NUL-terminated, and returns the length. `out_size` must
+ * be positive; if it is below 96, the text is truncated without a marker instead. */
 size_t tt_elide(struct tt_str text, char *out, size_t out_size);
-/* Returns a NUL-terminated copy of `text` of less than `size` bytes, or "" if `arena` is full. */
+/* Returns a NUL-terminated copy of `text` in `arena`, elided to less than `size` bytes if
+ * necessary. Returns "" if `arena` is full. */
 struct tt_str tt_elide_copy(struct tt_arena *arena, struct tt_str text, size_t size);
 /* Formats a message and returns it as tt_elide_copy does. */
 struct tt_str tt_elide_vprintf(struct tt_arena *arena, size_t size, const char *fmt, va_list args)

@@ -41,7 +41,7 @@ void tt_loop_join(struct tt_loop *loop);
  * the calling thread without calling `on_stop`, so close its handles first. Accepts NULL. */
 void tt_loop_free(struct tt_loop *loop);
 /* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for
- * the main thread and tests. */
+ * the main thread and tests. Blocks SIGPIPE on that thread, also after it returns. */
 void tt_loop_run_here(struct tt_loop *loop);
 uv_loop_t *tt_loop_uv(struct tt_loop *loop);
 struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);

@@ -8,7 +8,8 @@
 
 #include "base/buf.h"
 
-/* Appends `text` with '?' for each unprintable character. Returns the number of characters. */
+/* Appends `text` with '?' for each control character, including tab and newline, and each byte of
+ * invalid UTF-8. Returns the number of code points, which is not the display width. */
 size_t tt_buf_printable(struct tt_buf *buf, struct tt_str text);
 
 #endif

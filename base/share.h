@@ -30,7 +30,7 @@ void tt_share_pool_free(struct tt_share_pool *pool);
 bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant);
 /* Takes one unit and returns the tenant's share, or NULL if the tenant may hold no more. */
 struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant) TT_MUST_USE;
-/* Returns one unit to the pool. Accepts NULL. */
+/* Returns one unit to the pool, and frees `share` if that was its last unit. Accepts NULL. */
 void tt_share_release(struct tt_share *share);
 
 #endif

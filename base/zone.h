@@ -18,8 +18,8 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
 int tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err) TT_MUST_USE;
 void tt_zone_free(struct tt_zone *zone); /* accepts NULL */
 /* Returns the time zone's offset from UTC, in seconds, at the Unix time `utc`: local time is UTC
- * plus the result. After the file's last transition, the last offset applies. Returns 0 if `zone`
- * is NULL. */
+ * plus the result. After the file's last transition, the last offset applies: the file's rule for
+ * later daylight saving time is ignored. Returns 0 if `zone` is NULL. */
 int64_t tt_zone_offset(const struct tt_zone *zone, int64_t utc);
 
 #endif

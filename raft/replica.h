@@ -76,7 +76,7 @@ void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
  * bytes logged since the last snapshot, reaches four times the snapshot threshold `due_size`, then
  * rising linearly to 100 at six times. */
 unsigned tt_replica_snapshot_share(uint64_t log_size, uint64_t due_size);
-/* Metrics, copied about every 100 ms. */
+/* Metrics, copied about every 100 ms, or once a second while idle. */
 struct tt_replica_stats {
     struct tt_node_stats node;           /* cumulative since process start */
     struct tt_transport_stats transport; /* up to a second old */

@@ -143,14 +143,16 @@ void replica_core_turn(struct replica_core *core);
  * second while idle. A leader change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
 /* Reports any loss of leadership to the listeners, fails the pending ops (tt_node_stop) and rejects
- * new ones. Background jobs may still be in flight; each calls env.idle when it completes. */
+ * new ones. Cancels env.pace, which aborts a snapshot that is being written. Background jobs may
+ * still be in flight; each calls env.idle when it completes. */
 void replica_core_stop(struct replica_core *core);
 /* Reports whether no snapshot job or watermark write is in flight. Ignores parked jobs. */
 bool replica_core_idle(const struct replica_core *core);
 
 /* Opens the replica's data directory, or initialises a new one, recovers the log, restores the
  * newest recorded snapshot into the store and removes old snapshots. Blocks on the disk. Returns
- * TT_ECORRUPT if the data is damaged, after attempting to move it into quarantine. */
+ * TT_ECONFLICT if the member is fenced (fence.h), and TT_ECORRUPT if the data is damaged, after
+ * attempting to move it into quarantine. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
 /* Reports the free disk space to the node. If this server is the leader and low on space, starts a
  * leadership transfer to a voter that is not, at most every 5 s. Does nothing if the free space

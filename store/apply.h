@@ -37,8 +37,8 @@ struct tt_store {
     uint8_t audit_record[TT_AUDIT_RECORD_SIZE_MAX]; /* the one being encoded */
 };
 
-/* Derives the audit records of `txn`, which was just applied, and advances the chains. `changes`
- * has one entry per operation. */
+/* Derives the audit records of `txn`, which was just applied, passes them to the audit sink, if
+ * any, and advances the chains. `changes` has one entry per operation. */
 void store_audit_txn(struct tt_store *store, const struct tt_txn *txn,
                      const struct store_op_result *changes);
 

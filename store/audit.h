@@ -42,8 +42,9 @@ struct tt_audit_event {
     uint32_t count;             /* equal events that this one stands for; 0: one */
     bool is_system;             /* by a server, node or site for itself: shorter retention */
 };
-/* Appends `event` to `buf`, which becomes tt_txn.audit. Objects that the transaction changes and
- * that no event names get a record with the identities of the first event. */
+/* Appends `event` to `buf`, which becomes tt_txn.audit. Silently truncates long strings and omits a
+ * long diff (see the limits above). Objects that the transaction changes and that no event names
+ * get a record with the identities of the first event. */
 void tt_audit_event_encode(struct tt_buf *buf, const struct tt_audit_event *event);
 /* Reports whether the cluster's feature level allows tt_txn.audit. A committed transaction that
  * sets it earlier stops every member. */
@@ -55,7 +56,8 @@ struct tt_audit_record {
     uint64_t revision; /* of the change; 0: nothing changed */
     struct tt_audit_event event;
 };
-/* Encodes `record` into `out` and returns its size. */
+/* Encodes `record` into `out` and returns its size. Silently truncates long strings and omits a
+ * long diff. */
 size_t tt_audit_record_encode(const struct tt_audit_record *record,
                               uint8_t out[TT_AUDIT_RECORD_SIZE_MAX]);
 bool tt_audit_record_decode(struct tt_str bytes, struct tt_audit_record *ret_record) TT_MUST_USE;
@@ -64,8 +66,10 @@ bool tt_audit_record_decode(struct tt_str bytes, struct tt_audit_record *ret_rec
  * row TT_AUDIT_OVERFLOW_PREFIX + its tenant (ADR 0395). */
 enum tt_audit_chain { TT_AUDIT_USERS, TT_AUDIT_SYSTEM, TT_AUDIT_OVERFLOW, TT_AUDIT_CHAIN_COUNT };
 #define TT_AUDIT_OVERFLOW_PREFIX "t/audit-overflow/"
-/* Returns the tenant that `event` is charged to, written to `out`: "namespace/NAME" for a service
- * account and for a system component's write to a namespace, otherwise "user/NAME". */
+/* Returns the tenant that `event` is charged to, written to `out` without a NUL and truncated to
+ * fit: "namespace/NAME" for a service account and for a system event about a namespaced object,
+ * otherwise "user/NAME". The identity is the first of `impersonator`, `on_behalf_of` and `user`
+ * that is set. */
 struct tt_str tt_audit_tenant(const struct tt_audit_event *event, char out[TT_AUDIT_TENANT_SIZE]);
 
 /* The state of a chain after `count` records. The empty chain is all zeros. */

@@ -22,7 +22,8 @@
  *   feature level    6, the level
  *   revision leap    7, the revision
  * The state hash starts from `chain` and folds `content`, the revision, the compaction revision,
- * the leader time, the exactly-once sequence and the feature level.
+ * the leader time, the exactly-once sequence, the first 8 hash bytes of each nonempty audit chain
+ * and the feature level.
  *
  * Ownership: borrows the bytes.
  * Thread: any.

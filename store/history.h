@@ -71,9 +71,9 @@ uint64_t store_history_bytes(const struct store_item *prev);
  * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
 /* Returns the revision to compact to, in whole chunks, or history->compacted if no compaction is
- * needed. Compacting to it releases at least `bytes_over` bytes, or else all changes. It also drops
- * the chunks whose newest change is older than `time_ms_min`, a leader time in Unix
- * milliseconds. */
+ * needed. Selects the oldest chunks that total at least `bytes_over` bytes, or else all; a partly
+ * compacted chunk counts in full. Also selects the chunks whose newest change is older than
+ * `time_ms_min`, a leader time in Unix milliseconds. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
                            uint64_t time_ms_min);
 

@@ -143,9 +143,9 @@ struct tt_cluster {
     int (*read_index)(struct tt_cluster *cluster, struct tt_read_op *op) TT_MUST_USE;
     /* submits a cluster change; any thread */
     int (*change)(struct tt_cluster *cluster, struct tt_change_op *op) TT_MUST_USE;
-    /* Returns a copy; any thread. */
+    /* Copies this server's cached status, which can be about a second old; any thread. */
     void (*status)(struct tt_cluster *cluster, struct tt_cluster_status *ret_status);
-    /* Call before start; borrows the listener. */
+    /* Registers a leadership listener, which is borrowed. Call it before the cluster starts. */
     void (*listen)(struct tt_cluster *cluster, struct tt_leadership_listener *listener);
 };
 

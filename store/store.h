@@ -105,10 +105,10 @@ struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
  * does not begin with the timestamp field. */
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns the revision to compact to if the history exceeds 64 MiB or its oldest block of changes
- * is at least 5 minutes old, otherwise 0. Age is measured against the timestamp of the latest
- * applied command, so it does not grow while the store is idle. The leader proposes the
- * compaction. */
+/* Returns the revision to compact to if the history exceeds 64 MiB or half of the store's total
+ * limit (usage.h), or if its oldest block of changes is at least 5 minutes old, otherwise 0. Age is
+ * measured against the timestamp of the latest applied command, so it does not grow while the store
+ * is idle. The leader proposes the compaction. */
 uint64_t tt_store_compaction_due(const struct tt_store *store);
 
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it

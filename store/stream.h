@@ -24,10 +24,11 @@ enum {
     TT_STREAM_DEDUP_MS = 300000,
 };
 
-/* Reports whether the cluster's feature level allows the operations. A committed transaction that
- * has one earlier stops every member. */
+/* Reports whether the cluster's feature level allows TT_OP_APPEND and TT_OP_TRIM. A committed
+ * transaction that uses them earlier stops every member. */
 bool tt_stream_is_enabled(const struct tt_version *version);
-/* Appends one record to `records`, the data of an append. */
+/* Appends one record to `records`, the data of an append. A nonzero `id` is used for
+ * deduplication. */
 void tt_stream_encode(struct tt_buf *records, uint64_t id, struct tt_str bytes);
 /* Returns an operation that appends `records`, which must not be empty. Borrows its arguments. */
 struct tt_txn_op tt_stream_append_op(struct tt_str name, struct tt_str records);
@@ -52,8 +53,9 @@ struct tt_str tt_stream_after(const struct tt_version *version, struct tt_str na
  * `time_ms`, or the stream's next offset. */
 uint64_t tt_stream_find_time(const struct tt_version *version, struct tt_str name,
                              uint64_t time_ms);
-/* Plans one trim that removes no record from `offset_max` on and stops once the stream has at most
- * `size` bytes. Returns the stream as it is after a trim to the result's `first`. */
+/* Returns the state that the stream would have after one trim, and changes nothing; pass the
+ * result's `first` to tt_stream_trim_op. The trim removes the oldest batches until at most `size`
+ * bytes remain, but at most TT_STREAM_TRIM_BATCHES_MAX and no record at or after `offset_max`. */
 struct tt_stream_info tt_stream_plan_trim(const struct tt_version *version, struct tt_str name,
                                           uint64_t offset_max, uint64_t size);
 

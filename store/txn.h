@@ -66,8 +66,9 @@ void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
 /* Encodes `txn` as a protobuf Command in *ret_command (one reference), ready to be proposed to
  * Raft. Returns TT_ETOOLARGE if it exceeds a limit, and TT_EBADREQUEST for an empty key or an
- * invalid operation. Operations apply in order and each consumes the next revision, except that a
- * delete or edit of an absent key changes nothing (add a compare where that matters). */
+ * invalid operation, including an oversized stream operation. Operations apply in order and each
+ * consumes the next revision, except for stream operations and for a delete or edit of an absent
+ * key, which changes nothing (add a compare where that matters). */
 int tt_txn_encode(const struct tt_txn *txn, struct tt_bytes **ret_command,
                   struct tt_err *err) TT_MUST_USE;
 

@@ -31,8 +31,9 @@ struct tt_store_limits tt_usage_limits(const struct tt_version *version);
 uint64_t tt_usage_of_row(struct tt_str key, size_t value_size);
 /* Returns the bytes that a stored item is charged, which are fewer if its value is on disk. */
 uint64_t tt_usage_of_item(const struct tt_item *item);
-/* Returns the namespace that is charged for a row, borrowed from the arguments, or "". An internal
- * row ("t/...") names it in value->key_id. */
+/* Returns the namespace that is charged for a row, borrowed from the arguments, or "". An object
+ * ("o/...") is charged to the namespace in its key, and a Delivery to the part of its name before
+ * the first '.'. Any other row names it in value->key_id, unless the value is sealed. */
 struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *value);
 
 uint64_t tt_usage_total(const struct tt_version *version);

@@ -26,7 +26,7 @@ enum tt_codec {
 struct tt_value {
     enum tt_codec codec;
     uint32_t splice;      /* JSON offset just after `"metadata":{`; 0 for other codecs */
-    struct tt_str key_id; /* empty unless sealed */
+    struct tt_str key_id; /* sealed: the root key; otherwise see tt_usage_namespace_of */
     struct tt_str bytes;  /* borrowed; in an item: immutable, in memory or on disk */
 };
 
@@ -54,7 +54,8 @@ void tt_version_unref(struct tt_version *version);
 /* Releases a reference. It is an alias of tt_version_unref for TT_AUTO. */
 void tt_version_free(struct tt_version *version);
 TT_DEFINE_AUTO(tt_version)
-/* Returns the revision of the version's newest change. */
+/* Returns the version's revision: that of its newest change, or the target of a later revision
+ * leap. */
 uint64_t tt_version_revision(const struct tt_version *version);
 /* Returns the compaction revision: changes up to and including it are compacted. */
 uint64_t tt_version_compacted(const struct tt_version *version);

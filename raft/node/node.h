@@ -82,8 +82,8 @@ struct tt_fsm {
     /* Writes the timestamp into a command within its entry, which is not shared yet. Called on the
      * leader just before appending. */
     int (*stamp)(void *ctx, uint8_t *command, size_t size, uint64_t wall_ms, struct tt_err *err);
-    /* Reports whether a command can grow the store. False for deletes, compaction and leases, which
-     * are still allowed below disk_free_growth_min (rule 8). */
+    /* Reports whether a command can grow the store. False for deletes, trims, compaction, leases
+     * and essential transactions, which are still allowed below disk_free_growth_min (rule 8). */
     bool (*grows)(void *ctx, struct tt_str command);
     /* Verifies that a forwarded command is a transaction that every member can apply; any other
      * command would stop them all. Called on the leader before it accepts the command. */
@@ -175,7 +175,7 @@ void tt_node_tick(struct tt_node *node);
  * all peers known to it were replaced. Call it after tt_node_start. */
 void tt_node_introduce(struct tt_node *node, uint64_t index, const struct tt_member *members,
                        size_t count);
-/* Reports whether member `id` currently has the certificate name `name`. */
+/* Reports whether a committed or newer configuration has member `id` with certificate `name`. */
 bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name);
 /* Handles a frame from an authenticated peer; the caller keeps its reference. The frame must be
  * immutable, because the node may add references to it. Frames that are undecodable or not
@@ -209,8 +209,8 @@ void tt_node_turn(struct tt_node *node);
 /* Reports to the node that the snapshot it requested (tt_node_snapshots.take) has been written
  * (`code` is 0) or has failed (a TT_E* code). Ignores a snapshot that is not being taken. */
 void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot *meta, int code);
-/* Gives the node the snapshot chunk that it requested for a peer (tt_node_snapshots.read). Takes
- * the reference on `chunk`, which is NULL if the read failed. */
+/* Passes the chunk requested for a peer (tt_node_snapshots.read) and takes its reference. NULL, a
+ * failed read, aborts the transfer and, for the newest snapshot, triggers a new snapshot. */
 void tt_node_snapshot_chunk(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
                             struct tt_bytes *chunk);
 /* Reports to the node that a received snapshot chunk, ending at `offset`, has been written to disk

@@ -10,8 +10,8 @@
 #include "raft/node/node.h"
 
 /* Loads the Raft term, vote and log entries from `wal` into *ret, for tt_node_start. Only
- * configuration entries get their payloads. Copies `snapshot`, whose index is 0 if there is
- * none. */
+ * configuration entries get their payloads. Copies `snapshot`, whose index is 0 if there is none. A
+ * log that has entries but no term yet gets the term of its first entry. */
 int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
                  struct tt_node_disk *ret, struct tt_err *err) TT_MUST_USE;
 /* Frees the loaded entries. Accepts a zeroed struct. */

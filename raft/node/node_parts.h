@@ -74,7 +74,8 @@ void node_config_push(struct tt_node *node, uint64_t index, struct tt_bytes *pay
 void node_config_truncate(struct tt_node *node, uint64_t from_index);
 void node_config_set(struct tt_node *node, uint64_t index, struct tt_bytes *bytes);
 /* Marks the logged configurations up to `index` as committed, and reports each newly committed one
- * to libraft (RAFT_CONFIGURATION) and, unless a newer one is known, to io.committed. */
+ * to libraft (RAFT_CONFIGURATION) and, unless a newer one is known, to io.committed and
+ * io.peers_changed. Faults the node if libraft rejects one. */
 void node_config_commit(struct tt_node *node, uint64_t index);
 void node_config_fini(struct tt_node *node);
 /* ---- node_members.c ---- */

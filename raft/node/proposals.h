@@ -69,12 +69,14 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 const Tt__Peer__Forward *forward,
                                 struct peer_attachment *attachment);
 void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply *reply);
-/* Appends the queued commands that can proceed to the log, or forwards them to the leader, and
- * fails overdue ones: with TT_EUNAVAILABLE if still queued, otherwise with TT_ETIMEOUT. */
+/* Appends the queued commands that can proceed to the log, or forwards them to the leader. Fails
+ * those that are invalid, lack disk space or are bound to another term. Also fails overdue ones:
+ * with TT_EUNAVAILABLE if still queued, otherwise with TT_ETIMEOUT. */
 void proposals_turn(struct tt_node *node);
 /* Returns the batch of commands that this server appended as the log entry at (index, term), or
  * NULL if there is none. Call it before applying each entry, and pass a batch to
- * proposals_batch_done afterwards. Requeues the commands that can no longer commit. */
+ * proposals_batch_done afterwards. Requeues the commands that can no longer commit, but fails those
+ * that are overdue, came from a peer or may be inside an installed snapshot. */
 struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_batch_done(struct tt_node *node, struct proposal_batch *batch);
 /* Records the `result` of the command that this server forwarded under the ID `request`, which was

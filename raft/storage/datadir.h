@@ -39,6 +39,7 @@ int tt_datadir_open(const struct tt_disk *disk, const char *dir, bool lock, stru
                     struct tt_err *err) TT_MUST_USE;
 /* Releases the lock and frees the struct. Accepts NULL. */
 void tt_datadir_free(struct tt_datadir *datadir);
+/* Reports whether the `member` subdirectory exists. Returns false if the listing fails. */
 TT_DEFINE_AUTO(tt_datadir)
 bool tt_datadir_has_member(const struct tt_datadir *datadir);
 /* A new member and the initial entries of its log (none for a joining server). */

@@ -13,7 +13,8 @@
 
 #include "raft/storage/datadir.h"
 
-/* Replaces `cluster_id` with the ID of a new cluster that supersedes it. */
+/* Replaces `cluster_id` with the ID of a new cluster that supersedes it. If it is not 36 characters
+ * long or already counts 4095 recoveries, the new ID is random and does not supersede it. */
 void tt_cluster_id_advance(char cluster_id[TT_DATADIR_UUID_SIZE]);
 /* Reports whether the cluster `newer` descends from the same cluster as `older`, through more
  * recoveries. Accepts any text. */
@@ -22,7 +23,8 @@ bool tt_cluster_id_supersedes(struct tt_str newer, struct tt_str older);
  * member's cluster. Always fails: returns the error of tt_fence_check, or the disk's. */
 int tt_fence_member(const struct tt_disk *disk, const char *dir, const char *successor,
                     struct tt_err *err) TT_MUST_USE;
-/* Returns TT_ECONFLICT, with the remedy, if the member in `dir` is fenced. */
+/* Returns TT_ECONFLICT, with the remedy, if the member in `dir` is fenced, and the disk's error if
+ * that cannot be determined. */
 int tt_fence_check(const struct tt_disk *disk, const char *dir, struct tt_err *err) TT_MUST_USE;
 
 #endif

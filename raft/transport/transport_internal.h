@@ -136,8 +136,9 @@ void tt_transport_peer_remove(struct peer *peer);
  * the connection. */
 void tt_transport_link_enqueue(struct link *link, struct out_frame *frame);
 void tt_transport_link_flush(struct link *link);
-/* Ends the link's redial backoff early, because the peer is known to be up; a FAST link then dials
- * in the next loop iteration. Does nothing unless the link is in LINK_BACKOFF. */
+/* Ends the link's redial backoff early, because the peer is known to be up. In the next loop
+ * iteration, a FAST link dials and a BULK link becomes idle. Does nothing unless the link is in
+ * LINK_BACKOFF. */
 void tt_transport_link_dial_now(struct link *link);
 /* Aborts the connection, drops its queued frames and starts the backoff, after which a FAST link
  * redials and a BULK link becomes idle. Does nothing if the link has no connection. */

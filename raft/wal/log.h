@@ -75,9 +75,10 @@ struct tt_wal;
  * call it inside the temporary directory of datadir.h. */
 int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_entry *entries,
                      size_t count, struct tt_err *err) TT_MUST_USE;
-/* Opens the log and verifies all of it. On TT_ECORRUPT (ret->verdict is then TT_WAL_CORRUPT, with a
- * reason) or an I/O error, *ret_log is unchanged. *ret is filled if the result is 0 or
- * TT_ECORRUPT. */
+/* Opens the log and verifies all of it. On success it has also erased a torn last write, persisted
+ * the watermark and removed temporary files and obsolete segments. On TT_ECORRUPT (ret->verdict is
+ * then TT_WAL_CORRUPT, with a reason) or an I/O error, *ret_log is unchanged. *ret is filled if the
+ * result is 0 or TT_ECORRUPT. */
 int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
                 struct tt_wal_recovered *ret, struct tt_err *err) TT_MUST_USE;
 /* Frees the log without syncing it, as in a crash. Accepts NULL. */
@@ -100,7 +101,9 @@ int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_fo
  * TT_EBADREQUEST unless that is a retained entry after the newest snapshot. */
 int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a local snapshot, whose file is already durable, to the next write batch.
- * Entries below `keep_from` (at most snapshot->index + 1) may then be dropped. */
+ * Entries below `keep_from` (at most snapshot->index + 1) may then be dropped. Returns
+ * TT_EBADREQUEST if the snapshot is older than the previous one or ahead of the log, or if
+ * `keep_from` is 0. */
 int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                           uint64_t keep_from, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a leader's snapshot, whose file is already durable, to the next write batch. All

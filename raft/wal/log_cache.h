@@ -22,7 +22,8 @@ TT_DEFINE_AUTO(tt_wal_cache)
 void tt_wal_cache_append(struct tt_wal_cache *cache, const struct tt_wal_entry *entry);
 void tt_wal_cache_truncate(struct tt_wal_cache *cache, uint64_t from_index);
 /* Protects the entries above `index` from eviction, because they are not applied or not durable
- * yet. Replaces the previous pin, so entries up to `index` may be evicted immediately. */
+ * yet. Replaces the previous pin, so entries up to `index` may be evicted immediately. A new cache
+ * has no pinned entries. */
 void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index);
 /* Records that all members have the entries up to `index`, and evicts those that are not pinned
  * while the cache holds more than 16 KiB. The newest entry always stays. */

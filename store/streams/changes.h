@@ -11,7 +11,8 @@
 
 /* Calls each(ctx, name) for the streams of `version` that were appended to or trimmed after the
  * version for which this function returned `mark`, and returns the mark of `version`. Start with 0,
- * also after the store has loaded a snapshot. A mark is local to this server. */
+ * also after the store has loaded a snapshot. A mark is local to this server. Streams that were
+ * removed are not reported. */
 uint64_t tt_stream_each_changed(const struct tt_version *version, uint64_t mark,
                                 void (*each)(void *ctx, struct tt_str name), void *ctx);
 

@@ -20,7 +20,8 @@ struct store_stream_key {
     char bytes[1 + TT_STREAM_NAME_SIZE_MAX + 1 + 8];
     size_t size;
 };
-/* Writes the key of the head ('h') or the group ('g') `name` to *key and returns it. */
+/* Writes the key of the head ('h') or the group ('g') `name` to *key and returns it. Truncates
+ * `name` to TT_STREAM_NAME_SIZE_MAX bytes. */
 struct tt_str store_stream_key(struct store_stream_key *key, char type, struct tt_str name);
 /* Writes the key of the batch that ends before the offset `end` to *key and returns it. */
 struct tt_str store_batch_key(struct store_stream_key *key, struct tt_str name, uint64_t end);
@@ -36,12 +37,13 @@ struct store_batch {
 /* Finds the first batch of a stream that has a record at or after `offset`. */
 bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_t offset,
                       struct store_batch *ret_batch);
-/* Removes the first record from *records and stores its ID and bytes in *ret_record. */
+/* Removes the first record from *records and stores its ID and bytes in *ret_record. Returns false,
+ * changing nothing, if *records is empty or the record is truncated. */
 bool store_record_take(struct tt_str *records, struct tt_stream_record *ret_record);
 
-/* Reports whether an append or a trim is well-formed. */
+/* Reports whether an append or a trim is well-formed and within the size limits of stream.h. */
 bool store_stream_op_is_valid(const struct tt_txn_op *op);
-/* Applies a valid append or trim. */
+/* Applies a valid append or trim. An append silently drops duplicate records (stream.h). */
 void store_stream_apply(struct tt_store *store, const struct tt_txn_op *op);
 /* Inserts an item of a snapshot. Returns false if it is malformed or its key exists. */
 bool store_stream_restore(struct tt_store *store, struct tt_str key, const struct tt_value *value);
@@ -52,12 +54,14 @@ struct store_dedup;
 struct store_dedup *store_dedup_new(void);
 void store_dedup_free(struct store_dedup *dedup);
 /* Appends the records of the append `op` that are not duplicates to `kept`, and returns their
- * number. The caller must then store them. `time_ms` is the store's clock. */
+ * number. Adds their IDs to the cache, so the caller must then store them. `time_ms` is the store's
+ * clock. */
 uint64_t store_dedup_filter(struct store_dedup *dedup, const struct store_tree *tree,
                             const struct tt_txn_op *op, uint64_t time_ms, struct tt_buf *kept);
 /* Returns the number of slots that the cache has allocated for a stream. */
 size_t store_dedup_slot_count(const struct store_dedup *dedup, struct tt_str name);
-/* Discards the IDs of a stream. The next append loads those that are retained. */
+/* Discards the cached IDs of a stream. The next append reloads them from the tree, so duplicates
+ * are still detected. */
 void store_dedup_forget(struct store_dedup *dedup, struct tt_str name);
 
 #endif
