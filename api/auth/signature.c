@@ -188,7 +188,7 @@ static void sign(struct tt_signature_hasher *hasher, const uint8_t *key, size_t 
 /* Chains an HMAC over each part of the scope. */
 int tt_signature_derive_key(struct tt_signature_hasher *hasher,
                             const struct tt_signature *signature, struct tt_str secret,
-                            struct tt_signing_key *ret_key, struct tt_err *err)
+                            struct tt_signature_key *ret_key, struct tt_err *err)
 {
     if (secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "a secret access key must have 1 to %d bytes",
@@ -240,7 +240,7 @@ static int check_time(const struct tt_signature *signature, struct tt_str time, 
 }
 
 int tt_signature_check(struct tt_signature_hasher *hasher, const struct tt_signature *signature,
-                       const struct tt_http_request *request, const struct tt_signing_key *key,
+                       const struct tt_http_request *request, const struct tt_signature_key *key,
                        uint64_t wall_ms, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text = {0};

@@ -14,7 +14,7 @@
 enum { TT_SIGNATURE_SKEW_S = 300 }; /* maximum difference from the server's clock */
 
 /* A key that is derived from a secret access key and signs for one date, region and service. */
-struct tt_signing_key {
+struct tt_signature_key {
     uint8_t bytes[32];
 };
 
@@ -40,13 +40,13 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
  * unless `secret` has 1 to 256 bytes. */
 int tt_signature_derive_key(struct tt_signature_hasher *hasher,
                             const struct tt_signature *signature, struct tt_str secret,
-                            struct tt_signing_key *ret_key, struct tt_err *err) TT_MUST_USE;
+                            struct tt_signature_key *ret_key, struct tt_err *err) TT_MUST_USE;
 /* Verifies that the request has an AWS Signature Version 4 made with `key` within
  * TT_SIGNATURE_SKEW_S of `wall_ms` (Unix time). It must be a POST to "/" without a query, with the
  * host, x-amz-date and x-amz-target headers signed. The HTTP server must have `keeps_headers` set.
  * Returns TT_ENOTFOUND if the signature does not match, and TT_EUNAUTHORIZED for other failures. */
 int tt_signature_check(struct tt_signature_hasher *hasher, const struct tt_signature *signature,
-                       const struct tt_http_request *request, const struct tt_signing_key *key,
+                       const struct tt_http_request *request, const struct tt_signature_key *key,
                        uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;
 /* Returns the value of the request header `name` (lower case), or TT_STR_NONE unless it occurs
  * exactly once. Finds headers only if the HTTP server has `keeps_headers` set, except for "host",

@@ -20,7 +20,7 @@ struct cached_key {
     struct tt_token_object account;
     uint64_t stamp;  /* see stamp_of; 0: the slot is empty */
     uint64_t wall_s; /* the only second in which it is valid; a deletion grace period may end */
-    struct tt_signing_key key;
+    struct tt_signature_key key;
     char text[TEXT_SIZE_MAX];
 };
 
@@ -96,7 +96,7 @@ static const struct cached_key *find_cached(const struct lookup *lookup)
 }
 
 static void cache_key(const struct lookup *lookup, struct tt_token_object account,
-                      const struct tt_signing_key *key)
+                      const struct tt_signature_key *key)
 {
     struct cached_key *slot = slot_of(lookup);
     *slot = (struct cached_key){
@@ -121,7 +121,7 @@ static int verify_stored(const struct lookup *lookup, const struct tt_http_reque
                          struct tt_token_object *ret_account, struct tt_err *err)
 {
     struct tt_access_key stored;
-    struct tt_signing_key key;
+    struct tt_signature_key key;
     int r = tt_access_key_read(&lookup->source, lookup->objects, lookup->signature.key_id, &stored,
                                err);
     if (r != TT_OK) {

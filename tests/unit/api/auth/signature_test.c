@@ -44,7 +44,7 @@ static void init_request(struct signed_request *request)
 static int check(const struct signed_request *request, struct tt_str secret, uint64_t wall_ms)
 {
     struct tt_signature signature;
-    struct tt_signing_key key;
+    struct tt_signature_key key;
     struct tt_err err;
     tt_err_init(&err);
     int r = tt_signature_parse(request->http.authorization, &signature, &err);
