@@ -68,6 +68,20 @@ static bool set_local_fields(const struct deliver_input *input, yyjson_mut_doc *
     return ok;
 }
 
+static void remove_former_owner(yyjson_mut_val *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
+    (void)tt_json_remove(annotations, TT_STR(TT_PLACED_BY_FORMER)); /* may be absent */
+}
+
+static struct tt_str owner_of(yyjson_mut_val *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
+    yyjson_mut_val *owner = tt_json_member(annotations, TT_STR(TT_PLACED_BY));
+    return tt_json_mut_str_of(
+        owner != NULL ? owner : tt_json_member(annotations, TT_STR(TT_PLACED_BY_FORMER)));
+}
+
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     int r = tt_json_mutable(input->arena, input->desired, ret_doc, err);
@@ -79,6 +93,7 @@ static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, 
         !mark(*ret_doc, object, "metadata.labels", DELIVER_LABEL, TT_STR("true"))) {
         return TT_TOO_LARGE(err, "the object");
     }
+    remove_former_owner(object);
     strip_local_fields(input, object);
     return is_data(input->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
 }
@@ -125,6 +140,7 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     for (size_t i = 0; i < DATA_FIELDS && is_data(input->kind); i++) {
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
     }
+    remove_former_owner(merged);
     *ret_merged = merged;
     int r = tt_applied_merge(input->kind != NULL ? input->kind->type : NULL, doc, merged, last,
                              desired, err);
@@ -168,9 +184,7 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     }
     yyjson_mut_val *object = yyjson_mut_doc_get_root(live);
     tt_renames_convert(object, TT_SPELLING_CURRENT);
-    yyjson_mut_val *owner =
-        tt_json_member(tt_json_mut_get(object, "metadata.annotations"), TT_STR(TT_PLACED_BY));
-    if (!tt_str_eq(tt_json_mut_str_of(owner), input->owner)) {
+    if (!tt_str_eq(owner_of(object), input->owner)) {
         *ret_action = input->is_removal ? DELIVER_REMOVED : DELIVER_NOT_OWNED;
         return TT_OK;
     }

@@ -12,7 +12,9 @@
 
 /* Annotation that names the hub that delivered an object. An object without it is local to the
  * site. */
-#define TT_PLACED_BY "site.tutti.dev/home"
+#define TT_PLACED_BY "site.tutti.dev/hub"
+/* The former name of TT_PLACED_BY. The site agent accepts it and replaces it. */
+#define TT_PLACED_BY_FORMER "site.tutti.dev/home"
 /* Annotation that decides whether a site deletes a withdrawn object: Delete or Retain. */
 #define TT_PLACED_DELETION_POLICY "site.tutti.dev/deletion-policy"
 /* Precedes the checksum in a Delivery's name. Only names that contain it can collide. */

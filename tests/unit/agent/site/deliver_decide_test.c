@@ -11,6 +11,7 @@
 
 #define OWNER  "spiffe://hq/site/shop"
 #define MARKED "\"annotations\":{\"" TT_PLACED_BY "\":\"" OWNER "\"}"
+#define FORMER "\"annotations\":{\"" TT_PLACED_BY_FORMER "\":\"" OWNER "\"}"
 
 static const char desired[] =
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
@@ -26,6 +27,11 @@ static const struct {
     {"an object that the hub owns is replaced, including removed keys",
      "{\"metadata\":{\"name\":\"c\"," MARKED "},\"data\":{\"a\":\"1\",\"b\":\"1\"}}", false,
      DELIVER_REPLACE, "{\"a\":\"2\"}"},
+    {"an object with the former annotation gets the current one",
+     "{\"metadata\":{\"name\":\"c\"," FORMER "},\"data\":{\"a\":\"2\"}}", false, DELIVER_REPLACE,
+     "{\"a\":\"2\"}"},
+    {"an object with the former annotation is deleted on request", "{\"metadata\":{" FORMER "}}",
+     true, DELIVER_DELETE, NULL},
     {"an object that the site owns is not changed", "{\"metadata\":{\"name\":\"c\"}}", false,
      DELIVER_NOT_OWNED, NULL},
     {"an object that another hub owns is not changed",
@@ -75,6 +81,7 @@ static void each_state_has_expected_action(void **state)
             assert_string_equal(text.ptr, cases[i].data);
             text.len = 0;
             tt_json_mut_write(&text, body); /* once written, it needs no further action */
+            assert_null(strstr(text.ptr, TT_PLACED_BY_FORMER));
             decide(arena, kind, tt_buf_view(&text), false, &action, &body);
             assert_int_equal(action, DELIVER_NOTHING);
         }
