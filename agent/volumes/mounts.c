@@ -63,7 +63,7 @@ static yyjson_val *find_volume(const struct pod *pod, struct tt_str name)
 static int host_path(const struct planner *planner, yyjson_val *volume, const char **ret_path,
                      struct tt_err *err)
 {
-    char path[VOLUMES_PATH_SIZE];
+    char path[VOLUMES_PATH_SIZE] = "";
     struct tt_str given = tt_json_get_str(volume, "hostPath.path");
     int r = TT_OK;
     if (given.len == 0) {
