@@ -10,9 +10,9 @@
 #include "agent/agent_options.h"
 
 struct agent;
-/* Creates the agent and loads its certificates. With --token-file and a missing or expired
- * certificate, first blocks to join the cluster. `options` is copied, but its strings are borrowed
- * until agent_free. */
+/* Creates the agent and loads its certificates; fails unless the certificate was issued to this
+ * node. With --token-file and a missing or expired certificate, first blocks to join the cluster.
+ * `options` is copied, but its strings are borrowed until agent_free. */
 int agent_new(const struct agent_options *options, struct agent **ret_agent,
               struct tt_err *err) TT_MUST_USE;
 /* Starts the agent's components and blocks until SIGTERM or SIGINT, which leave the containers

@@ -65,10 +65,10 @@ void identity_stop_reissue(struct identity *identity);
 /* Rereads the certificate and reschedules its renewal. Call after the files have been replaced. If
  * the certificate is unreadable, no renewal is scheduled. */
 void identity_replaced(struct identity *identity);
-/* Starts an asynchronous renewal of the certificate if one is due, or retries a failed one after a
- * delay. Without identity_start_reissue, an expired certificate is only logged. Call about once a
- * second with the Unix time `wall_ms` and the monotonic time `mono_ms`. The caller must reload its
- * TLS contexts to pick up the renewed certificate. */
+/* Starts an asynchronous renewal of the certificate if one is due, and polls the servers for a CA
+ * rotation, which may replace the CA file. Without identity_start_reissue, an expired certificate
+ * is only logged. Call about once a second with the Unix time `wall_ms` and the monotonic time
+ * `mono_ms`. The caller must reload its TLS contexts to use the new files. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 /* Wipes the key of the pending CSR. No renewal may be in flight: close the client first. */
 void identity_fini(struct identity *identity);

@@ -37,8 +37,9 @@ struct node *node_new(const struct node_config *config);
  * servers asynchronously. `reason` explains why the runtime is not ready; `version` is the
  * runtime's version, or "" if unknown. Both are copied and must not be NULL. */
 void node_runtime_condition(struct node *node, bool ready, const char *reason, const char *version);
-/* Sets a pressure condition and records an Event for a transition. `cause` is copied, and is "" if
- * the condition is false. A new `cause` is ignored while the condition stays true. */
+/* Sets the Node's memory, disk or PID pressure condition: true with the explanation `cause`
+ * (copied), or false if `cause` is "". A transition records an Event and is written to the servers
+ * asynchronously. A new `cause` is ignored while the condition stays true. */
 void node_set_pressure(struct node *node, enum tt_pressure pressure, const char *cause);
 /* Reports the node as not ready from now on, because it is shutting down. */
 void node_shut_down(struct node *node);

@@ -30,8 +30,9 @@ struct request {
 };
 extern const struct tt_api_resource request_pods, request_nodes, request_leases, request_events;
 
-/* Sends an API request asynchronously and calls request->done with the response. If this function
- * fails, `done` is not called. */
+/* Sends an API request asynchronously and calls request->done with the response, which is valid
+ * only during that call. Returns TT_ETOOLARGE if the path exceeds 2 KiB or the body 2 MiB. If this
+ * function fails, `done` is not called. */
 int request_send(struct tt_api_client *client, const struct request *request,
                  struct tt_err *err) TT_MUST_USE;
 

@@ -36,8 +36,9 @@ int tt_audit_log_sync(struct tt_audit_log *log, struct tt_err *err) TT_MUST_USE;
 
 /* ---- maintenance ---- */
 
-/* Writes records that have been in memory for a minute at `now_ms` (Unix time), and deletes the
- * segments before each chain's start. */
+/* Deletes the closed segments that lie entirely before their chain's start. Writes a chain's
+ * buffered records, without fsync, if the oldest is at least a minute old at `now_ms` (Unix
+ * time). */
 int tt_audit_log_maintain(struct tt_audit_log *log, uint64_t now_ms,
                           struct tt_err *err) TT_MUST_USE;
 /* Returns the transaction that moves the chains' starts past records that have expired or, except
@@ -62,12 +63,15 @@ size_t tt_audit_log_gaps(struct tt_audit_log *log, struct tt_audit_gap *ret_gaps
  * record. */
 int tt_audit_log_export(struct tt_audit_log *log, enum tt_audit_chain chain, uint64_t position,
                         struct tt_buf *ret_buf, struct tt_err *err) TT_MUST_USE;
-/* Stores the records of `gap` that `segment`, from an untrusted source, holds. Returns TT_ECORRUPT,
- * storing nothing, unless they hash to the end of the gap. */
+/* Stores the records of `gap` that `segment`, from an untrusted source, holds. They must include
+ * the gap's last record and hash to gap->end; otherwise returns TT_ECORRUPT and stores nothing.
+ * Older records of the gap may remain missing. Succeeds without storing if the log already has any
+ * of the records. */
 int tt_audit_log_import(struct tt_audit_log *log, const struct tt_audit_gap *gap,
                         struct tt_str segment, struct tt_err *err) TT_MUST_USE;
 /* Imports as much of `gap` as possible, newest records first, from `dir`, a copy of another
- * server's log. Returns the reason if it cannot import all of it. */
+ * server's log. Stops with TT_ECORRUPT at a segment that does not hash to the end of the remaining
+ * gap, and returns TT_ENOTFOUND if no older segment is left. Keeps what it has imported. */
 int tt_audit_log_import_dir(struct tt_audit_log *log, const struct tt_audit_gap *gap,
                             const char *dir, struct tt_err *err) TT_MUST_USE;
 

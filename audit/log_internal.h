@@ -63,11 +63,13 @@ struct audit_view {
     uint64_t last_id; /* the records up to this one are in the segments, unless they are in a gap */
 };
 /* Moves the pending records to the chains, which may write to disk, and copies the log's state.
- * Omits the bytes of a tail that has no record after `after_id`. */
+ * Records that cannot be written appear as a gap. Omits the bytes of a tail that has no record
+ * after `after_id`. Takes log->lock. Release the view with audit_view_fini. */
 void audit_view_init(struct tt_audit_log *log, uint64_t after_id, struct audit_view *ret_view);
 void audit_view_fini(struct audit_view *view);
-/* Replaces the contents of `buf` with the chain's segment number `i`, which may be damaged. Of an
- * open segment, reads only what the view includes. */
+/* Replaces the contents of `buf` with the unverified bytes of chain->segments[i]. Of an open
+ * segment, reads only what the view includes. Returns TT_ENOTFOUND if the file is missing, for
+ * example because it expired after the view was taken. */
 int audit_view_read(const struct audit_view *view, const struct audit_chain_view *chain, size_t i,
                     struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
 /* Stores up to `capacity` gaps, each chain's newest first. Returns the number stored, and the total
@@ -79,7 +81,7 @@ uint64_t audit_start(const struct tt_version *version, enum tt_audit_chain chain
 /* Returns the path of the segment that begins at `first`, which the caller frees. */
 char *audit_path(const char *dir, enum tt_audit_chain chain, uint64_t first);
 /* Lists the first positions of a chain's segment files in ascending order. The caller frees
- * them. */
+ * *ret_firsts with tt_free. */
 int audit_list(const char *dir, enum tt_audit_chain chain, uint64_t **ret_firsts, size_t *ret_count,
                struct tt_err *err) TT_MUST_USE;
 /* Replaces the contents of `buf` with the file's first `size_max` bytes. */
@@ -91,12 +93,15 @@ int audit_chain_load(const char *dir, enum tt_audit_chain id, struct audit_chain
                      struct tt_err *err) TT_MUST_USE;
 void audit_chain_insert(struct audit_chain *chain, const struct audit_segment *segment);
 
-/* The following functions need log->lock. */
-/* Moves the pending records to the chains. */
+/* Moves the records received from the store to their chains' tails, and writes a tail to disk when
+ * it is full or a gap follows it. Skips records that the chain already has. After an error, the
+ * next call continues with the remaining records. The caller holds log->lock. */
 int audit_drain(struct tt_audit_log *log, struct tt_err *err) TT_MUST_USE;
-/* Writes the chain's tail, without waiting for the disk. */
+/* Writes the chain's buffered records, if any, as one block, without fsync. First closes the open
+ * segment, with fsync, if it is full or would span more than a day. The caller holds log->lock. */
 int audit_flush(struct tt_audit_log *log, enum tt_audit_chain id, struct tt_err *err) TT_MUST_USE;
-/* Writes the chain's tail and durably closes its open segment. */
+/* Writes the chain's buffered records, and closes its open segment with a footer and fsync. Calls
+ * config.fatal if fsync fails. The caller holds log->lock. */
 int audit_seal(struct tt_audit_log *log, enum tt_audit_chain id, struct tt_err *err) TT_MUST_USE;
 
 #endif

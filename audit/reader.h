@@ -39,8 +39,9 @@ struct tt_audit_page {
     uint64_t last_id;   /* of the newest record in the log, matching or not */
     bool is_incomplete; /* this server lacks records that it has yet to fetch from its peers */
 };
-/* Calls `visit` for one page of matching records, in order. Sees every record that the store had
- * published before the call. */
+/* Calls `visit` for one page of matching records of all chains, ordered by ID (descending if
+ * query->newest_first). Sees every unexpired record that the store had published before the call,
+ * unless ret_page->is_incomplete is set. May fail after visiting some records. */
 int tt_audit_search(struct tt_audit_log *log, const struct tt_audit_query *query,
                     void (*visit)(void *ctx, const struct tt_audit_record *record), void *ctx,
                     struct tt_audit_page *ret_page, struct tt_err *err) TT_MUST_USE;
@@ -57,13 +58,16 @@ struct tt_audit_report {
 };
 /* Returns "users", "system" or "overflow". */
 const char *tt_audit_chain_name(enum tt_audit_chain chain);
-/* Parses a checkpoint: "COUNT:HASH" for each chain, separated by commas. */
+/* Parses a checkpoint into `heads`: "COUNT:HASH" for every chain in the order of enum
+ * tt_audit_chain, separated by commas. HASH is hexadecimal, and is ignored if COUNT is 0. Returns
+ * false if `text` is malformed. */
 bool tt_audit_checkpoint_parse(struct tt_str text,
                                struct tt_audit_head heads[TT_AUDIT_CHAIN_COUNT]) TT_MUST_USE;
-/* Hashes every retained record and compares the chains with their heads in the replicated state.
- * `expected` is NULL, or one head per chain from an old report (count 0: none), which the chains
- * must still contain. An edited, truncated or reordered log is a problem in the report, not an
- * error. Returns TT_EBUSY while another verification runs. */
+/* Syncs the log, hashes every retained record and compares the chains with their heads in the
+ * replicated state. `expected` is NULL, or one head per chain from an old report (count 0: none),
+ * which the chains must still contain. Edited, reordered or missing records, even those not yet
+ * fetched from peers, are problems in the report, not errors. Returns TT_EBUSY while another
+ * verification runs. */
 int tt_audit_verify(struct tt_audit_log *log, const struct tt_audit_head *expected,
                     struct tt_audit_report *ret_report, struct tt_err *err) TT_MUST_USE;
 

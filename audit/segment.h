@@ -67,7 +67,8 @@ struct audit_block {
     uint32_t records_size;        /* 0: this is the footer */
     struct tt_str index, records; /* compressed */
 };
-/* Consumes the next block, or the footer, from *rest. */
+/* Consumes the next block, or the footer, from *rest, without decompressing it. Returns false if
+ * *rest is empty, or if the block is truncated or has an invalid header. */
 bool audit_block_next(struct tt_str *rest, struct audit_block *ret) TT_MUST_USE;
 void audit_footer_write(struct tt_buf *out, const struct audit_span *span);
 
@@ -84,7 +85,8 @@ bool audit_builder_add(struct audit_builder *builder, const struct tt_audit_head
                        struct tt_str record) TT_MUST_USE;
 bool audit_builder_is_full(const struct audit_builder *builder);
 void audit_builder_reset(struct audit_builder *builder);
-/* Consumes the next encoded record from *rest, the unread records of a block. */
+/* Consumes the next encoded record from *rest, the unread records of a block. Returns false if
+ * *rest is empty or the record is truncated. */
 bool audit_record_next(struct tt_str *rest, struct tt_str *ret) TT_MUST_USE;
 
 struct audit_codec {

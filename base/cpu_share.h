@@ -27,7 +27,7 @@ struct tt_cpu_step {
 
 struct tt_cpu_share *tt_cpu_share_new(const struct tt_clock *clock, uint32_t quiet_factor);
 void tt_cpu_share_free(struct tt_cpu_share *share);
-/* Returns the account for a name, which is never TT_CPU_EXEMPT. */
+/* Returns the account ID for a name: a keyed hash of it that is odd, and so never TT_CPU_EXEMPT. */
 uint64_t tt_cpu_account(struct tt_str name);
 /* Begins a step. Reads the thread's CPU clock, a system call, at most once per millisecond. */
 struct tt_cpu_step tt_cpu_share_begin(struct tt_cpu_share *share, uint64_t account);

@@ -21,8 +21,9 @@ struct tt_str tt_egress_host(struct tt_str url);
  * subdomains at any depth. Case is ignored in the host, but the scheme must be lower case. A port
  * must appear in both or in neither. */
 bool tt_egress_allows(struct tt_str url, const char *allowed);
-/* Reports whether the allowlist has an entry "ssh://HOST" or "ssh://HOST:PORT" that matches `host`,
- * by the same rules. */
+/* Reports whether the comma-separated allowlist `allowed` (NULL: empty) has an entry "ssh://HOST"
+ * or "ssh://HOST:PORT" that matches `host`, which has no scheme. Case is ignored in the host, "*."
+ * matches subdomains at any depth, and a port must appear in both or in neither. */
 bool tt_egress_allows_ssh(struct tt_str host, const char *allowed);
 
 #endif

@@ -22,11 +22,13 @@ size_t tt_elide(struct tt_str text, char *out, size_t out_size);
 /* Returns a NUL-terminated copy of `text` in `arena`, elided to less than `size` bytes if
  * necessary. Returns "" if `arena` is full. */
 struct tt_str tt_elide_copy(struct tt_arena *arena, struct tt_str text, size_t size);
-/* Formats a message and returns it as tt_elide_copy does. */
+/* Formats a message into `arena`, NUL-terminated and elided to less than `size` bytes if necessary.
+ * Returns "" if `arena` is full or the message exceeds 64 MiB. */
 struct tt_str tt_elide_vprintf(struct tt_arena *arena, size_t size, const char *fmt, va_list args)
     TT_PRINTF(3, 0);
 
-/* Returns the whole chain of messages of `err`, as tt_err_format joins it. The caller frees it. */
+/* Returns all messages of `err`, which must not be NULL, joined as "outer: inner: cause" without
+ * eliding the result. The caller frees it with tt_free. */
 char *tt_err_text(const struct tt_err *err);
 
 #endif

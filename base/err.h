@@ -69,8 +69,9 @@ int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const 
  * buffer. */
 #define TT_TOO_LARGE(err, subject) TT_FAIL(err, TT_ETOOLARGE, "%s is too large", subject)
 
-/* Converts the positive `errno_value` to an error code (ENOSPC to TT_ENOSPACE, ENOENT to
- * TT_ENOTFOUND, TT_EIO by default), reports "<fmt>: <strerror>" and returns the code. */
+/* Replaces the contents of `err`, which may be NULL, with the error "<fmt>: <strerror>", and
+ * returns the code for the positive `errno_value`: for example TT_ENOSPACE for ENOSPC, TT_ENOTFOUND
+ * for ENOENT and TT_EFORBIDDEN for EACCES, or TT_EIO by default. Call it through TT_FAIL_ERRNO. */
 int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value, const char *fmt,
                  ...) TT_PRINTF(5, 6);
 #define TT_FAIL_ERRNO(err, errno_value, ...)                                                       \

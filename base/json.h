@@ -19,8 +19,8 @@ struct tt_json_writer {
     unsigned depth;     /* at most 63 */
 };
 void tt_json_begin(struct tt_json_writer *w, struct tt_buf *buf);
-/* Opens a JSON object as the member `key`. Here and in all of the following functions, `key` is
- * NULL inside arrays and at the top level. */
+/* Opens a JSON object as the member `key`, which must be NULL inside arrays and at the top level.
+ * Close it with tt_json_object_end. Asserts if containers nest more than 63 deep. */
 void tt_json_object(struct tt_json_writer *w, const char *key);
 void tt_json_object_end(struct tt_json_writer *w);
 void tt_json_array(struct tt_json_writer *w, const char *key);

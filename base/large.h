@@ -36,8 +36,8 @@ void tt_large_free(void *block);
 /* Releases all but 128 KiB of the allocator's free memory to the kernel if less than 1 MiB was
  * freed since the previous call, which indicates an idle process. Call it about once a second. */
 void tt_large_tick(void);
-/* Returns all free blocks to the kernel. Call it after freeing much memory that will not be
- * reused. */
+/* Returns the memory of all free blocks to the kernel. Call it after freeing much memory that will
+ * not be reused. Does nothing if the allocator is not started. */
 void tt_large_trim(void);
 
 #endif

@@ -22,7 +22,7 @@ struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
  * NULL. */
 void tt_line_file_free(struct tt_line_file *file);
 /* Queues a copy of `lines`, which must end in a newline, to be appended to the file contiguously.
- * Returns false, dropping them, if the queue is full. */
+ * Returns false, dropping them, if the queue would exceed 16 MiB or 4096 additions. */
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines);
 /* Returns how many queued tt_line_file_add calls failed to reach the file. Excludes the calls that
  * returned false. */

@@ -46,7 +46,8 @@ void tt_loop_run_here(struct tt_loop *loop);
 uv_loop_t *tt_loop_uv(struct tt_loop *loop);
 struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);
 int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
-/* Reports whether the caller runs on the loop's thread. Intended for assertions. */
+/* Reports whether the caller is the thread that is running the loop. Returns false before the loop
+ * starts and after it finishes. Callable from any thread; intended for assertions. */
 bool tt_loop_is_current(const struct tt_loop *loop);
 /* Returns the monotonic time in milliseconds, which is cached for each loop iteration. */
 uint64_t tt_loop_now_ms(struct tt_loop *loop);

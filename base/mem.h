@@ -22,7 +22,7 @@ void *tt_xrealloc(void *p, size_t size) __attribute__((returns_nonnull));
 void *tt_xaligned(size_t alignment, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xmemdup(const void *p, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
-/* Returns a copy of up to `size` bytes of `s`, always NUL-terminated. */
+/* Returns a NUL-terminated copy of `s` up to its first NUL, but of at most `size` bytes. */
 char *tt_xstrndup(const char *s, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));

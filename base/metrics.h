@@ -28,8 +28,8 @@ struct tt_metric {
 };
 /* Appends the HELP and TYPE lines, which must precede all samples of the family. */
 void tt_metric_begin(struct tt_buf *buf, const struct tt_metric *metric);
-/* Appends one sample. If the family's name ends in "_seconds", `value` is in milliseconds.
- * label_value is ignored if the family has no label. */
+/* Appends one sample. If the family's name ends in "_seconds", pass `value` in milliseconds; it is
+ * written in seconds. label_value is ignored if the family has no label. */
 void tt_metric_write(struct tt_buf *buf, const struct tt_metric *metric, const char *label_value,
                      uint64_t value);
 /* Appends the buckets, sum and count of one histogram, in seconds. */

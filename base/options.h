@@ -47,7 +47,8 @@ struct tt_option_set {
 /* Parses `argv`, which excludes the executable name, and stores each option's value in its
  * `target`; the last occurrence wins, except for lists. Stores the positional arguments in `words`,
  * which must have capacity for `argc` entries, and their number in *ret_word_count. A TT_OPTION_U64
- * with the metavar "SECONDS" also accepts a duration such as "1h30m". */
+ * with the metavar "SECONDS" also accepts a duration such as "1h30m". Fails if a known option
+ * follows in place of a value. On failure, earlier options remain set. */
 int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, const char **words,
                      size_t *ret_word_count, struct tt_err *err) TT_MUST_USE;
 

@@ -20,7 +20,8 @@ struct tt_wakeup {
 int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err) TT_MUST_USE;
 void tt_wakeup_close(const struct tt_wakeup *wakeup);
 
-/* Sets the name that debuggers and top show for a thread, if the system supports that. */
+/* Sets the name that debuggers and top show for a thread. Does nothing with TT_PORTABLE, or if
+ * `name` is longer than 15 bytes. */
 void tt_thread_set_name(pthread_t thread, const char *name);
 
 #endif

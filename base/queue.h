@@ -77,7 +77,8 @@ int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST
  * mailbox is full. Returns TT_ECLOSED if the mailbox is closed. */
 int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first,
                               struct tt_msg *last) TT_MUST_USE;
-/* Runs the messages that were queued at the time of the call and returns their number. */
+/* Runs the messages that were queued at the time of the call and returns their number. The next
+ * post, even one from a running message, wakes the consumer again. */
 size_t tt_mailbox_drain(struct tt_mailbox *box);
 /* Runs the queued messages and returns their number. Later posts do not wake the consumer until
  * tt_mailbox_sleep returns true. Use it in a consumer that checks the mailbox again before

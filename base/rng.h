@@ -27,7 +27,7 @@ _Bool tt_rng_chance(struct tt_rng *rng, double probability);
  * values. */
 void tt_rng_fill(struct tt_rng *rng, void *out, size_t size);
 
-/* Fills `out` with system randomness from getrandom(2). */
+/* Fills `out` with cryptographically secure random bytes from getentropy(3). */
 void tt_random_bytes(void *out, size_t size);
 uint64_t tt_random_u64(void);
 enum { TT_UUID_TEXT_SIZE = 37 };

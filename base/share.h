@@ -14,8 +14,9 @@
 
 enum { TT_SHARE_FACTOR = 3 };
 
-/* Reports whether a tenant may hold `own` units while all tenants, including it, hold `total`. Both
- * amounts include the units that the tenant is requesting. */
+/* Reports whether a tenant may hold `own` units while all tenants, including it, hold `total`:
+ * `total` is within `limit`, and `own` is at most TT_SHARE_FACTOR times the remainder. Both amounts
+ * include the requested units, so the last unit of `limit` is never granted. */
 static inline bool tt_share_fits(uint64_t own, uint64_t total, uint64_t limit)
 {
     return total <= limit && own <= TT_SHARE_FACTOR * (limit - total);
@@ -26,9 +27,10 @@ struct tt_share;      /* the units of one tenant */
 
 struct tt_share_pool *tt_share_pool_new(size_t limit);
 void tt_share_pool_free(struct tt_share_pool *pool);
-/* Reports whether tt_share_take would succeed. */
+/* Reports whether `tenant` may take one more unit from the pool, according to tt_share_fits. */
 bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant);
-/* Takes one unit and returns the tenant's share, or NULL if the tenant may hold no more. */
+/* Takes one unit for `tenant`, or returns NULL if tt_share_fits does not allow it. Returns the same
+ * share for all units that the tenant holds; call tt_share_release once per unit. */
 struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant) TT_MUST_USE;
 /* Returns one unit to the pool, and frees `share` if that was its last unit. Accepts NULL. */
 void tt_share_release(struct tt_share *share);

@@ -70,7 +70,8 @@ enum { TT_U64_DIGITS_MAX = 20 };
 size_t tt_u64_digits(uint64_t value, char out[TT_U64_DIGITS_MAX]);
 /* Returns a NUL-terminated copy, which the caller frees with tt_free. */
 char *tt_str_xdup(struct tt_str s);
-/* Returns a hash of `s`. The hash is not stable across versions, so never persist it. */
+/* Returns an unkeyed hash of `s`. The hash is not stable across versions, so never persist it. For
+ * keys that an attacker may choose, use tt_keyed_hash (base/siphash.h). */
 uint64_t tt_str_hash(struct tt_str s);
 
 /* Text codecs. Decoders return the number of bytes, or -1 if the input is invalid or out_size is

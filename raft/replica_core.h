@@ -163,8 +163,8 @@ void replica_space_check(struct replica_core *core);
 void replica_marks_write(struct replica_core *core);
 /* Returns the callbacks through which the Raft node writes, reads and installs snapshots. */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);
-/* Sets the CPU share for writing snapshots from the log's current size (tt_replica_snapshot_share).
- * Does nothing without env.pace. Part of housekeeping. */
+/* Sets the CPU share for writing snapshots from the bytes logged since the last snapshot
+ * (tt_replica_snapshot_share). Does nothing without env.pace. Part of housekeeping. */
 void replica_snapshots_pace(struct replica_core *core);
 /* Resubmits the snapshot install jobs that were parked because the worker pool was full. Part of
  * housekeeping. */

@@ -26,11 +26,12 @@ int server_audit_new(const struct server_audit_config *config, struct server_aud
  * Accepts NULL. */
 void server_audit_free(struct server_audit *audit);
 struct tt_audit_log *server_audit_log(struct server_audit *audit);
-/* Proposes the expiry that the last maintenance run planned, or else starts a run on the audit
- * thread. Does nothing while either is in progress. Call it every second. `reply` is the main
- * loop's mailbox, which receives the proposal's result. */
+/* Proposes the expiry of records that the last maintenance run planned (on the leader only), or
+ * else starts a run on the audit thread. Does nothing while either is in progress. Call it every
+ * second. `reply` is the main loop's mailbox, which receives the proposal's result. */
 void server_audit_tick(struct server_audit *audit, struct tt_mailbox *reply);
-/* Appends the metrics. Any thread. */
+/* Appends the tutti_audit_* metrics in the Prometheus text format. Sizes and missing records are
+ * those of the last maintenance run. Any thread may call it. */
 void server_audit_write_metrics(struct server_audit *audit, struct tt_buf *buf);
 
 #endif

@@ -16,9 +16,11 @@ struct console_options {
     uint16_t port;
     struct tt_browser_origin origin;
 };
-/* Validates the options and sets the derived members. */
+/* Validates the options and sets the derived members. The four options must be all set or all NULL.
+ * `listen` needs a nonzero port, and `url` must be https://HOST[:PORT]. Reads no files. */
 int console_options_check(struct console_options *options, struct tt_err *err) TT_MUST_USE;
-/* Loads the certificate. Leaves *ret_tls unchanged if there is no listener. */
+/* Creates the listener's TLS context, which requests no client certificate, from options->cert and
+ * options->key. Returns TT_OK and leaves *ret_tls unchanged if options->listen is NULL. */
 int console_tls_new(const struct console_options *options, struct tt_tls_context **ret_tls,
                     struct tt_err *err) TT_MUST_USE;
 /* Appends the certificate's expiry to /metrics. `tls` may be NULL. */

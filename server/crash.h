@@ -23,9 +23,11 @@ struct server_crashes_config {
 /* Creates the recorder and reads the file of a previous crash, if there is one. */
 struct server_crashes *server_crashes_new(const struct server_crashes_config *config);
 struct tt_crash_guard *server_crashes_guard(struct server_crashes *crashes);
-/* Opens the recorder's handles on `loop`, from the loop's thread. */
+/* Starts committing Quarantines on `loop`, beginning with that of a crash before the restart. Call
+ * it from the loop's thread. */
 void server_crashes_start(struct server_crashes *crashes, struct tt_loop *loop);
-/* Closes the handles. A later crash is only written to the file. */
+/* Stops committing Quarantines and closes the recorder's loop handles. A later crash is only
+ * written to the file. Call it only after server_crashes_start. */
 void server_crashes_stop(struct server_crashes *crashes);
 void server_crashes_free(struct server_crashes *crashes); /* accepts NULL */
 /* Appends the gauge tutti_quarantines. Any thread may call it. */

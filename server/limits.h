@@ -21,7 +21,8 @@ struct server_limits {
     bool is_proposing;
     bool is_warned; /* the store was above the warning threshold at the last tick */
 };
-/* Applies this server's own limits to the store. */
+/* Initializes `limits`, derives this server's limits from its options and its physical or cgroup
+ * memory, whichever is smaller, and applies them to the local store. */
 void server_limits_init(struct server_limits *limits, const struct server_options *options,
                         struct tt_replica *replica);
 /* Publishes this server's limits if they changed, and applies the smallest of all members. The
@@ -35,7 +36,9 @@ void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf);
 uint64_t server_cgroup_memory(const char *root);
 /* Returns the smaller of the physical memory and server_cgroup_memory(root). */
 uint64_t server_memory(const char *root);
-/* Returns the limits for a server with `memory` bytes, unless `configured` sets them. */
+/* Returns `configured` with defaults for its zero members. The total defaults to a third of the
+ * `memory` bytes beyond 64 MiB, but at least 8 MiB. The limit per namespace defaults to a quarter
+ * of the total, but at most 128 MiB. */
 struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured);
 
 #endif

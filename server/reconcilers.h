@@ -24,18 +24,20 @@ struct server_reconcilers {
     size_t disabled_count; /* controllers that `selection` leaves out */
 };
 
-/* Starts the threads that run the controllers and effectors. `reconcilers` must be zeroed except
- * for `selection`. `common` holds the settings that all engines share; its name, effects,
- * controllers and sync_interval_ms are ignored. `sealer` is the effect dispatcher's encryption
- * interface, or NULL without a root key. It and the pointers in `common` and `env` are borrowed
- * until server_reconcilers_fini. */
+/* Creates all controllers and effectors, and starts the threads that run the effectors and the
+ * controllers that `selection` enables. Returns TT_EBADREQUEST if it names an unknown controller.
+ * `reconcilers` must be zeroed except for `selection`. `common` holds the settings that all engines
+ * share; its name, effects, controllers and sync_interval_ms are ignored. `sealer` is the effect
+ * dispatcher's encryption interface, or NULL without a root key. It and the pointers in `common`
+ * and `env` are borrowed until server_reconcilers_fini. */
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
 /* Returns the controller with this name, even if it is disabled, or NULL. */
 const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
                                                     struct tt_str name);
-/* Appends the metrics of the controllers and effect classes. Any thread may call it. */
+/* Appends the Prometheus metrics of the controllers, the effect dispatcher and GitOps to `buf`. Any
+ * thread may call it after server_reconcilers_start has succeeded. */
 void server_reconcilers_write_metrics(const struct server_reconcilers *reconcilers,
                                       struct tt_buf *buf);
 /* Stops the threads and frees the engines, controllers and effectors. Call it also if

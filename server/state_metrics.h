@@ -14,9 +14,12 @@ struct server_state_metrics;
 struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config);
 /* Cancels a count in progress and frees the collector. Accepts NULL. */
 void server_state_metrics_free(struct server_state_metrics *collector);
-/* Starts a count if this server leads, the store has changed and the last count is old enough. */
+/* Starts a background count if this server is the leader and no count is running. The first count
+ * of a Raft term starts immediately. Later ones require a new store revision and a pause that grows
+ * with the CPU time of the last count. Call it periodically. */
 void server_state_metrics_tick(struct server_state_metrics *collector);
-/* Appends the result of the last count. Appends nothing unless this server leads. */
+/* Appends the Prometheus metrics of the last count, including those for events and costs. Appends
+ * nothing unless this server is the leader and has completed a count in its current term. */
 void server_state_metrics_write(struct server_state_metrics *collector, struct tt_buf *buf);
 
 #endif

@@ -37,12 +37,15 @@ struct tt_store {
     uint8_t audit_record[TT_AUDIT_RECORD_SIZE_MAX]; /* the one being encoded */
 };
 
-/* Derives the audit records of `txn`, which was just applied, passes them to the audit sink, if
- * any, and advances the chains. `changes` has one entry per operation. */
+/* Creates the audit records of `txn`, which was just applied: one per audit event, and one per
+ * changed object ("o/...") that no event names. A change to another key gets a record only if there
+ * is none so far. Passes each record to the audit sink, if any, and advances its hash chain.
+ * `changes` has one entry per operation. */
 void store_audit_txn(struct tt_store *store, const struct tt_txn *txn,
                      const struct store_op_result *changes);
 
-/* Sets the value of `key` and consumes the next revision. */
+/* Creates or replaces `key` with a copy of `value` at the next revision, and records the change in
+ * the history. Readers see it after the next publish. */
 void store_apply_put(struct tt_store *store, struct tt_str key, const struct tt_value *value);
 /* Deletes `key` and consumes the next revision. Returns false, and consumes none, if the key is
  * absent. */

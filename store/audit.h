@@ -86,7 +86,8 @@ struct tt_audit_sink {
     void (*append)(struct tt_audit_sink *sink, enum tt_audit_chain chain,
                    const struct tt_audit_head *before, struct tt_str record);
 };
-/* Passes all later records to `sink`, which is borrowed. */
+/* Makes the store pass each audit record that it creates from now on to `sink`, during the apply.
+ * Borrows `sink` and replaces any previous one; NULL removes it. */
 void tt_store_audit_to(struct tt_store *store, struct tt_audit_sink *sink);
 
 #endif

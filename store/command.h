@@ -34,9 +34,10 @@ void store_decoder_fini(struct store_decoder *decoder);
  * if it is malformed, exceeds the decoder's memory limit or has unknown fields at any depth. */
 ProtobufCMessage *store_decode(struct store_decoder *decoder,
                                const ProtobufCMessageDescriptor *type, struct tt_str bytes);
-/* Decodes a command and checks all size limits. The result points into `bytes` or the decoder's
- * arena. Rejects a command that needs more than `feature_level`, the state's current level. On
- * failure *ret_command is unspecified. */
+/* Decodes and validates a command, including all size limits. The result points into `bytes` or the
+ * decoder's arena. Also returns TT_ECORRUPT if the command declares a feature level above
+ * `feature_level` (the store's current level) or below what its contents need. On failure
+ * *ret_command is unspecified. */
 int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uint32_t feature_level,
                          struct store_command *ret_command, struct tt_err *err) TT_MUST_USE;
 /* Decodes a command with protobuf-c only, accepting any encoding and any feature level.

@@ -24,10 +24,10 @@ TT_DEFINE_AUTO(tt_direct)
 /* Returns the interface for submitting commands to the test proposer. It is valid as long as
  * `direct`. */
 struct tt_proposer *tt_direct_proposer(struct tt_direct *direct);
-/* Returns the test proposer's single-server implementation of tt_cluster. Its `read_index` posts
- * its response to op->reply without waiting. `change` fails with TT_EINVALID, except for TRANSFER
- * and SNAPSHOT, which succeed and do nothing. `listen` calls `gained` immediately if the proposer
- * is the leader. */
+/* Returns the test proposer's single-server implementation of tt_cluster. Its `read_index` responds
+ * without waiting and does not set op->revision. `change` fails with TT_EINVALID, except for
+ * TRANSFER and SNAPSHOT, which succeed and do nothing. `listen` calls `gained` immediately if the
+ * proposer is the leader. */
 struct tt_cluster *tt_direct_cluster(struct tt_direct *direct);
 /* Simulates gaining Raft leadership in a new term (`leading` is true) or losing it, and calls the
  * listeners before returning. Does nothing if the proposer is already in that state. The listeners

@@ -70,10 +70,10 @@ uint64_t store_history_bytes(const struct store_item *prev);
 /* Adds all of the history's memory (its chunks of changes and their directory) to `list`, to be
  * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
-/* Returns the revision to compact to, in whole chunks, or history->compacted if no compaction is
- * needed. Selects the oldest chunks that total at least `bytes_over` bytes, or else all; a partly
- * compacted chunk counts in full. Also selects the chunks whose newest change is older than
- * `time_ms_min`, a leader time in Unix milliseconds. */
+/* Returns the revision to compact to, or history->compacted if no compaction is needed; changes
+ * nothing. Selects whole chunks, oldest first, while the selected ones total less than `bytes_over`
+ * bytes or the next one's newest change is older than `time_ms_min` (leader time, in Unix
+ * milliseconds). A partly compacted chunk counts in full. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
                            uint64_t time_ms_min);
 

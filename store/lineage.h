@@ -64,8 +64,9 @@ struct tt_version {
  * reference, which must not be shared. Callable from any thread. */
 struct tt_version *store_version_clone(struct tt_version *version);
 /* Reduces the memory that a snapshot's private `clone` retains: releases its items that sort before
- * `key` (empty: all) and that the store has since replaced. Keeps items newer than the compaction
- * revision, which the snapshot still needs for its changes. Scans everything that was replaced. */
+ * `key` (empty: all) and that the store has since replaced. The caller must not read keys before
+ * `key` from the clone again. Keeps items that are newer than the compaction revision or that an
+ * older version may use. Takes time proportional to everything that was replaced. */
 void store_clone_release_before(struct tt_version *clone, struct tt_str key);
 
 /* The published version. One word holds the pointer and the number of references acquired through

@@ -8,9 +8,9 @@
 
 #include "store/version.h"
 
-/* Returns the scan's item for `key`, or NULL if it has none, in O(log n). `key` must not precede
- * the scan's range, and must be greater than the key of the previous call. Do not mix it with
- * tt_scan_next. */
+/* Returns the item for `key` at the scan's revision, borrowed until the scan is freed, or NULL if
+ * the key is absent or beyond the scan's range. `key` must not precede the range, and must be
+ * greater than the key of the previous call. Do not use tt_scan_next on the same scan. */
 const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key);
 
 #endif

@@ -56,17 +56,17 @@ TT_DEFINE_AUTO(tt_store)
 void tt_store_reclaim_with(struct tt_store *store, struct tt_store_reclaimer *reclaimer);
 /* Starts tracking, under the identifier `mark`, the last revision at which a key with `prefix`
  * changed, beginning with the current revision. Caches built from those keys read it with
- * tt_version_marked to detect that they are stale. `prefix` must be static; empty matches no
- * key. */
+ * tt_version_marked, in versions published after this call, to detect that they are stale. Replaces
+ * the mark's previous prefix. `prefix` must be static; empty matches no key. */
 void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_str prefix);
 /* Resets the store to empty at revision 0 and publishes that; call it before installing a snapshot.
  * Versions that readers hold stay valid. Listeners stay registered but are not called. */
 void tt_store_clear(struct tt_store *store);
-/* Applies one encoded Command from the Raft log to the store and writes its outcome to *ret. The
- * log index `index` must be strictly increasing. Readers see the result after tt_store_publish. A
- * rejected transaction, such as a failed compare, is reported in *ret and returns 0. Returns
- * TT_ECORRUPT, changing nothing, if the command is invalid or needs an unsupported feature
- * level. */
+/* Applies one encoded Command from the Raft log and writes its outcome to *ret. The log index
+ * `index` must be strictly increasing. Readers see the result after tt_store_publish. A failed
+ * compare is reported in *ret and returns 0. A transaction whose actor and request ID are already
+ * recorded (once.h) is not applied again; *ret gets the original revisions. Returns TT_ECORRUPT,
+ * changing nothing, if the command is invalid or needs an unsupported feature level. */
 int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command,
                    struct tt_apply_result *ret, struct tt_err *err) TT_MUST_USE;
 /* Validates a command from another server before it enters the log, without applying it or
@@ -129,7 +129,8 @@ int tt_snapshot_writer_next(struct tt_snapshot_writer *writer, size_t max_size, 
 void tt_snapshot_writer_free(struct tt_snapshot_writer *writer);
 TT_DEFINE_AUTO(tt_snapshot_writer)
 struct tt_snapshot_reader;
-/* Creates a reader that restores a snapshot into `empty_store`, which it borrows. */
+/* Creates a reader that restores a snapshot into `empty_store`, which it borrows. Asserts that the
+ * store has applied no command since tt_store_new or tt_store_clear. */
 struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store);
 /* Restores the next bytes of the stream, which may be split anywhere. If the stream is invalid,
  * empties the store and returns TT_ECORRUPT, as do all later calls. */

@@ -30,11 +30,13 @@ bool tt_stream_is_enabled(const struct tt_version *version);
 /* Appends one record to `records`, the data of an append. A nonzero `id` is used for
  * deduplication. */
 void tt_stream_encode(struct tt_buf *records, uint64_t id, struct tt_str bytes);
-/* Returns an operation that appends `records`, which must not be empty. Borrows its arguments. */
+/* Returns a transaction operation that appends `records` to the stream `name`, creating it if
+ * needed. `records` is built with tt_stream_encode and must have 1 to TT_STREAM_APPEND_SIZE_MAX
+ * bytes, which tt_txn_encode checks. The operation borrows both arguments. */
 struct tt_txn_op tt_stream_append_op(struct tt_str name, struct tt_str records);
 /* Returns an operation that removes the batches whose records all precede `offset`, oldest first
  * and at most TT_STREAM_TRIM_BATCHES_MAX. With UINT64_MAX, it also removes the stream once that is
- * empty. The operation borrows `name` and `storage`. */
+ * empty, so that its offsets restart at 0. The operation borrows `name` and `storage`. */
 struct tt_txn_op tt_stream_trim_op(struct tt_str name, uint64_t offset, uint8_t storage[8]);
 
 struct tt_stream_info {
@@ -43,9 +45,11 @@ struct tt_stream_info {
     uint64_t size;  /* bytes, including the overheads */
 };
 struct tt_stream_info tt_stream_info(const struct tt_version *version, struct tt_str name);
-/* Returns the total size of the streams of `group`, or of all streams if it is empty. */
+/* Returns the total size in bytes, including overheads, of the streams named "GROUP:...", where
+ * GROUP is `group`. If `group` is "", returns that of all streams. */
 uint64_t tt_stream_group_size(const struct tt_version *version, struct tt_str group);
-/* Returns the number of records that were ever appended to any stream. */
+/* Returns the number of records ever appended to all streams, including trimmed records but not
+ * dropped duplicates. */
 uint64_t tt_stream_appended_count(const struct tt_version *version);
 /* Returns the first stream name that sorts after `name`, or "" if there is none. */
 struct tt_str tt_stream_after(const struct tt_version *version, struct tt_str name);

@@ -43,7 +43,8 @@ size_t tree_hints_confirm(const struct tree_hints *hints, const struct tree_keys
  * `key`, and sets *ret_found if it is equal. */
 size_t tree_hints_find(const struct tree_hints *hints, const struct tree_keys *keys,
                        struct tt_str key, bool *ret_found);
-/* Copies the search hints (cached bytes of each key) of a tree node with `count` entries. */
+/* Copies a tree node's search hints: the common prefix and the cached bytes of the first `count`
+ * keys. An inner node has one key fewer than it has children. */
 void tree_hints_copy(struct tree_hints *to, const struct tree_hints *from, size_t count);
 /* Rebuilds a tree node's search hints (the common prefix and four bytes of each key) from
  * `keys`. */

@@ -29,11 +29,13 @@ struct tt_store_limits tt_usage_limits(const struct tt_version *version);
 /* Returns the estimated bytes of memory for a row whose value of `value_size` bytes is in memory,
  * including its entries in the store's tree and in the controllers' caches. */
 uint64_t tt_usage_of_row(struct tt_str key, size_t value_size);
-/* Returns the bytes that a stored item is charged, which are fewer if its value is on disk. */
+/* Returns the estimated bytes of memory that a stored item counts towards the limits:
+ * tt_usage_of_row for its key and value, with one eighth of the value's size if that is on disk. */
 uint64_t tt_usage_of_item(const struct tt_item *item);
-/* Returns the namespace that is charged for a row, borrowed from the arguments, or "". An object
- * ("o/...") is charged to the namespace in its key, and a Delivery to the part of its name before
- * the first '.'. Any other row names it in value->key_id, unless the value is sealed. */
+/* Returns the namespace whose usage includes a row, borrowed from the arguments, or "" if none. For
+ * an object ("o/...") it is the namespace in the key, and for a Delivery the part of its name
+ * before the first '.'. For any other row it is value->key_id, or "" if the value is encrypted
+ * (TT_CODEC_SEALED). */
 struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *value);
 
 uint64_t tt_usage_total(const struct tt_version *version);

@@ -61,10 +61,11 @@ uint64_t tt_version_revision(const struct tt_version *version);
 uint64_t tt_version_compacted(const struct tt_version *version);
 /* Returns the last applied Raft index. */
 uint64_t tt_version_index(const struct tt_version *version);
-/* Returns the number of live keys. */
+/* Returns the number of keys in the version, excluding deleted keys, streams and exactly-once
+ * entries. */
 uint64_t tt_version_count(const struct tt_version *version);
-/* Returns the total size in bytes of the live keys, values and encryption key IDs, without the
- * history. */
+/* Returns the total size in bytes of the live keys, their values and their key_id fields. Excludes
+ * the history, streams and exactly-once entries. */
 uint64_t tt_version_bytes(const struct tt_version *version);
 
 /* Caches that are compiled from rows and need to detect changes to them (tt_store_mark). */

@@ -8,11 +8,13 @@
 
 #include "agent/dev/state.h"
 
-/* Creates the CA and the encryption key if necessary, issues new certificates to the server, the
- * agent and the administrator, and writes admin.kubeconfig. */
+/* Creates the encryption key and the CA if necessary, issues new certificates to the server, the
+ * agent and the administrator, and writes admin.kubeconfig. Replaces a CA that expires within a
+ * year. Fails if the server has data but the encryption key is missing. */
 int dev_credentials_issue(const struct dev_state *state, struct tt_err *err) TT_MUST_USE;
-/* Creates the ServiceAccount "aws" and its access key if necessary, and writes aws.env. Fails until
- * the server accepts writes. */
+/* Applies the ServiceAccount default/aws with the roles edit and tutti:worker in its namespace,
+ * creates its access key if necessary, and writes aws.env, a shell script that configures the AWS
+ * CLI. Fails until the server accepts writes. */
 int dev_credentials_write_aws(const struct dev_state *state, struct tt_err *err) TT_MUST_USE;
 
 #endif

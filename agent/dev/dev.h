@@ -8,7 +8,9 @@
 
 #include "base/err.h"
 
-/* Runs the cluster until SIGINT, SIGTERM or SIGHUP. `argv` holds the arguments after "dev". */
+/* Runs the cluster until SIGINT, SIGTERM or SIGHUP, or returns an error once one of its processes
+ * exits. If the node cannot start, the cluster runs without it. `argv` holds the arguments after
+ * "dev". */
 int dev_run(int argc, char **argv, struct tt_err *err) TT_MUST_USE;
 
 #endif

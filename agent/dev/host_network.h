@@ -15,11 +15,12 @@ struct dev_network {
     bool was_forwarding; /* net.ipv4.ip_forward before the claim */
 };
 
-/* Reserves the host's network for this node, removes what a killed node left behind, and adds the
- * node's address. Fails if another node uses the network. */
+/* Reserves the host's network for this node, removes what a killed node left behind, and adds
+ * DEV_NODE_IP to the loopback interface. Fails if another development node is running, an interface
+ * has an address of the pod network, or a program listens on UDP port 53 of all addresses. */
 int dev_network_claim(struct dev_network *network, struct tt_err *err) TT_MUST_USE;
 /* Removes the node's interfaces, addresses, routes and nftables table, restores IP forwarding, and
- * ends this process's share of the reservation. */
+ * closes lock_fd. The reservation ends once forked processes have closed their copies too. */
 void dev_network_release(struct dev_network *network);
 /* Reports whether the iptables FORWARD chain has a drop policy, as Docker and ufw configure it, and
  * no rule that names the pods' interfaces. Does not detect iptables-legacy rules. */

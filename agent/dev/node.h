@@ -16,7 +16,8 @@ struct dev_node {
     bool is_open;
 };
 
-/* Checks the prerequisites, claims the host's network and creates the namespaces. */
+/* Claims the host's network, removes the cgroups of a previous run, and starts node->init in new
+ * namespaces. Fails without root, without mounted cgroups, or if dev_containerd_check fails. */
 int dev_node_open(const struct dev_state *state, struct dev_node *node,
                   struct tt_err *err) TT_MUST_USE;
 /* Stops every process in the namespaces, and removes the node's cgroups and network. The caller

@@ -18,7 +18,8 @@ struct dev_process {
     pid_t pid;        /* 0: not running */
 };
 
-/* Blocks SIGCHLD and the stop signals, which dev_wait then receives, and also SIGPIPE. */
+/* Blocks SIGCHLD and the stop signals (SIGINT, SIGTERM, and SIGHUP unless it is ignored), which
+ * dev_wait then receives. Also blocks SIGPIPE. */
 void dev_signals_block(void);
 /* Waits up to `timeout_ms` for a child to exit, without reaping it. Returns TT_ECANCELED if a stop
  * signal arrives, and otherwise TT_OK, even after a timeout. */
@@ -35,15 +36,17 @@ int dev_process_start(const struct dev_state *state, struct dev_process *process
  * calls succeed. */
 int dev_process_check(const struct dev_state *state, struct dev_process *process,
                       struct tt_err *err) TT_MUST_USE;
-/* Sends SIGTERM, and SIGKILL if that has no effect. Returns when the process has exited. */
+/* Sends SIGTERM, and SIGKILL after 15 seconds. Returns when the process has exited. Does nothing if
+ * it is not running. */
 void dev_process_stop(struct dev_process *process);
 
-/* Runs `argv` to completion with `input`, if not NULL, as its standard input. On success, sets
- * *ret_output, unless it is NULL, to the last 2 KiB of the standard output, trimmed. Kills the
- * command after a timeout or a stop signal. */
+/* Runs `argv` with `input`, if not NULL, as its standard input, and fails unless it exits with 0.
+ * On success, sets *ret_output, unless it is NULL, to the last 2 KiB of the standard output,
+ * trimmed and owned by `state`. Kills the command after 60 seconds or a stop signal. */
 int dev_command(const struct dev_state *state, const char *const *argv, const char *input,
                 const char **ret_output, struct tt_err *err) TT_MUST_USE;
-/* Runs tuttictl as the cluster's administrator, like dev_command. */
+/* Calls dev_command to run tuttictl with admin.kubeconfig. `arguments` is NULL-terminated and
+ * excludes the program name. */
 int dev_tuttictl(const struct dev_state *state, const char *const *arguments, const char *input,
                  const char **ret_output, struct tt_err *err) TT_MUST_USE;
 /* Reports whether $PATH contains the executable `name`. */

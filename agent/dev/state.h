@@ -27,11 +27,14 @@ struct dev_state {
     int lock_fd;            /* -1: not locked */
 };
 
-/* Creates and locks the data directory `dir`, or the default one if it is NULL. Call
- * dev_state_close afterwards, even on failure. */
+/* Creates and locks the data directory `dir`, or the default one if it is NULL. Fails if a cluster
+ * is running in it, or if another user owns it or it is world-writable. Waits up to 30 seconds for
+ * a cluster that is stopping. Call dev_state_close afterwards, even on failure. */
 int dev_state_open(struct dev_state *state, const char *dir, struct tt_err *err) TT_MUST_USE;
 void dev_state_close(struct dev_state *state);
-/* Selects the ports that start at `port`, or the first free ones from 6443 if it is 0. */
+/* Sets state->port to `port` or, if that is 0, to the first of 6443, 6453, ... that starts
+ * DEV_PORT_COUNT free loopback ports. Fails if one of the ports is in use. Does not reserve
+ * them. */
 int dev_state_select_ports(struct dev_state *state, unsigned port, struct tt_err *err) TT_MUST_USE;
 
 const char *dev_format(const struct dev_state *state, const char *fmt, ...) TT_PRINTF(2, 3);

@@ -30,25 +30,32 @@ void devices_tick(struct devices *devices);
 /* Copies the extended resources from the status of `node`, the Node object as the servers store
  * it. */
 void devices_set_node(struct devices *devices, yyjson_val *node);
-/* Reports whether the extended resources of the stored Node are up to date. */
+/* Reports whether the Node last passed to devices_set_node has the amounts that devices_write would
+ * set, in both `capacity` and `allocatable`. */
 bool devices_are_reported(const struct devices *devices);
-/* Writes the members that update the Node's `capacity` or `allocatable` in a merge patch. */
+/* Writes the merge patch members for the Node's `capacity` or, unless `is_capacity`, `allocatable`.
+ * A plugin's capacity counts all its devices and its allocatable amount the healthy ones; both are
+ * 0 while it is disconnected. Any other extended resource is allocatable up to its capacity. */
 void devices_write(const struct devices *devices, bool is_capacity, struct tt_json_writer *json);
-/* Returns the capacity of a resource that was patched into the Node, or -1 for any other. */
+/* Returns the Node's status.capacity of an extended resource, or -1 if the Node lacks the resource
+ * or a device plugin has ever registered it. */
 int64_t devices_patched_capacity(const struct devices *devices, const char *resource);
-/* Returns the pod's effective request of an extended resource. */
+/* Returns the largest amount of an extended resource that the pod's containers need at the same
+ * time, according to their resources.limits. Includes init containers and sidecars. */
 int64_t devices_requested(const struct pod *pod, const char *resource);
 
 /* The plugins' responses for one container. */
 struct allocation;
-/* Starts allocating the devices of the container `index`. Sets *ret_allocation to NULL if it needs
- * none; otherwise `done` is called later. `pod` is borrowed until then. */
 struct allocation_config {
     const struct pod *pod;
     size_t index;
     void (*done)(void *ctx, const struct tt_err *err);
     void *ctx;
 };
+/* Starts allocating the plugin devices of the container config->index; the pod keeps them until
+ * devices_release. Sets *ret_allocation to NULL on failure or if the container needs none.
+ * Otherwise calls `done` later, and borrows the pod until then; the caller then frees the
+ * allocation. */
 int devices_allocate(struct devices *devices, const struct allocation_config *config,
                      struct allocation **ret_allocation, struct tt_err *err) TT_MUST_USE;
 /* Adds the allocated devices, mounts, variables and annotations to `config`, which then borrows

@@ -21,8 +21,9 @@ struct deleted_files_query {
 };
 /* Selects a running container of the pod for deleted_files_measure. */
 void deleted_files_add_container(struct pod_usage *usage, const char *id);
-/* Adds the deleted files that the selected containers hold to `files` and `layers` of their pods.
- * If a namespace exceeds `entries_max`, its pod with the most counts as USAGE_UNMEASURED. */
+/* Adds the deleted files that the containers in each `running` list keep open or mapped to the
+ * pod's `files` or `layers`, and to `deleted_bytes`. If a Kubernetes namespace exceeds
+ * `entries_max`, its search stops, and its pod with the most entries counts as USAGE_UNMEASURED. */
 void deleted_files_measure(struct pod_usage *usages, size_t count,
                            const struct deleted_files_query *query);
 

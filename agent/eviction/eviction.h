@@ -23,7 +23,8 @@ struct eviction_config {
     const char *root; /* the data directory */
     const struct eviction_options *options;
 };
-/* Returns what pods may request: `capacity` without reservations and eviction thresholds. */
+/* Returns what pods may request: `capacity` minus options->reserved and the memory.available and
+ * nodefs.available thresholds. No amount falls below 0. */
 struct sync_limits eviction_allocatable(const struct eviction_options *options,
                                         struct sync_limits capacity);
 /* Creates and starts the manager, and sets the node's pressure conditions before it returns. */

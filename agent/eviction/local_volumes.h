@@ -33,16 +33,18 @@ struct volume_charge {
  * struct disk_usage, which the caller frees. Omits a directory that is too deep to measure. Returns
  * early once `cancel` is set. */
 struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_bool *cancel);
-/* Lists the volumes that are provisioned on this node. `volumes` must be empty, and `baseline` may
- * be NULL. */
+/* Fills the empty `volumes` with the volumes that are provisioned on this node, without measuring
+ * them. `baseline` is a result of local_volumes_measure_baseline, or NULL; a volume that it lacks
+ * has a baseline of 0. */
 void local_volumes_list(struct local_volumes *volumes, const struct claims *claims,
                         const struct tt_map *baseline);
-/* Measures the volumes on the file system of `root`. Returns early once `cancel` is set. */
+/* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of `root`.
+ * Returns early once `cancel` is set. */
 void local_volumes_measure(struct local_volumes *volumes, const char *root,
                            const atomic_bool *cancel);
-/* Returns the largest charge of a namespace: the growth of its volumes if there is a baseline and
- * the growth since then reaches `threshold`, and otherwise the part of the growth that exceeds
- * their capacities. */
+/* Returns the namespace whose volumes have the largest charge. The charge is their total growth
+ * since the baseline if there is one and that growth reaches `threshold`. Otherwise it is only the
+ * growth beyond each volume's capacity, which does not apply to inodes. */
 struct volume_charge local_volumes_charge(const struct local_volumes *volumes,
                                           struct usage_query query, int64_t threshold);
 /* Returns the charge of the namespace whose volumes cause the pressure. It has no namespace if the
@@ -52,7 +54,9 @@ struct volume_charge local_volumes_find_cause(const struct local_volumes *volume
                                               const struct pod_usage *pods, size_t pod_count,
                                               struct usage_query query, int64_t threshold,
                                               int64_t used);
-/* Reports whether the pod mounts a volume that contributes to `charge`. */
+/* Reports whether the pod is in charge.namespace, which must not be NULL, and mounts a volume that
+ * has grown since the baseline. Unless charge.ignores_capacity is set, bytes count only beyond the
+ * volume's capacity. */
 bool local_volumes_is_charged(const struct local_volumes *volumes, struct volume_charge charge,
                               struct usage_query query, const struct pod *pod, const char *root);
 void local_volumes_clear(struct local_volumes *volumes);

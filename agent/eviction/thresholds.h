@@ -56,7 +56,8 @@ const char *thresholds_signal_name(enum eviction_signal signal);
 /* Returns the threshold's amount or its share of `capacity`: the lower one if both are set, and 0
  * if neither is. */
 int64_t thresholds_value(const struct threshold *threshold, int64_t capacity);
-/* Reports whether less is available than the threshold requires. An unknown signal meets none. */
+/* Reports whether observed.available is below thresholds_value, that is, whether the node is under
+ * pressure. Returns false if the signal is unknown. */
 bool thresholds_is_met(const struct threshold *threshold, struct observation observed);
 /* Reads all signals of this machine. `image_fs` is "" while it is unknown. */
 void thresholds_observe(const char *node_fs, const char *image_fs,

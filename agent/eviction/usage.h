@@ -39,12 +39,14 @@ bool usage_has_limits(const struct pod *pod);
  * `usage`, and sets usage->full_volume if one exceeds its sizeLimit. Returns early once `cancel` is
  * set. */
 void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel);
-/* Reports whether the pod exceeds a storage limit, and if so writes which one to `message`. Ignores
- * deleted files, which may belong to a persistent volume. */
+/* Reports whether the measured usage exceeds an emptyDir's sizeLimit or the ephemeral-storage limit
+ * of the pod or of a container, and if so writes which one to `message`. Ignores deleted files,
+ * which may belong to a persistent volume. */
 bool usage_exceeds_limits(const struct pod_usage *usage, char message[USAGE_MESSAGE_SIZE]);
 
-/* Returns the usage of the directory `path`, or none if it is not on the file system of `root`.
- * Blocks, and returns early once `cancel` is set. */
+/* Returns the usage of the tree below `path`, or 0 if it is not on the file system of `root`. Skips
+ * mounts and follows no symbolic link in the tree. A tree more than 256 levels deep counts as at
+ * least USAGE_UNMEASURED. Blocks, and returns early once `cancel` is set. */
 struct disk_usage usage_measure_directory(const char *path, const char *root,
                                           const atomic_bool *cancel);
 
@@ -52,12 +54,14 @@ struct usage_query {
     enum eviction_signal signal;
     bool is_one_fs; /* nodefs and imagefs are the same file system */
 };
-/* Reports whether the signal is the free space of a file system. */
+/* Reports whether the signal is the free bytes, not the inodes, of nodefs or imagefs. */
 bool usage_is_space(enum eviction_signal signal);
-/* Returns how much of the signal's resource the pod uses, or 0 if that is too little for an
- * eviction to help. */
+/* Returns how much of the signal's resource the pod uses, or 0 if that is below 1 MiB, 100 inodes
+ * or 10 process IDs. `files` counts for nodefs and `layers` for imagefs; both count for either if
+ * query.is_one_fs is set. */
 int64_t usage_of(const struct pod_usage *usage, struct usage_query query);
-/* Returns the pod's request for the signal's resource. */
+/* Returns the pod's memory or ephemeral-storage request in bytes, depending on the signal. Returns
+ * 0 for inodes and process IDs. */
 int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
 /* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
  * then those with the lowest priority, then those with the largest excess. Skips finished and
@@ -72,7 +76,8 @@ int64_t usage_largest_excess(const struct pod_usage *usages, size_t count, struc
  * for which usage_of returns 0. */
 const struct pod_usage *usage_choose_in(const struct pod_usage *usages, size_t count,
                                         struct usage_query query, const char *ns);
-/* Reports whether the pod has a system priority, which exempts it from eviction. */
+/* Reports whether spec.priority is at least 2000000000 (system-cluster-critical), which exempts the
+ * pod from eviction. */
 bool usage_is_critical(const struct pod *pod);
 
 #endif

@@ -31,7 +31,8 @@ extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
 void ingress_config_init(struct ingress_config *config, const char *listen,
                          const char *default_certificate);
 /* Adds the VirtualHost with this `spec`. Unless `is_served` is set, its requests receive 404, so
- * that they do not reach a wildcard. `certificate` is a file name, or NULL. */
+ * that they do not reach a wildcard. A route whose backend is not a cluster IP and port responds
+ * with 503. `certificate` is a file name or NULL, and is ignored for the host "*". */
 void ingress_config_add(struct ingress_config *config, yyjson_val *spec, bool is_served,
                         const char *certificate);
 void ingress_config_fini(struct ingress_config *config);

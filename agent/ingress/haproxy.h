@@ -17,21 +17,23 @@ enum { HAPROXY_PATH_SIZE = 512 };
 const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PATH_SIZE]);
 /* Creates the directory and a self-signed default certificate, unless they exist. */
 int haproxy_prepare(const char *dir, struct tt_err *err) TT_MUST_USE;
-/* Replaces a file unless it has this content. The next reload applies the change. */
+/* Atomically writes `text` to the file `name` in `dir`, unless it already has this content. After a
+ * write, haproxy_needs_reload considers the running configuration outdated. */
 int haproxy_put_file(const char *dir, const char *name, struct tt_str text,
                      struct tt_err *err) TT_MUST_USE;
 /* Stores a certificate with its key like haproxy_put_file, after checking that HAProxy can load it.
  * Skips the check if the file `name` or `checked` in `dir` already has this content. */
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
                             const char *checked, struct tt_err *err) TT_MUST_USE;
-/* Reports whether HAProxy has a configuration but is not running, or has not loaded the current
- * files. The latter counts only if `is_complete` states that all of them were written. */
+/* Reports whether haproxy.cfg exists and either HAProxy is not running, or `is_complete` is set and
+ * HAProxy has not loaded the current files. Pass false if some files could not be written. */
 bool haproxy_needs_reload(const char *dir, bool is_complete);
 /* Starts or reloads HAProxy. Sets *ret_draining to the number of processes that were already
  * draining, and terminates the oldest if there are more than 32. After a failure, the running
  * process continues with its configuration. */
 int haproxy_reload(const char *dir, size_t *ret_draining, struct tt_err *err) TT_MUST_USE;
-/* Makes HAProxy release its ports and drain, and removes the directory. */
+/* Signals HAProxy, if it is running, to release its ports and drain, and removes `dir` with its
+ * contents. Does not wait for HAProxy. */
 int haproxy_remove(const char *dir, struct tt_err *err) TT_MUST_USE;
 
 #endif

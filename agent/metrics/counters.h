@@ -34,7 +34,8 @@ bool counters_read_cgroup(const struct counters_host *host, const char *cgroup,
  * first process. */
 struct traffic counters_read_pod_traffic(const struct counters_host *host, const char *cgroup);
 bool counters_read_node(const struct counters_host *host, struct counters *ret_counters);
-/* Returns the traffic of the interface that has the default route. */
+/* Returns the cumulative byte counters of the interface that has the IPv4 default route. `is_known`
+ * is false if there is none. */
 struct traffic counters_read_node_traffic(const struct counters_host *host);
 /* Returns the number of processes and threads in the cgroup, or 0 if it is unknown. */
 uint64_t counters_read_pids(const struct counters_host *host, const char *cgroup);

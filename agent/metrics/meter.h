@@ -41,14 +41,18 @@ void meter_free(struct meter *meter);
 /* Removes all parts and readings, and sets the sandbox. */
 void meter_reset(struct meter *meter, const char *sandbox_id);
 void meter_add_part(struct meter *meter, const char *name, const char *id, int64_t started_ms);
-/* Takes a reading. It fails unless every part can be read, because a partial sum would be low. */
+/* Reads the counters into METER_CURRENT, and keeps the preceding reading as METER_PREVIOUS. If a
+ * part cannot be read, or a pod has no parts or more than TT_METRICS_CONTAINERS_MAX, discards all
+ * readings instead. Unreadable traffic is only marked as unknown. */
 void meter_read(struct meter *meter, const struct counters_host *host,
                 const struct tt_clock *clock);
-/* Computes the rates between two readings. Returns false if they are unknown. */
+/* Computes the CPU and network rates between two readings, with the memory usage at `to`. Returns
+ * false if a reading is missing, a CPU counter decreased, or the interval is below 100 ms or above
+ * TT_METRICS_SAMPLE_WINDOW_MAX_MS. */
 bool meter_sample(const struct meter *meter, enum meter_reading from, enum meter_reading to,
                   struct tt_metrics *ret_sample);
-/* Reports whether the latest CPU rate differs from the reported one by more than both 25% and a
- * fixed minimum. Returns false if the latest rate is unknown. */
+/* Reports whether the latest CPU rate differs from the last reported one by more than both 25% and
+ * 50 millicores. Returns false if the latest rate is unknown. */
 bool meter_has_changed(const struct meter *meter);
 /* Appends the samples since the last report, and marks the current reading as reported. If
  * meter_has_changed, the latest interval is a separate sample, so that the new rate is not averaged

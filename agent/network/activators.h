@@ -20,11 +20,14 @@ struct activators_config {
 };
 struct activators *activators_new(const struct activators_config *config);
 void activators_close(struct activators *activators); /* accepts NULL */
-/* Adds or updates the Activator of a Service. A NULL `object` deletes it. */
+/* Records this node's view of the Activator of the Service `ns`/`name`; its spec.phase determines
+ * whether new connections are held. A NULL `object` means that it was deleted. `object` is not
+ * retained. */
 void activators_set(struct activators *activators, struct tt_str ns, struct tt_str name,
                     yyjson_val *object);
-/* Forwards or refuses the held connections that need not wait any longer, and sends the reports
- * that are due. Call only while the kernel's rules match the table of Services. */
+/* Forwards the held connections that the rules now route to a pod, refuses those that the rules
+ * reject or that have waited for spec.holdSeconds, and sends the reports that are due. Call only
+ * while the kernel's rules match the table of Services. */
 void activators_settle(struct activators *activators);
 
 #endif

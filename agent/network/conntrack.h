@@ -8,8 +8,9 @@
 
 #include "base/map.h"
 
-/* Adds to `addresses` each endpoint to which this node has translated a TCP connection that is
- * still open. A key is the four bytes of an IPv4 address in host byte order. */
+/* Adds to `addresses` the translated destination (DNAT) of each TCP connection that is opening,
+ * established or half-closed. A key is the four bytes of an IPv4 address in host byte order. The
+ * values are non-NULL placeholders, so the map must not free them. */
 int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err) TT_MUST_USE;
 
 /* A tracked UDP flow, in host byte order. */
@@ -18,7 +19,7 @@ struct conntrack_flow {
     uint32_t endpoint;    /* after translation */
     uint16_t port, endpoint_port;
 };
-/* Deletes each UDP flow for which `is_stale` returns true. */
+/* Deletes each IPv4 UDP flow for which `is_stale` returns true. Ignores a deletion that fails. */
 int conntrack_delete_udp(bool (*is_stale)(void *ctx, const struct conntrack_flow *flow), void *ctx,
                          struct tt_err *err) TT_MUST_USE;
 
@@ -26,8 +27,10 @@ struct conntrack_source {
     bool is_released; /* delete its entries instead of counting them */
     uint64_t count;   /* result: the connections that it has opened */
 };
-/* Counts the entries of each address in `sources`, whose keys are addresses in host byte order and
- * whose values are struct conntrack_source. Sets *ret_total to the number of remaining entries. */
+/* Adds to each `count` in `sources` the number of entries with that source address, or deletes
+ * those entries if `is_released` is set. Keys are IPv4 addresses in host byte order, and values are
+ * struct conntrack_source. Sets *ret_total to the number of remaining IPv4 entries of all
+ * sources. */
 int conntrack_count_sources(const struct tt_map *sources, uint64_t *ret_total,
                             struct tt_err *err) TT_MUST_USE;
 /* Returns the maximum number of entries, or 0 if it is unknown or unlimited. */

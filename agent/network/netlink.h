@@ -51,7 +51,8 @@ typedef int netlink_visit(void *ctx, struct tt_str body);
 /* Sends the dump request under construction and calls `visit` for each message of the response. */
 int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx,
                  struct tt_err *err) TT_MUST_USE;
-/* Calls `visit` for the messages of one waiting datagram. Returns false if none was waiting. */
+/* Reads one datagram without blocking and calls `visit` for its messages, up to the first one that
+ * is malformed or for which `visit` fails. Returns false if none was waiting or the read failed. */
 bool netlink_receive(struct netlink *netlink, netlink_visit *visit, void *ctx);
 /* Returns the payload of the attribute `type`, or an empty string if there is none. */
 struct tt_str netlink_find(struct tt_str attributes, uint16_t type);

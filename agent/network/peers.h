@@ -28,9 +28,9 @@ struct peers_local {
     const char *table;        /* nftables table name */
 };
 /* Updates the kernel's routes to the pods of the other nodes that have changed, and records their
- * nftables rules in own->rules, which the caller must commit. `own` describes this node. With
- * `is_new`, as for a new ruleset, adds the routes and rules of all nodes again. Skips a node whose
- * CIDR or address conflicts with another's. Nodes that share this node's address need no route. */
+ * nftables rules in own->rules, which the caller must commit. With `is_new`, as for a new ruleset,
+ * adds those of all nodes again. Skips a node whose CIDR overlaps this or another node's, or whose
+ * address a third node has. A node that shares this node's address gets rules but no route. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
 
 #endif

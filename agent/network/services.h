@@ -19,7 +19,9 @@
 struct services;
 struct services *services_new(void);
 void services_free(struct services *services); /* accepts NULL */
-/* Adds or updates a Service in the node's table. A NULL `object` deletes it. */
+/* Adds or updates a Service in the node's table. A NULL `object` deletes it. Silently skips invalid
+ * ports and those after the first 64. Treats the cluster IP as absent if it is the API or DNS
+ * address and this Service may not use it. */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);
 /* Adds or updates an EndpointSlice in the node's table. A NULL `object` deletes it. Only IPv4
@@ -27,25 +29,32 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
  * that are ready, or terminating but still serving. */
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
-/* Sets this node's name, its address and its pods' gateway, which the next rules use. */
+/* Sets this node's name, address and pod gateway for the rules that are generated from now on. Does
+ * not mark any Service as changed. */
 void services_set_node(struct services *services, const char *name, uint32_t address,
                        uint32_t gateway);
-/* Checks again which load balancer ports are in use by the node's processes, and marks the Services
- * that this changes. */
+/* Checks which of the load balancer ports on this node's address a local process listens on; the
+ * rules leave those to the process. Marks a Service for the next services_apply if its result has
+ * changed. */
 void services_probe_ports(struct services *services);
 /* Which new TCP connections to a Service its rules drop and log for activators.h. Unless the mode
  * is SERVICES_HOLD_NONE, the rules also log a sample of the forwarded connections, with
  * SERVICES_SAMPLE_MARK in place of the slash in the key. */
 enum services_mode { SERVICES_HOLD_NONE, SERVICES_HOLD_UNTIL_READY, SERVICES_HOLD_ALL };
 enum { SERVICES_SAMPLE_MARK = '+' };
-/* Sets the mode of the Service `key` (namespace/name). Returns whether it has changed. */
+/* Sets which new TCP connections to the Service `key` (namespace/name) are held, from the next
+ * services_apply on. The Service need not exist yet. Returns whether the mode has changed. */
 bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode);
 enum services_route { SERVICES_REFUSE, SERVICES_HOLD, SERVICES_FORWARD };
-/* Returns what the rules of the Service `key` do with a new TCP connection to `address` and `port`.
- * An address other than the cluster IP selects a node port or an external address. */
+/* Returns whether the Service `key` (namespace/name) forwards, holds or refuses a new TCP
+ * connection to `address` and `port`, according to the table (service_rules_route). Any address
+ * other than the cluster IP counts as a node or external address. Returns SERVICES_REFUSE for an
+ * unknown Service or port. */
 enum services_route services_route(const struct services *services, struct tt_str key,
                                    uint32_t address, uint16_t port);
-/* Finds a ready endpoint for such a connection. Returns false if there is none. */
+/* Sets *ret_endpoint to the first ready endpoint, on any node, for a TCP connection to `address`
+ * and `port` of the Service `key` (namespace/name). Does not balance load. Returns false if the
+ * Service or port is unknown or has no ready endpoint. */
 bool services_backend(const struct services *services, struct tt_str key, uint32_t address,
                       uint16_t port, struct sockaddr_in *ret_endpoint);
 /* The result of looking up a Service by name. */

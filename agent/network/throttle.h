@@ -29,8 +29,9 @@ enum throttle_limit {
 
 struct throttle;
 struct throttle *throttle_new(void);
-/* Starts monitoring the pods of the nftables table `table`, which is borrowed. Calls `changed`
- * whenever throttle_apply has new rules to record. */
+/* Starts a check, once a second, of the drop counters in the nftables table `table` (borrowed) and
+ * of the connection tracking table. A check calls `changed` if throttle_apply has new rules to
+ * record; throttle_add_pod and throttle_remove_pod do not call it. */
 void throttle_start(struct throttle *throttle, struct tt_loop *loop, const char *table,
                     void (*changed)(void *ctx), void *ctx);
 void throttle_close(struct throttle *throttle);
@@ -46,24 +47,30 @@ void throttle_remove_pod(struct throttle *throttle, uint32_t address);
 int throttle_apply(struct throttle *throttle, struct ruleset *rules, bool is_new,
                    struct tt_err *err) TT_MUST_USE;
 
-/* Returns a number that is equal for the addresses of one namespace. */
+/* Returns the ID of the account that `address` is charged to: one per namespace, and 0 for all
+ * addresses that belong to no pod. */
 uint64_t throttle_account(struct throttle *throttle, uint32_t address);
-/* Returns how long the namespace of `address` must wait for the DNS server's time, or 0. */
+/* Returns how many milliseconds the DNS server must wait before it serves the namespace of
+ * `address` again, because the namespace has used up its share of the server's time
+ * (throttle_charge). Returns 0 if it has time left. `now_ms` is monotonic. */
 uint64_t throttle_wait_ms(struct throttle *throttle, uint32_t address, uint64_t now_ms);
-/* Charges the namespace of `address` for time of the DNS server. */
+/* Deducts `cpu_ns` of DNS server time from the token bucket of the namespace of `address`. The
+ * bucket holds THROTTLE_CPU_BURST_MS and can go into debt. `now_ms` is monotonic. */
 void throttle_charge(struct throttle *throttle, uint32_t address, uint64_t cpu_ns, uint64_t now_ms);
-/* Returns the time to charge for work that began at the monotonic time `began_ns`. It is elapsed
- * time, because on a busy node a flood saturates the thread with little CPU time. It is capped, so
- * that one suspension of the thread does not empty a namespace's bucket. */
+/* Returns the time since the monotonic time `began_ns`, for throttle_charge. It is elapsed time,
+ * because on a busy node a flood saturates the thread with little CPU time. It is capped at half of
+ * THROTTLE_CPU_BURST_MS, so that one suspension of the thread does not empty a bucket. */
 uint64_t throttle_elapsed_ns(uint64_t began_ns);
 /* Counts a query or connection of `address` that `limit` has dropped or delayed. */
 void throttle_count(struct throttle *throttle, uint32_t address, enum throttle_limit limit);
 /* Reports whether a namespace with `own` of the `total` entries of a connection tracking table with
  * `size` slots must not open further connections: it holds more entries than remain free, and more
- * than a guaranteed minimum. Returns false if `size` is 0. */
+ * than 1/16 of `size`. Returns false if `size` is 0. */
 bool throttle_exceeds_share(uint64_t own, uint64_t total, uint64_t size);
 
-/* Appends the counts, which are up to a second old, in the Prometheus text format. */
+/* Appends tutti_network_throttled_total in the Prometheus text format: what each limit has dropped
+ * or delayed, by namespace. The counts are up to a second old. Omits zero counts and namespaces
+ * beyond the first 255. */
 void throttle_write_metrics(struct throttle *throttle, struct tt_buf *out);
 
 #endif

@@ -37,7 +37,8 @@ int env_resolve(const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
 /* Resolves the downward API fieldRef `path`, such as "status.podIP" or "metadata.labels['app']",
  * against the pod. *ret_value is allocated in the arena, and is "" for a missing label or
- * annotation. Those two need context->budget. Returns TT_EBADREQUEST for an unsupported path. */
+ * annotation. For a label or annotation, context->budget must not be NULL. Returns TT_EBADREQUEST
+ * for an unsupported path, which includes all of "metadata.labels" without a key. */
 int env_field(const struct env_context *context, struct tt_str path, struct tt_arena *arena,
               const char **ret_value, struct tt_err *err) TT_MUST_USE;
 /* Returns `message`, the runtime's error for the start of the container with the spec `container`.

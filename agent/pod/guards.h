@@ -23,10 +23,10 @@ struct guards {
  * supplementalGroupsPolicy: Strict, or a sysctl that would affect the node or is unsafe and not
  * allowlisted. Call before creating the sandbox. */
 int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err *err) TT_MUST_USE;
-/* Checks that the container, with its resolved `image`, satisfies runAsNonRoot, and that this node
- * has the AppArmor, SELinux and seccomp support that it requests. Privileged containers skip the
- * AppArmor and SELinux checks. Sets config->seccomp_profile for a Localhost profile. Returns
- * TT_EBADREQUEST if a check fails. */
+/* Checks that the container, with its resolved `image`, satisfies runAsNonRoot, that the node has
+ * AppArmor and SELinux enabled if an unprivileged container requests them, and that a Localhost
+ * seccomp profile exists under ROOT/seccomp. Sets config->seccomp_profile to that profile's path.
+ * Returns TT_EBADREQUEST if a check fails. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

@@ -90,12 +90,15 @@ struct pod_apparmor {
 /* Returns the AppArmor profile from the securityContext of the container, else of the pod, else
  * from the legacy annotation. Its `type` is empty if none is set. */
 struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_container *container);
-/* Reports whether the two pods request a conflicting host port. */
+/* Reports whether init or regular containers of the two pods request the same hostPort and
+ * protocol, with the same hostIP or with an empty or 0.0.0.0 hostIP on either side. */
 bool pod_ports_conflict(const struct pod *a, const struct pod *b);
 /* Returns spec.hostname, or else the pod's name, truncated to the length of a DNS label and
  * without trailing hyphens and dots. */
 struct tt_str pod_hostname(const struct pod *pod);
-/* Returns the QoS class: "Guaranteed", "Burstable" or "BestEffort". */
+/* Computes the QoS class from the allocated CPU and memory of the init and regular containers:
+ * "BestEffort" if none has a request or limit, "Guaranteed" if each has both limits and no request
+ * that differs from its limit, otherwise "Burstable". */
 const char *pod_qos(const struct pod *pod);
 
 #endif

@@ -53,8 +53,9 @@ void refs_begin(struct refs *refs);
 /* Marks the objects that `pod` references as in use, and starts watching those not yet watched, up
  * to the namespace's share. Their content arrives asynchronously. */
 void refs_mark(struct refs *refs, const struct pod *pod);
-/* Ends the round. Returns true if it made room after objects were left unwatched, so that the
- * caller should run another. */
+/* Ends the round that refs_begin started, and stops the watches of the objects that refs_mark did
+ * not mark. Returns true if it stopped any while other objects were left unwatched for lack of
+ * room; the caller should then run another round. */
 bool refs_end(struct refs *refs) TT_MUST_USE;
 struct ref_source refs_source(struct refs *refs);
 /* Starts closing all watches of referenced objects. Once they have closed, frees `refs` and calls

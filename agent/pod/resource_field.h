@@ -11,9 +11,10 @@
 
 #include "agent/pod/env.h"
 
-/* Resolves the resourceFieldRef `reference` to a container's request or limit, divided by the
- * divisor and rounded up, as a decimal string. An unset limit yields the node's allocatable amount.
- * `own` is the default container; it is NULL for volumes, where containerName is required. */
+/* Resolves the resourceFieldRef `reference` to the request or limit in a container's spec, divided
+ * by the divisor and rounded up, as a decimal string. An unset request yields 0, and an unset or
+ * zero limit the node's allocatable amount. `own` is the default container; it is NULL for volumes,
+ * where containerName is required. */
 int resource_field(const struct env_context *context, const struct pod_container *own,
                    yyjson_val *reference, struct tt_arena *arena, const char **ret_value,
                    struct tt_err *err) TT_MUST_USE;

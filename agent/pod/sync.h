@@ -50,12 +50,14 @@ struct sync_config {
     const char *log_dir;        /* borrowed; see log_links.h; NULL = no links */
 };
 struct sync *sync_new(const struct sync_config *config);
-/* Stops the pod sync loop from starting new operations. It frees itself and calls `closed` once the
- * running ones have finished; closing the runtime driver cancels them. */
+/* Stops the sync loop from starting operations, and cancels its probes and hooks, except those that
+ * use exec. Containers keep running. Frees `sync` and calls `closed` once the running operations
+ * have finished; closing the runtime driver cancels them. */
 void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx);
 
 /* Sets a pod's desired state from the Pod object `json`, as received from the servers, and
- * schedules its sync. `json` is copied. An invalid object is logged and ignored. */
+ * schedules its sync. `json` is copied. Logs and ignores an invalid object, and a new pod that has
+ * not started if its namespace has used its share of the node's pod entries. */
 void sync_pod_changed(struct sync *sync, struct tt_str json);
 /* Sets a pod's desired state from the on-disk cache, like sync_pod_changed. sync_pods_complete
  * drops the pod unless the servers have sent it by then. */
@@ -125,9 +127,10 @@ void sync_each_present(const struct sync *sync,
                        void *ctx);
 /* Reports whether the pod has a sandbox, a container or files on this node. */
 bool sync_is_present(const struct sync *sync, const char *uid);
-/* Kills a pod and removes its containers, volumes and logs. Unless it has finished, it fails with
- * the reason Evicted and `message`. `is_disruption` means that the node, not a limit of the pod,
- * is the cause. Ignores an unknown pod and one that is already evicted. */
+/* Schedules a pod to be killed, without hooks or a grace period, and its containers, volumes and
+ * logs to be removed. Unless it has already finished or been rejected, it fails with the reason
+ * Evicted and `message`. `is_disruption` means that the node, not a limit of the pod, is the cause.
+ * Ignores an unknown pod and one that is already evicted. */
 void sync_evict(struct sync *sync, const char *uid, const char *message, bool is_disruption);
 /* Evicts the running pods whose objects are deleted or, after sync_pods_complete, unknown. Returns
  * true if it started an eviction. */
@@ -141,8 +144,9 @@ struct sync_shutdown {
     uint64_t end_ms;        /* monotonic; containers are killed then; 0 = no shutdown */
     bool includes_critical; /* also terminates the pods of the system priority classes */
 };
-/* Rejects new pods and terminates those of `stage`. Returns true once their containers have exited
- * and no status update is in flight, except for retries of failed ones; call it repeatedly. */
+/* Rejects new pods and terminates the non-critical ones, or all with stage.includes_critical. Call
+ * it repeatedly; the first call for a stage always returns false. Returns true once those pods'
+ * containers have exited and no status update is in flight, except for retries of failed ones. */
 bool sync_shut_down(struct sync *sync, struct sync_shutdown stage);
 
 #endif

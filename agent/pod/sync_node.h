@@ -8,18 +8,22 @@
 
 #include "agent/pod/sync_internal.h"
 
-/* Updates the log links if the snapshot's containers have changed. */
+/* Updates the symbolic links to container logs in config.log_dir (log_links.h) if the snapshot's
+ * containers of desired pods have changed. Does nothing if log_dir is NULL. */
 void sync_link_logs(struct sync *sync);
-/* Releases the devices of a finished, rejected or deleted pod, and the in-memory volumes of a
- * finished pod that is not being deleted. Does nothing while a container may be running. */
+/* Releases the devices of a pod that is finished, rejected, orphaned or being deleted, and unmounts
+ * the volumes of a finished pod that is not being deleted. Does nothing while a container may be
+ * running. */
 void sync_release_resources(struct sync_pod *sp);
 /* Rejects a new pod that needs more of an extended resource than is free. Returns true if so.
  * Checks only resources that were patched into the Node, not those of device plugins. */
 bool sync_reject_out_of_extended(struct sync_pod *sp);
-/* Fails an active pod if the current stage of a shutdown includes it, and a new pod in any
- * stage. */
+/* Marks an active pod as failed during a node shutdown: a new pod with the reason NodeShutdown, any
+ * other with Terminated. Spares an existing pod of system-critical priority until the stage has
+ * includes_critical. Does nothing without a shutdown or for a pod that is being deleted. */
 void sync_apply_shutdown(struct sync_pod *sp);
-/* Returns `grace_s`, shortened to what is left of the current stage of a shutdown. */
+/* Returns `grace_s`, limited to the seconds left until sync->shutdown.end_ms if the node is
+ * shutting down. */
 uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s);
 
 #endif

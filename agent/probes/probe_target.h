@@ -25,7 +25,7 @@ uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port);
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                     struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
 /* Sets the probe's host and port from the tcpSocket or httpGet action `target`. The host defaults
- * to subject->pod_ip; an unknown named port yields port 0. */
+ * to subject->pod_ip. The port is 0 if its name is unknown or its number is not in 1-65535. */
 void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yyjson_val *target);
 
 #endif

@@ -28,7 +28,9 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
                                                  const char *log_directory);
 Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
                                                   const struct rt_container_config *config);
-/* Converts the container's allocated size to cgroup settings, and sets its OOM score adjustment. */
+/* Returns the CRI resource settings of a container: CPU shares from its allocated CPU request, a
+ * CPU quota and a memory limit from its allocated limits, and an OOM score adjustment from the
+ * pod's QoS class and the memory request. */
 Tutti__Cri__LinuxContainerResources *cri_resources(struct tt_arena *arena, const struct pod *pod,
                                                    const struct pod_container *container);
 enum { CRI_LOG_PATH_SIZE = 96 };

@@ -17,8 +17,9 @@ struct cri_driver_config {
     struct devices *devices; /* borrowed, and stopped before the driver closes; NULL = none */
 };
 
-/* Creates a container runtime driver that uses CRI. Copies `config`. Free the driver with its
- * ops->close. */
+/* Creates a container runtime driver that uses CRI, and the directory of its image pull records
+ * under config->root. Does not check that the runtime is reachable. Copies `config`. Returns
+ * TT_EBADREQUEST for an invalid endpoint. Free the driver with its ops->close. */
 int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
                    struct rt_driver **ret_driver, struct tt_err *err) TT_MUST_USE;
 

@@ -86,9 +86,12 @@ int cri_recover_start(struct cri_driver *driver, struct rt_call *call,
 void cri_details_free(void *detail);
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
-/* Starts the RT_STORAGE operation `op`. */
+/* Starts the RT_STORAGE operation `op`, which fills in op->call->storage: the mount point of the
+ * image file system and, unless `layers` is NULL, the usage of each container's writable layer. */
 int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
-/* Starts the RT_COLLECT_IMAGE operation `op`. */
+/* Starts the RT_COLLECT_IMAGE operation `op`, which removes the least recently used image that the
+ * agent pulled. Skips images that are pinned, have a container or were resolved within
+ * op->call->image_age_ms, and the sandbox image. Ends `op` with TT_ENOTFOUND if none is left. */
 int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Records that a container is about to use the image `id`, which defers its removal. */
 void cri_image_resolved(struct cri_driver *driver, const char *id);

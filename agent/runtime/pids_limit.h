@@ -15,15 +15,18 @@ enum { PIDS_CGROUP_SIZE = 80 };
 
 /* Reports whether the node uses cgroup v2 and has the pids controller. */
 bool pids_limit_is_unified(void);
-/* Formats the parent cgroup of the containers of the namespace `ns`. */
+/* Formats "/k8s.io/ns-NAMESPACE", the parent cgroup of the pods of the namespace `ns`. */
 void pids_limit_cgroup(const char *ns, char out[PIDS_CGROUP_SIZE]);
-/* Creates the namespace's `cgroup` if necessary, and sets its limit and that of all pods. */
+/* Creates /k8s.io and the namespace's `cgroup` if necessary, and sets their pids.max. All pods
+ * together get 80% of the kernel's pid_max or threads-max, whichever is lower, and the namespace
+ * gets three quarters of that. */
 int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err) TT_MUST_USE;
 /* Sets the CPU weight of the namespace's `cgroup` to the sum of its pods' weights, so that
  * CPU requests keep their proportions across namespaces. Does nothing without a cpu controller. */
 void pids_limit_sum_weights(bool is_unified, const char *cgroup);
-/* Sets pids.max in the cgroup v1 that containerd's cgroupfs driver creates for a started container.
- * Fails if that cgroup does not exist, which is also the case once the container has exited. */
+/* Writes `limit` to pids.max of a started container's cgroup v1, which containerd's cgroupfs driver
+ * creates below `cgroup`, the cgroup of the pod. Fails if the container's cgroup does not exist,
+ * which is also the case once the container has exited. */
 int pids_limit_write_v1(const char *cgroup, const char *container_id, const char *limit,
                         struct tt_err *err) TT_MUST_USE;
 

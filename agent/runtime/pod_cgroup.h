@@ -19,7 +19,8 @@ void pod_cgroup_path(const struct pod *pod, char out[POD_CGROUP_SIZE]);
  * memory limits from the containers' allocated sizes. Ignores a failure to set the CPU limit. */
 int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod,
                      struct tt_err *err) TT_MUST_USE;
-/* Removes the cgroup of the pod `uid` if it is empty, and then that of its namespace. */
+/* Removes the cgroup of the pod `uid` below `mount` if it is empty, and then that of its namespace
+ * if that is empty too. Ignores failures. */
 void pod_cgroup_remove(const char *mount, const char *uid);
 
 #endif

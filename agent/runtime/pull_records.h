@@ -17,23 +17,27 @@ struct pull_records;
 int pull_records_new(const char *root, struct pull_records **ret_records,
                      struct tt_err *err) TT_MUST_USE;
 void pull_records_free(struct pull_records *records);
-/* Reports whether a pod with the credentials `auth` may use `image` without pulling it. */
+/* Reports whether a pod with the credentials `auth` may use `image` without pulling it: the image
+ * is preloaded, or was pulled anonymously or with the same user name and password. */
 bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Image *image,
                         const struct rt_auth *auth);
 /* Reports whether `image` can be pulled again after its removal: the agent pulled it under all of
  * its names, and it is not in the repository of `sandbox_image`. */
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
                              const char *sandbox_image);
-/* Records the intent to pull the image `name`. `present` lists the node's images. On success, the
- * caller must call pull_records_end. */
+/* Records on disk that a pull of the image `name` is starting, so that new images of its repository
+ * do not count as preloaded, even after a crash. `present` lists the node's images; the preloaded
+ * ones stay available to all pods. On success, the caller must call pull_records_end. */
 int pull_records_begin(struct pull_records *records, const char *name,
                        const Tutti__Cri__ListImagesResponse *present,
                        struct tt_err *err) TT_MUST_USE;
-/* Records that pulling `name` with `auth` yielded `image`. */
+/* Records that pulling `name` with `auth` yielded `image`. Pods with the same credentials may then
+ * use the cached image, or all pods if auth->user is NULL. */
 int pull_records_add(struct pull_records *records, const char *name, const Tutti__Cri__Image *image,
                      const struct rt_auth *auth, struct tt_err *err) TT_MUST_USE;
-/* Ends a pull of `name`. Set `is_settled` if it left no unrecorded image. Otherwise the intent
- * stays on disk, so that images of that repository do not count as preloaded. */
+/* Ends a pull that pull_records_begin started. Set `is_settled` if pull_records_add succeeded or
+ * the pull certainly stored no image. Otherwise the pull stays marked as running on disk, so that
+ * unrecorded images of its repository do not count as preloaded. */
 void pull_records_end(struct pull_records *records, const char *name, bool is_settled);
 
 #endif

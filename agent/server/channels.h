@@ -27,8 +27,8 @@ struct channels {
 };
 extern const struct tt_http_filter channels_filter; /* its context is a struct channels */
 /* Initializes the translation of a WebSocket session to the runtime's SPDY protocol, negotiating a
- * subprotocol from the request. Returns false if the request must go to the runtime
- * untranslated. */
+ * subprotocol from the request. Returns false if the request is not a WebSocket handshake or offers
+ * no supported subprotocol; it must then go to the runtime untranslated. */
 bool channels_init(struct channels *channels, const struct tt_http_request *request,
                    const struct rt_session *session);
 void channels_fini(struct channels *channels); /* accepts a zeroed struct */

@@ -41,9 +41,11 @@ bool log_filter_is_full(const struct log_filter *filter);
 
 /* Returns the offset at which the last `lines` lines of the CRI log `fd` start; partial records
  * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error.
- * Searches only the last 16 MiB. */
+ * Stops searching after the last 16 MiB, and then returns the offset of the earliest record
+ * found. */
 int64_t log_tail_offset(int fd, uint64_t lines);
-/* Returns what log_tail_offset would for the first `log_size` bytes of the log. */
+/* Returns the offset at which the last `lines` lines of the CRI log `fd` start, or -1 on error.
+ * Equals log_tail_offset, except that it ignores everything after the first `log_size` bytes. */
 int64_t log_tail_offset_within(int fd, int64_t log_size, uint64_t lines);
 
 #endif

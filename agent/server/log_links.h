@@ -11,10 +11,12 @@
 
 #include "base/map.h"
 
-/* Creates both directories and the mount, if necessary. Fails if DIR/pods holds other files. */
+/* Creates ROOT/logs and DIR/containers, and bind-mounts ROOT/logs on DIR/pods unless it is already
+ * mounted there. Returns TT_EEXISTS if DIR/pods contains other files. */
 int log_links_open(const char *root, const char *dir, struct tt_err *err) TT_MUST_USE;
-/* Creates the symlinks in `links`, which maps a name to its target, and removes the other symlinks
- * into DIR/pods. Returns false if it failed to create one. */
+/* Creates a symlink in DIR/containers for each entry of `links`, which maps a name to its target,
+ * and removes the other symlinks there that point into DIR/pods. An existing name keeps its target.
+ * Returns false if it cannot open the directory or create a symlink. */
 bool log_links_update(const char *dir, const struct tt_map *links);
 
 #endif

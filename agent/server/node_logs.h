@@ -8,9 +8,11 @@
 
 #include "agent/server/port.h"
 
-/* Returns the service for GET /logs/PATH. Borrows the loop. */
+/* Returns the service for GET /logs/PATH, which responds with the last 4 MiB of the file
+ * /var/log/PATH, or with the names in that directory that do not start with ".". Borrows the
+ * loop. */
 struct port_service node_logs_service(struct tt_loop *loop);
-/* Returns the service for GET /healthz. */
+/* Returns the service for GET /healthz, which always responds with 200 "ok" and checks nothing. */
 struct port_service node_health_service(void);
 
 #endif

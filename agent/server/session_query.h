@@ -13,9 +13,9 @@ struct session_query {
     const char *const *command; /* NUL-terminated arguments */
     size_t command_count;       /* 0 for ATTACH and PORTS */
 };
-/* Parses the URL query of an exec, attach or port forwarding request into the command and the
- * requested streams. Set ret_query->session.kind first. A TTY has only one output, so it disables
- * stderr. */
+/* Parses the URL query of an exec, attach or port forwarding request into the command, streams and
+ * ports. Set ret_query->session.kind first. Ignores unknown parameters. A TTY disables stderr. Only
+ * exec requires a command; exec and attach require stdin, stdout or stderr. */
 int session_query_parse(struct tt_str query, struct tt_arena *arena,
                         struct session_query *ret_query, struct tt_err *err) TT_MUST_USE;
 

@@ -34,11 +34,14 @@ struct deliver_input {
 /* Decides whether an object that the hub delivers must be created, replaced, deleted or left
  * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the
  * object to send. An existing object is replaced or deleted only if its TT_PLACED_BY annotation
- * equals input->owner. */
+ * equals input->owner. A removal keeps an object whose deletion policy annotation is Retain, which
+ * is the default for a PersistentVolumeClaim. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
-/* Reports whether an object at the site is ready in its current generation. Sets ret_missing to the
- * reason if it is not, and to "" otherwise. A Pod that has succeeded counts as ready. */
+/* Reports whether an object at the site is ready, and sets ret_missing to the reason if it is not,
+ * or to "". A Pod must have succeeded or have the Ready condition. Any other object must pass
+ * tt_object_is_ready, have no outdated observedGeneration, and not be terminating, Stalled or
+ * Reconciling. */
 bool deliver_is_ready(yyjson_val *object, char ret_missing[TT_MISSING_SIZE]);
 
 #endif

@@ -34,7 +34,8 @@ struct site_request {
 int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
                        struct tt_err *err) TT_MUST_USE;
 /* Appends to `text` a hint on how the site's administrators can resolve the 403 Status JSON
- * `rejection`. Returns false if there is no hint, as when the cause is not a missing permission. */
+ * `rejection`. Returns false, without a hint, unless the site agent may not impersonate the user,
+ * or the user lacks a permission and all names in the suggested command are safe for a shell. */
 bool site_request_hint(const struct site_request *request, struct tt_str rejection,
                        struct tt_buf *text);
 /* Logs a write or session for the site's administrators; reads are not logged. `status` is the HTTP

@@ -21,8 +21,8 @@ yyjson_val *collect_source(yyjson_val *volume);
  * serviceAccountToken source. */
 bool collect_is_secret(yyjson_val *volume);
 /* Collects the paths and contents of the files of a ConfigMap, Secret, projected or downward API
- * volume into `arena`. context->budget must be set. On failure, *ret_files holds those collected so
- * far. */
+ * volume into `arena`. Skips a missing object or key if its source is optional. context->budget
+ * must be set. On failure, *ret_files holds the files collected so far. */
 int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
                   struct collected *ret_files, struct tt_err *err) TT_MUST_USE;
 

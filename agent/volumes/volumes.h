@@ -35,7 +35,8 @@ int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
 struct volumes;
 /* Computes the desired content of a pod's volumes, for volumes_apply to write. The caller frees
  * *ret_plan with volumes_free. An object, token or claim that is not available yet is not an error
- * here; see volumes_apply. */
+ * here, but a required object or key that does not exist is. Returns TT_ETOOLARGE if the pod has
+ * more than 512 subPath mounts and in-memory volumes in total. */
 int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
                  struct tt_err *err) TT_MUST_USE;
 /* Wipes the secrets in `plan` and frees it. Accepts NULL. */

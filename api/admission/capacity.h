@@ -30,16 +30,20 @@ int tt_capacity_check(const struct tt_version *version, const struct tt_capacity
 
 /* Returns the bytes of usage that a put or delete adds to `version`; negative if it frees some. */
 int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op);
-/* Charges the puts of internal rows among `ops` to the namespace `ns`, by setting their
- * value.key_id, which borrows `ns`. Returns the total growth of all `ops`. Checks no limit. */
+/* Charges the puts of internal rows (keys that start with "t/") among `ops` to the namespace `ns`,
+ * by setting their value.key_id, which borrows `ns`. Returns the bytes of usage that all `ops` add,
+ * which may be negative. Checks no limit. */
 int64_t tt_capacity_charge(const struct tt_version *version, struct tt_txn_op *ops, size_t count,
                            struct tt_str ns);
-/* Returns the share of the namespace `ns` in bytes, or 0 if only the store's limit applies. */
+/* Returns how many bytes the namespace `ns` may store: its TT_STORE_LIMIT_ANNOTATION if that is
+ * valid, or else the default per namespace, which kube-system and kube-node-lease are exempt from.
+ * Returns 0 if only the store's limit applies, as it does for an empty `ns`. */
 uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns);
 /* Parses a size such as "512Mi". Returns false unless it is a quantity of at least 1Mi. */
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes);
 /* Reports whether the stored form `json` of an object, whose metadata begins at the offset
- * `splice`, is marked for deletion. Returns false for an internal row, whose `splice` is 0. */
+ * `splice`, has a deletionTimestamp. Returns false if `splice` is 0, as for a row that is not an
+ * object. */
 bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice);
 
 #endif

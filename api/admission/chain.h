@@ -25,10 +25,10 @@ int admission_chain_check_unused(struct tt_admission *admission, const struct tt
                                  struct tt_err *err) TT_MUST_USE;
 
 struct tt_review;
-/* Evaluates the policies for a planned write, like admission_policies. `planned` is the object with
- * its values that are known only after apply, which review->object omits; it is NULL if there are
- * none. Skips the validations that may read such a value, with a warning if their binding has the
- * action Deny. */
+/* Evaluates the bound ValidatingAdmissionPolicies for a write in a plan; see admission_policies.
+ * `planned` is the object with its values that are known only after apply, which review->object
+ * omits; it is NULL if there are none. Skips the validations and bindings whose result or match may
+ * depend on such a value, with a warning if the binding has the action Deny. */
 int admission_policies_planned(struct tt_admission *admission, const struct tt_review *review,
                                yyjson_mut_val *planned, struct tt_err *err) TT_MUST_USE;
 

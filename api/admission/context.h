@@ -42,8 +42,8 @@ bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rba
  * unchanged. Returns false if admission->subject is NULL. */
 bool admission_is_superuser(struct tt_admission *admission);
 /* Reports whether admission->subject, which must not be NULL, may use `verb` on the object `ref`,
- * or on every name if ref->name is empty. Ignores the name for "create". Adds conditions as
- * tt_admission_allows does. */
+ * or on every name if ref->name is empty. Ignores the name for "create". Makes the write being
+ * admitted conditional on the granting roles and bindings, and returns false if it cannot. */
 bool admission_allows_verb(struct tt_admission *admission, const char *verb,
                            const struct tt_object_ref *ref);
 /* Returns the reference of `object`, which borrows from it. */
@@ -51,7 +51,8 @@ struct tt_object_ref admission_ref(const struct tt_object *object);
 /* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
  * arena is full. */
 yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value);
-/* Returns the resource and name that start a rejection message, such as `pods "web"`. */
+/* Returns the resource, group and name that start a rejection message, such as `pods "web"` or
+ * `deployments.apps "web"`, allocated in `arena`. Returns "the object" if the arena is full. */
 const char *admission_title(const struct tt_object *object, struct tt_arena *arena);
 
 /* Rejects the request being admitted: sets `err` to `code` and `text` and returns `code`. Also

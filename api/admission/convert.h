@@ -23,10 +23,11 @@ enum tt_convert_mode {
     TT_CONVERT_CACHED, /* use a valid cached conversion */
     TT_CONVERT_FRESH,  /* use one only for the storage version */
 };
-/* Makes *text, a stored object, readable as `kind`. Leaves it unchanged if that needs no webhook.
- * Otherwise replaces it with the webhook's result in admission->arena, whose splice offset is
- * kind->head.len. Uses only the arena and the reviews of `admission`. Returns TT_EPENDING or
- * TT_EUNAVAILABLE as tt_admit_convert does. */
+/* Makes *text, a stored object, readable in the API version `kind`. Leaves it unchanged if that
+ * needs no webhook. Otherwise replaces it with the webhook's result in admission->arena, whose
+ * metadata begins at the offset kind->head.len. Uses only the arena and the reviews of `admission`.
+ * Returns TT_EPENDING if the webhook must be called first, or TT_EUNAVAILABLE if it must but
+ * admission->reviews is NULL. */
 int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind,
                       enum tt_convert_mode mode, struct tt_str *text,
                       struct tt_err *err) TT_MUST_USE;

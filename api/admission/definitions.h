@@ -11,8 +11,8 @@
 #include "model/crd/crd.h"
 #include "store/version.h"
 
-/* Reports whether the registry of kinds is up to date with the CustomResourceDefinitions in the
- * store snapshot `version`. */
+/* Reports whether the registry of kinds includes every change of a CustomResourceDefinition in the
+ * store snapshot `version`. Also returns true if the registry is newer than `version`. */
 bool tt_definitions_are_loaded(const struct tt_registry *registry,
                                const struct tt_version *version);
 /* Updates the registry of kinds by parsing and compiling the CustomResourceDefinitions that changed

@@ -37,12 +37,14 @@ int admission_run_as(struct tt_admission *admission, const struct tt_object *obj
  * if the control plane writes on its own behalf. */
 bool admission_writer_may(struct tt_admission *admission, const char *verb,
                           const struct tt_object_ref *ref);
-/* Records the writer in status.author, or removes that field if there is no writer. */
+/* Sets status.author to the writer, which is admission->subject or else admission->deputy: its user
+ * name, UID and groups, the store revision, and the writing Stack, if any. Removes that field if
+ * both are NULL. */
 int admission_record_author(struct tt_admission *admission, struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
-/* Reports whether an update changes TT_REAUTHORIZE_ANNOTATION to a value that is not empty. A
- * client that so changes TT_STACK_ANNOTATION counts too, or it could attach an object that a Stack
- * has released to that Stack's later identity. */
+/* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
+ * empty. Also returns true if a client, not a controller, so changes TT_STACK_ANNOTATION; it could
+ * otherwise attach an object that a Stack has released to that Stack's later identity. */
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
                                const struct tt_object *old);
 /* Reports whether a write keeps the author, because it updates `old` (NULL for a creation) without
@@ -52,10 +54,13 @@ bool admission_keeps_author(const struct tt_admission *admission, const struct t
 /* Authorizes the spec of `object` for admission->subject. */
 typedef int admission_deputy_check(struct tt_admission *admission, const struct tt_object *object,
                                    struct tt_err *err);
-/* Runs `check` through admission_run_as. */
+/* Runs `check`, which must not be NULL, as the identity that `object` will act as: its
+ * ServiceAccount, which the writer must be allowed to use, or else the writer. Skips `check` if a
+ * controller writes an object that names a ServiceAccount. See admission_run_as. */
 int admission_authorize_deputy(struct tt_admission *admission, const struct tt_object *object,
                                admission_deputy_check *check, struct tt_err *err) TT_MUST_USE;
-/* Runs admission_authorize_deputy and, if it passes, records the writer as the author. */
+/* Authorizes the spec of `object` by running `check` as its ServiceAccount or writer
+ * (admission_authorize_deputy) and, on success, records the writer in status.author. */
 int admission_authorize_author(struct tt_admission *admission, struct tt_object *object,
                                admission_deputy_check *check, struct tt_err *err) TT_MUST_USE;
 /* Restores the field at `path` of `object` to its value in `old`, or removes it if `old` lacks
@@ -66,30 +71,44 @@ int admission_keep_field(struct tt_object *object, const struct tt_object *old, 
 /* The following functions repeat an admission decision for admission->subject, so that a
  * controller notices a revoked permission. */
 struct tt_graph;
-/* Authorizes all resources of a Stack and the references in its `outputs`, which may be NULL. */
+/* Checks that admission->subject may get, create, update and delete each resource of a Stack and
+ * its nested Stacks, grant the access that they grant, use the providers and Secrets that they
+ * name, and get the external objects that they or `outputs` (may be NULL) reference. */
 int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
                        yyjson_val *outputs, struct tt_err *err) TT_MUST_USE;
-/* Authorizes the spec of a Stack in the namespace `ns`. Returns TT_EINVALID if it is invalid. */
+/* Parses the spec of a Stack in the namespace `ns` and checks that admission->subject may manage
+ * its resources and read what they and spec.outputs reference (tt_authorize_stack). Returns
+ * TT_EINVALID if the spec is invalid. */
 int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                             struct tt_err *err) TT_MUST_USE;
-/* Authorizes the object tasks in the JSON text of a state machine definition, and no other tasks.
- * Returns TT_OK if the text cannot be parsed. */
+/* Checks that admission->subject may perform each task whose Resource starts with "object:" in the
+ * JSON text of a state machine definition (tt_authorize_object_task); "object:run" also requires
+ * delete. Rejects such a task unless it names a namespaced kind literally. Ignores other tasks, and
+ * returns TT_OK if the text cannot be parsed. */
 int tt_authorize_definition(struct tt_admission *admission, struct tt_str ns,
                             struct tt_str definition, struct tt_err *err) TT_MUST_USE;
-/* Authorizes one task that deletes, or else gets, creates and patches, any object of `kind` in
- * `ns`. Always rejects the kinds that workflows cannot manage, such as roles and Secrets. Requires
- * a superuser for a Stack and for the deletion of a GitRepository. */
+/* Checks that admission->subject may delete (if `is_delete`), or else get, create and patch, every
+ * object of `kind` in `ns`. Always rejects a NULL subject and the kinds that workflows cannot
+ * manage, such as roles and Secrets. Requires a superuser for a Stack and for the deletion of a
+ * GitRepository. */
 int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
                              const struct tt_kind *kind, bool is_delete,
                              struct tt_err *err) TT_MUST_USE;
-/* Authorizes the use of the Secret that Authentication.ConnectionArn in the `input` of an HTTP task
- * names, if any. Does not read InvocationConfig. */
+/* Checks that the writer may get the Secret in `ns` that Authentication.ConnectionArn in the
+ * `input` of an HTTP task names. Succeeds if it names none, or if admission->subject and
+ * admission->deputy are both NULL. Does not read InvocationConfig. */
 int tt_authorize_connection(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *input,
                             struct tt_err *err) TT_MUST_USE;
-/* Authorizes calls to AWS with the credentials of the AWSAccount `name`. */
+/* Checks that the writer has the verb "use" on the AWSAccount `name` in `ns`, which calls to AWS
+ * with its credentials require. Succeeds if admission->subject and admission->deputy are both
+ * NULL. */
 int tt_authorize_aws_account(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                              struct tt_err *err) TT_MUST_USE;
-/* Authorizes the sites, kinds and overrides of a Placement. */
+/* Checks that admission->subject, which must not be NULL, has the verb "place" on each site in
+ * spec.siteNames (on all sites if it lists none or more than 64), and may get all Secrets in the
+ * namespace, and all Stacks if spec.kinds includes Stack. spec.overrides also requires update on
+ * the placed kinds, and the permissions for the first of serviceAccountName, definition and
+ * resources that each override sets. Does not check read access to other delivered objects. */
 int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
                            struct tt_err *err) TT_MUST_USE;
 /* Authorizes acting as the ServiceAccount `name`, which requires permission to impersonate it or to

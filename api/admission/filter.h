@@ -45,7 +45,9 @@ struct tt_review {
     yyjson_mut_val *old;           /* current state; NULL if none */
     struct tt_review_cache *cache; /* may be NULL */
 };
-/* Reads the request's Namespace as admission_find does. */
+/* Sets *ret_root to the parsed Namespace review->ns, or to NULL if it does not exist, and makes the
+ * write being admitted conditional on it staying unchanged (or absent). Reuses and fills
+ * review->cache, if set. */
 int tt_review_namespace(struct tt_admission *admission, const struct tt_review *review,
                         yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 

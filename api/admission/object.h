@@ -53,9 +53,9 @@ struct tt_admission {
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err) TT_MUST_USE;
 /* Runs the first admission stage of an update from `old` to `object`: prepares the object
- * (tt_object_prepare_update) and runs the mutating webhooks. `part` is what the request updates:
- * the main resource, the status or the ephemeral containers. Modifies `object` in place. Returns
- * TT_EPENDING if a webhook must be called first (review.h). */
+ * (tt_object_prepare_update) and runs the mutating policies and webhooks. `part` is what the
+ * request updates: the main resource, the status, the ephemeral containers or a pod's size.
+ * Modifies `object` in place. Returns TT_EPENDING if a webhook must be called first (review.h). */
 int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_object *old, enum tt_object_part part,
                      struct tt_err *err) TT_MUST_USE;
@@ -65,11 +65,11 @@ int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
 int tt_admit_validate(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part,
                       struct tt_err *err) TT_MUST_USE;
-/* Admits an update of the main resource: runs the plugins, stops a node agent from changing Events
- * that it does not control, checks and charges the ResourceQuotas, and rejects new finalizers on an
- * object that is being deleted. New owners require permission to delete the object. A protected
- * object (protection.h) must keep its Stack annotation, and only its Stack may set its
- * controller. */
+/* Admits an update of the main resource, but runs no schema validation, policy or webhook. Runs the
+ * plugins, charges the ResourceQuotas, and rejects new finalizers on an object that is being
+ * deleted and a node agent's update of an Event with finalizers or owners. New owners require
+ * permission to delete the object. A protected object (protection.h) must keep its Stack
+ * annotation, and only its Stack may set its controller. */
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Runs the admission plugins for a client's update of the status subresource. They may modify
@@ -90,9 +90,9 @@ int tt_admit_quota(struct tt_admission *admission, const struct tt_object *objec
  * nothing if `ns` is empty, as for a cluster-scoped object. */
 int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *object,
                        struct tt_str ns, struct tt_err *err) TT_MUST_USE;
-/* Checks `object` against the constraints that the authorizer attached to the request
- * (admission->grant). A node agent may only write objects with its own name and Events about its
- * own objects. */
+/* Checks `object` against the constraints that the authorizer attached to a node agent's request:
+ * it must be named admission->grant.only_name, if that is set, and pass tt_admit_own_event. Returns
+ * TT_EFORBIDDEN otherwise. Does not check grant.token_node. */
 int tt_admit_grant(const struct tt_admission *admission, const struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
 /* Checks that an Event written by a node agent is about the agent's Node (in "default") or about
@@ -140,19 +140,23 @@ struct tt_delete_options {
     bool dry_run;            /* admit without proposing */
 };
 /* Converts a decoded Kubernetes DeleteOptions object to *ret_options. A NULL `root` yields the
- * defaults. */
+ * defaults. Fails for an invalid resourceVersion, propagationPolicy or dryRun, or if both
+ * orphanDependents and propagationPolicy are set. */
 int tt_delete_options_read(yyjson_mut_val *root, struct tt_delete_options *ret_options,
                            struct tt_err *err) TT_MUST_USE;
-/* Admits a deletion: checks its preconditions and that the object is not protected, and runs the
- * admission plugins, which may reject it. Sets *ret_outcome to how the deletion proceeds; nothing
- * is deleted yet, and no webhook runs. `object` is a copy of the object stored at `mod_revision`,
- * and is modified in place if it is marked for deletion. */
+/* Admits a deletion and sets *ret_outcome to how it proceeds; nothing is deleted yet, and no policy
+ * or webhook runs. Returns TT_ECONFLICT if a precondition fails, and TT_EFORBIDDEN for an
+ * undeletable built-in object or if tt_admit_cascade rejects it; plugins may also reject it.
+ * `object` is a copy of the object stored at `mod_revision`, and is modified in place if it is
+ * marked for deletion. */
 int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, uint64_t mod_revision,
                     const struct tt_delete_options *options, enum tt_deletion *ret_outcome,
                     struct tt_err *err) TT_MUST_USE;
-/* Runs the plugins' check_unused callbacks for a deletion that a controller performs on behalf of a
- * user. Returns TT_ECONFLICT with the reason if other objects still need the object. Checks neither
- * permissions nor deletion protection. */
+/* Runs the plugins' check_unused callbacks for a controller's deletion of `ref`. Returns
+ * TT_ECONFLICT for a StateMachineVersion that an alias routes to. For a ScalingBound, returns
+ * TT_EFORBIDDEN unless admission->deputy, if any, may stop and start its target (scaling.h) and,
+ * for the source Safety, is a superuser; if the bound names a ServiceAccount, the deputy must be
+ * allowed to use that instead. Checks neither the verb "delete" nor deletion protection. */
 int tt_admit_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -67,7 +67,9 @@ int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struc
  * validation unless failurePolicy is Ignore. admission->reviews must not be NULL. */
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_as as tt_filter_match does, for the filters of both a binding and its policy. */
+/* Matches a request against the policy's matchConstraints and the binding's matchResources. Sets
+ * *ret_as to the version of the kind that the policy expects, or to NULL unless both match. Does
+ * not evaluate matchConditions or PolicyExceptions. */
 int admission_policy_match(struct tt_admission *admission, const struct tt_policy_binding *binding,
                            const struct tt_review *review, const struct tt_kind **ret_as,
                            struct tt_err *err) TT_MUST_USE;
@@ -79,12 +81,14 @@ int admission_policy_prepare(struct tt_admission *admission,
                              const struct tt_policy_binding *binding,
                              const struct tt_review *review, struct tt_evaluation *evaluation,
                              bool *ret_applies, struct tt_err *err) TT_MUST_USE;
-/* Evaluates the policy's variables against the current object in `evaluation`. A variable that
- * fails is not an error here; it fails the expressions that use it. */
+/* Evaluates the policy's spec.variables in order against the current object in `evaluation`, and
+ * stores the results there. A variable that fails is not an error here; it fails the expressions
+ * that use it. */
 int admission_policy_variables(const struct tt_policy *policy, struct tt_evaluation *evaluation,
                                struct tt_err *err) TT_MUST_USE;
-/* Reports whether a value of `planned` (may be NULL) that is known only after apply may decide
- * whether the binding applies or what one of its expressions yields. */
+/* Reports whether the binding's object selectors, match conditions or rules may depend on a value
+ * that is known only after apply. `planned` is an object of a Stack's plan, with placeholders for
+ * such values. Returns false if it is NULL. */
 bool admission_policy_reads_unknown(const struct tt_policy_binding *binding,
                                     yyjson_mut_val *planned);
 /* Reports whether a PolicyException exempts the request's object from `policy`. */

@@ -24,8 +24,9 @@ struct tt_protection_target {
 int tt_protection_check(struct tt_version *version, const struct tt_protection_target *target,
                         struct tt_err *err) TT_MUST_USE;
 /* Checks a client's deletion of `object`. Returns TT_EFORBIDDEN if it would delete a protected
- * object or, for a Namespace, if the Stacks in it manage objects elsewhere that the client may not
- * delete. For a Stack, does not check the objects that it manages; the Stack plugin does. */
+ * object or, for a Namespace, if the Stacks in it would delete objects elsewhere that
+ * admission->subject, if any, may not delete. For a Stack, does not check the objects that it
+ * manages; the Stack plugin does. */
 int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 

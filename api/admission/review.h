@@ -41,13 +41,15 @@ struct tt_reviews {
  * never sent and the failures kept for auditing (policy/audit.h), and resets the expression budget
  * and the rejection message. Keeps completed calls. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
-/* Reports whether more than half of the expression budget is spent. Accepts NULL. */
+/* Reports whether the current attempt has spent more than half of its budget of CEL steps, so that
+ * a reconcile pass should admit no further writes. Returns false for NULL. */
 bool tt_reviews_is_depleted(const struct tt_reviews *reviews);
 /* Removes one unsent webhook call from `reviews` and returns it, or NULL if there is none. The
  * caller sends it and then passes it to tt_reviews_complete. */
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
-/* Frees all pending and completed webhook calls and resets the count and size that are charged
- * against the limits. `reviews` remains usable, such as for the request's next object. */
+/* Frees all pending and completed webhook calls and the failures kept for auditing
+ * (policy/audit.h), and resets the count and size that are charged against the limits. `reviews`
+ * remains usable, such as for the request's next object. */
 void tt_reviews_clear(struct tt_reviews *reviews);
 /* Records a finished webhook call in `reviews`, so that the next admission attempt can use its
  * response. Takes ownership of `call`. `call` must come from tt_reviews_take. */
@@ -87,10 +89,10 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
  * TT_EPENDING if there are any. Does nothing if admission->reviews is NULL. */
 int tt_review_validate(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
-/* Runs the mutating webhooks, the policies and the validating webhooks for a request without a
- * mutable object: a deletion, a CONNECT, or a subresource with its own body type. A returned patch
- * counts as a failed call. Returns TT_EPENDING if webhooks must be called first. Does nothing if
- * admission->reviews is NULL. */
+/* Runs the mutating webhooks and the validating policies and webhooks, but no mutating policy, for
+ * a request without a mutable object: a deletion, a CONNECT, or a subresource with its own body
+ * type. A mutating webhook's patch counts as a failed call. Returns TT_EPENDING if webhooks must be
+ * called first. Does nothing if admission->reviews is NULL. */
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 

@@ -21,8 +21,9 @@ struct review_request {
 const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 
-/* Returns the request's attributes, except for its objects, or NULL if the admission's arena is
- * full. */
+/* Returns the `request` member of an AdmissionReview as a JSON object in the admission's arena,
+ * without uid, object and oldObject, or NULL if the arena is full. admission->reviews must not be
+ * NULL. */
 yyjson_mut_val *review_attributes(const struct review_request *request,
                                   const struct tt_admission *admission);
 

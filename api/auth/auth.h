@@ -85,7 +85,8 @@ int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request 
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;
 
-/* Reports whether the stored pod is bound to the node. */
+/* Reports whether spec.nodeName of the stored pod `ns`/`name` is `node`. Returns false if the pod
+ * does not exist, `node` is empty or `version` is NULL. */
 bool tt_auth_pod_on_node(struct tt_version *version, struct tt_str ns, struct tt_str name,
                          struct tt_str node);
 /* Reports whether a pod in `ns` that is bound to `node` references the Secret (if `resource` is

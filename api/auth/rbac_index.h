@@ -139,7 +139,8 @@ uint64_t rbac_mix(uint64_t key);
 /* Returns the index of a namespace, borrowed from `cluster`, or NULL if it has no rows. Builds the
  * index on first use. */
 const struct tt_rbac *rbac_namespace_get(const struct tt_rbac *cluster, struct tt_str ns);
-/* Returns the filter's word for `mark`, the rbac_hash of a subject. */
+/* Returns the word of the bit filter that holds the bit for `mark`, the rbac_hash of a user or
+ * group name. The bit's position in the word is `mark & 63`. */
 static inline uint64_t *rbac_mark_word(const struct rbac_marks *marks, uint64_t mark)
 {
     return &marks->words[(mark >> 6) & (marks->word_count - 1)];

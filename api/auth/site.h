@@ -8,9 +8,10 @@
 
 #include "api/auth/auth.h"
 
-/* Reports whether the site may make the request: read its own Site and the Deliveries in its
- * namespace, write their status, or use its link. Depends only on names, so no stored object can
- * widen a site's permissions. */
+/* Reports whether the site named `site` may make the request: read its own Site and the Deliveries
+ * in its namespace (TT_SITE_NAMESPACE followed by its name), update or patch their status, or get
+ * or create its Site's link subresource. Depends only on names, so no stored object can widen a
+ * site's permissions. */
 bool auth_site_allowed(struct tt_str site, const struct tt_auth_request *request);
 
 #endif

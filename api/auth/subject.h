@@ -43,8 +43,9 @@ struct tt_subject {
     struct tt_str impersonator; /* actor of the real caller; "" without impersonation */
     uint64_t expires_ms;        /* Unix time at which the credential expires */
 };
-/* Builds the subject of a verified certificate, or the anonymous subject if `peer` is NULL. Returns
- * false if the arena is full. */
+/* Builds the subject of a verified certificate, or the anonymous subject if `peer` is NULL or has
+ * no role. Adds the group system:authenticated to all but the anonymous subject; only a user keeps
+ * the certificate's own groups. Borrows strings from `peer`. Returns false if the arena is full. */
 bool tt_subject_from_peer(struct tt_arena *arena, const struct tt_peer_identity *peer,
                           struct tt_subject *ret_subject) TT_MUST_USE;
 /* Builds a subject from names, as given in reviews and impersonation. system:node:NAME in the group

@@ -40,12 +40,14 @@ enum tt_browser_target {
 int tt_browser_guard(const struct tt_browser_origin *origin, struct tt_http_request *request,
                      struct tt_arena *arena, enum tt_browser_target *ret_target,
                      struct tt_err *err) TT_MUST_USE;
-/* Responds with `err`: as text if the browser displays the response itself, else as a Status. */
+/* Responds with the HTTP status and message of `err`: as plain text if the request's Accept header
+ * starts with text/html, and otherwise as a Kubernetes Status object. */
 void tt_browser_respond_error(struct tt_http_exchange *ex, const struct tt_err *err);
 /* Sets up a server for browsers: allows cookies, and adds the Content Security Policy and the other
  * protective headers to all responses. */
 void tt_browser_protect(struct tt_http_server *server);
-/* Returns the Content Security Policy of the page, or of a document that the page embeds. */
+/* Returns the static Content Security Policy of the console's page or, if `is_frame`, of a document
+ * that the page embeds. Only the latter may be framed and may use inline styles. */
 struct tt_str tt_browser_policy(bool is_frame);
 
 #endif

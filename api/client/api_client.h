@@ -83,6 +83,8 @@ struct tt_api_call {
     bool has_data;           /* the response has started; no further attempts */
 };
 
+/* Creates a client without connecting. Unless config->tls is set, gets the kubeconfig's credential
+ * first, which may block on an exec plugin. Release it with tt_api_client_close. */
 int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_client **ret_client,
                       struct tt_err *err) TT_MUST_USE;
 /* Closes the client and cancels every call, whose `done` receives TT_ECANCELED. Later calls
@@ -98,7 +100,8 @@ int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call,
 /* Cancels a running call asynchronously: keep it alive until its `done` has run. Does nothing if
  * the call is not running. */
 void tt_api_call_cancel(struct tt_api_call *call);
-/* Pauses or resumes receiving the response of a running call (see tt_http_call_pause). */
+/* Pauses or resumes receiving the response of a running call (see tt_http_call_pause). Applies only
+ * to the current attempt: a retry starts unpaused. */
 void tt_api_call_pause(struct tt_api_call *call, bool paused);
 
 /* Identifies a resource in the API. */
@@ -127,6 +130,9 @@ struct tt_api_result {
     int status;         /* HTTP status; 0 without a response */
     struct tt_buf body; /* also set on errors; release with tt_buf_fini */
 };
+/* Sends a request with an optional JSON `body` and blocks until it completes. Returns an error for
+ * a transport failure or a non-2xx response. The caller must release ret_result->body in every
+ * case. */
 int tt_api_blocking_call(struct tt_api_blocking *blocking, const char *method, struct tt_str path,
                          struct tt_str body, struct tt_api_result *ret_result,
                          struct tt_err *err) TT_MUST_USE;

@@ -56,9 +56,9 @@ void tt_credentials_unref(struct tt_credentials *credentials); /* accepts NULL *
  * the previous token, if any. */
 int tt_credentials_get(struct tt_credentials *credentials, struct tt_credential *ret,
                        struct tt_err *err) TT_MUST_USE;
-/* Records that a server rejected `credential`, so that the plugin runs again unless it has run
- * since. Returns true if the source is a plugin or a token file, which may have a new
- * credential. */
+/* Records that a server rejected `credential`, so that the next tt_credentials_get runs the plugin
+ * again, unless it has run since `credential` was copied. Returns true if the source is a plugin or
+ * a token file, which may have a new credential. */
 bool tt_credentials_reject(struct tt_credentials *credentials,
                            const struct tt_credential *credential);
 /* Takes over the sources of `newer`, a later load of the same kubeconfig, if its CA, certificate,

@@ -27,7 +27,8 @@ struct tt_exec_credential {
 };
 /* Runs the plugin and parses its output, which must have the plugin's apiVersion and a token or
  * certificate. An invalid expirationTimestamp counts as absent. With a `timeout_ms` other than 0,
- * kills the plugin after that time. */
+ * kills the plugin after that time. The plugin inherits the environment and standard error, and
+ * standard input only if that is a terminal and `interactive` is not TT_EXEC_NEVER. */
 int tt_exec_plugin_run(const struct tt_exec_plugin *plugin, uint64_t timeout_ms,
                        struct tt_arena *arena, struct tt_exec_credential *ret,
                        struct tt_err *err) TT_MUST_USE;

@@ -55,7 +55,8 @@ bool tt_informer_is_synced(const struct tt_informer *informer);
 uint64_t tt_informer_resource_version(const struct tt_informer *informer);
 size_t tt_informer_count(const struct tt_informer *informer);
 /* Looks up a cached object, or returns false if it is absent. The strings of *ret_object are
- * borrowed until the next loop iteration, and its `json` is empty unless keep_json is set. */
+ * borrowed until the cache next changes, so do not keep them after returning to the loop. Its
+ * `json` is empty unless keep_json is set. */
 bool tt_informer_get(const struct tt_informer *informer, struct tt_str namespace,
                      struct tt_str name, struct tt_informer_object *ret_object);
 

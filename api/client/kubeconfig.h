@@ -44,7 +44,7 @@ struct tt_kubeconfig {
 struct tt_kubeconfig_options {
     const char *path, *context, *cluster, *user;
     const char *server, *server_name, *ca_file;
-    const char *token, *cert_file, *key_file; /* any of these replaces the user's credentials */
+    const char *token, *cert_file, *key_file; /* token or cert_file replaces the credentials */
     const char *as, *as_uid;
     struct tt_option_values as_groups;
     bool is_insecure;

@@ -52,7 +52,9 @@ struct fy_node *kubeconfig_extension(struct fy_node *cluster, const char *name);
 /* Returns `path` resolved against `dir`, which may be NULL. The caller frees it. */
 char *kubeconfig_path(const char *dir, struct tt_str path);
 
-/* Creates config->credentials. The other members of `config` must be set (kubeconfig_user.c). */
+/* Creates config->credentials from the cluster's TLS and proxy settings and the user's credentials
+ * and impersonation, with the overrides in `options`. Runs no plugin. The other members of `config`
+ * must be set. Rejects a CA that is empty or combined with insecure-skip-tls-verify. */
 int kubeconfig_read_credentials(struct tt_kubeconfig *config,
                                 const struct kubeconfig_entry *cluster,
                                 const struct kubeconfig_entry *user,

@@ -30,8 +30,9 @@ int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err) TT_MUST_USE
 /* Appends one of a session's protocol negotiation headers as a "name: value" line. */
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header);
 /* Parses a session's protocol negotiation headers from "name: value" lines into `headers`, which
- * borrow from `lines`, and sets *ret_count to their number. Rejects headers that belong to HTTP or
- * to tutti, malformed lines, and more than TT_SITE_HANDSHAKE_MAX headers. */
+ * borrow from `lines`, and sets *ret_count to their number. Rejects names other than
+ * sec-websocket-* and x-stream-protocol-version (in lower case), malformed lines, and more than
+ * TT_SITE_HANDSHAKE_MAX headers. */
 int tt_site_handshake_read(struct tt_str lines,
                            struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX], size_t *ret_count,
                            struct tt_err *err) TT_MUST_USE;

@@ -9,9 +9,10 @@
 
 #include "model/object/object.h"
 
-/* Replaces fields of the object's spec with observed values: a Terraform resource's
- * status.attributes, or the public access, tags and firewall fields in the status.drift of an
- * infra.tutti.dev object. Ignores other drift. Returns false if it replaced nothing. */
+/* Replaces fields of the object's spec with observed values: a Terraform resource's spec.arguments
+ * with its status.attributes (an argument without an attribute is kept), or the public access, tags
+ * and firewall fields with the status.drift of an infra.tutti.dev object. Ignores other drift.
+ * Returns whether it set or removed a field, even if the value was equal. */
 bool compliance_observe(struct tt_object *object);
 
 #endif

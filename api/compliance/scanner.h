@@ -25,7 +25,8 @@ void tt_scanner_tick(struct tt_scanner *scanner);
  * `revision` and failed. */
 int tt_scanner_report(struct tt_scanner *scanner, uint64_t revision,
                       struct tt_compliance_report **ret_report, struct tt_err *err) TT_MUST_USE;
-/* Writes the metrics of the latest report, and starts a scan if that is out of date. */
+/* Appends the Prometheus metrics of the latest report to `buf`, even if it is out of date. In that
+ * case also starts a scan, when the rate limit allows, without waiting for it. */
 void tt_scanner_write_metrics(struct tt_scanner *scanner, struct tt_buf *buf);
 
 #endif

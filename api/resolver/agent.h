@@ -22,7 +22,8 @@ struct tt_agent_endpoint {
  * `arena`. */
 int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
                            struct tt_agent_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
-/* Finds the agent of the node `node_name` in the same way. */
+/* Sets *ret_endpoint to the address of the agent that the Node `node_name` reports in `version`.
+ * Prefers its InternalIP, then its ExternalIP, then its Hostname. Parses the Node in `arena`. */
 int tt_agent_endpoint_of(struct tt_version *version, struct tt_arena *arena,
                          struct tt_str node_name, struct tt_agent_endpoint *ret_endpoint,
                          struct tt_err *err) TT_MUST_USE;

@@ -10,8 +10,9 @@
 #include "api/serve/request.h"
 
 /* Computes a value for status.expectedSaving of a Schedule, in the object's document, without
- * setting it. Returns NULL for other kinds, on failure, or if the caller is not authorized for the
- * Schedule's targets. Omits amounts unless the caller may see the namespace's costs. */
+ * setting it. Returns NULL for other kinds, on failure, or if the caller may not modify the
+ * Schedule's targets (tt_authorize_schedule). Omits amounts unless a PriceBook exists and the
+ * caller may get costreports.cost.tutti.dev in the namespace. */
 yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admission *admission,
                                     const struct tt_object *object);
 /* Sets status.expectedSaving to the result of api_schedule_saving unless that is NULL, and reports

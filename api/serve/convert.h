@@ -11,7 +11,9 @@
 
 struct api_request;
 
-/* Makes *text, a stored object, readable as `kind`, as tt_convert_stored does. */
+/* Replaces *text, a stored object, with its conversion to the API version `kind`, allocated in
+ * `arena`. Leaves it unchanged if that needs no conversion webhook. Returns TT_EPENDING if the
+ * webhook must be called first, or TT_EUNAVAILABLE if it must but the API has no webhook caller. */
 int api_convert(struct api_request *rq, const struct tt_kind *kind, enum tt_convert_mode mode,
                 struct tt_arena *arena, struct tt_str *text, struct tt_err *err) TT_MUST_USE;
 /* Discards the request's webhook responses and restarts its deadline for webhooks. A list or watch

@@ -33,7 +33,8 @@ struct api_dialect {
 void api_subrequest(struct api_request *rq, const struct tt_http_request *http);
 /* Suspends the request and returns. Later calls `resume` with the current store version, once the
  * store is past `revision` or at the first worker tick after `wait_ms` has elapsed. A timeout is
- * not an error. `resume` is not called if the client disconnects or loses its permission. */
+ * not an error. `resume` is not called if the client disconnects, is throttled or loses its
+ * permission. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err));

@@ -46,9 +46,9 @@ int api_name_row(struct api_request *rq, enum tt_role role, const char *name,
  * conditional on them. */
 int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_keys[API_NAME_ROWS],
                   struct tt_err *err) TT_MUST_USE;
-/* Checks that a joining server or node may take `name`. Returns TT_EEXISTS, with a remedy, if the
- * store has a record of the name (api_name_rows), a cluster member has it, or it is revoked. `role`
- * affects only the message. */
+/* Checks that a joining server or node may take `name`, ignoring case. Returns TT_EEXISTS if a
+ * registration, Node or cluster member has the name, or a server or agent with that name was
+ * revoked. `role` affects only the message. */
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
 
@@ -64,8 +64,9 @@ struct api_name_claim {
  * `name` is "". */
 int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
                     struct api_name_claim *ret_claim, struct tt_err *err) TT_MUST_USE;
-/* Fills *ret_claim for an agent token on behalf of `owner`, which it borrows. Returns TT_EEXISTS
- * unless the name is unused, or belongs to `owner` and was never revoked. */
+/* Fills *ret_claim with the conditions and writes that register `name` (not "") for an agent token
+ * and record `owner`, which it borrows, as its owner. Returns TT_EEXISTS unless the name is unused,
+ * or belongs to `owner` and was never revoked. */
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim,
                    struct tt_err *err) TT_MUST_USE;

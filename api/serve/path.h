@@ -30,8 +30,9 @@ struct api_path {
 };
 /* Reports whether the path is parsed and names a collection, an object or a subresource. */
 bool api_path_is_resource(const struct api_path *path);
-/* Reports whether the request reads a view of an object (api/routes/views/view.h). Schemas and
- * roles do not name views: a view requires the permission to get its object (ADR 0429). */
+/* Reports whether the request is a get of the subresource "why", "graph" or "timeline", which are
+ * the views of an object (api/routes/views/view.h). Schemas and roles do not name views: a view
+ * requires the permission to get its object (ADR 0429). */
 bool api_path_is_view(const struct api_path *path, enum tt_verb verb);
 /* Parses a request path. Returns TT_EMETHOD if a non-resource route exists but not for this method.
  * Converts the Step Functions name of a workflow object to its stored name. */

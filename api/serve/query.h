@@ -44,6 +44,8 @@ struct api_query {
     bool force;                                        /* for server-side apply */
     bool reverse;                                      /* for execution histories */
 };
+/* Parses a URL's query string, without the "?". Also rejects more than 64 parameters and a
+ * resourceVersion that is not a number. A boolean parameter with an empty value is true. */
 int api_query_parse(struct tt_arena *arena, struct tt_str query, struct api_query *ret_query,
                     struct tt_err *err) TT_MUST_USE;
 

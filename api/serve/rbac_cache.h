@@ -54,10 +54,10 @@ bool api_rbac_is_current(struct tt_api *api);
 /* Returns the newest RBAC index (compiled roles and bindings), borrowed until the worker handles
  * its next request. */
 const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
-/* Suspends the request and returns true if it uses RBAC and the RBAC index lacks a change of the
- * store snapshot `version`; `resume` later continues with the same version, unless the request
- * times out after API_WRITE_WAIT_MS. Returns false if the request can proceed. Must be called
- * before a request uses a version. */
+/* Suspends the request and returns true if rq->uses_rbac is set and the RBAC index lacks a change
+ * of the store snapshot `version`; `resume` later continues with the same version, unless the
+ * request loses its permission, is throttled or times out after API_WRITE_WAIT_MS. Returns false if
+ * the request can proceed. Must be called before a request uses a version. */
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                    int (*resume)(struct api_request *rq, struct tt_version *version,
                                  struct tt_err *err));

@@ -108,16 +108,16 @@ struct api_request {
 };
 
 /* Suspends the request for a linearizable read, then calls `resume` with a borrowed version that
- * has every write committed so far. If no leader confirms that, or the client has lost its
- * permission, the request fails without calling `resume`. A handler may suspend a request only once
- * per invocation, and must then return TT_OK. */
+ * has every write committed so far. If no leader confirms that, or the client is throttled or has
+ * lost its permission, the request fails without calling `resume`. A handler may suspend a request
+ * only once per invocation, and must then return TT_OK. */
 void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
-/* Calls `resume`, possibly before returning, with a version that satisfies the request's
- * resourceVersion: the newest local one for "0", at least N for N, or a linearizable one if it is
- * absent (or "0" while the local store is empty). Fails the request if N is not reached within
- * API_READ_WAIT_MS. The handler must then return TT_OK. */
+/* Calls `resume`, possibly before returning, with a version that satisfies resourceVersion: at
+ * least N for N; the newest local one for "0", or if it is absent and rq->is_up_to_date is set;
+ * otherwise, or instead of an empty local one, a linearizable one. Fails the request if N is not
+ * reached within API_READ_WAIT_MS. The handler must then return TT_OK. */
 void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err));
@@ -203,12 +203,13 @@ struct tt_object_ref api_ref(const struct api_request *rq, struct tt_str name);
 const char *api_object_title(struct api_request *rq, struct tt_str name);
 int api_not_found(struct api_request *rq, struct tt_str name, struct tt_err *err);
 bool api_is_dry_run(const struct api_request *rq);
-/* Sets *ret_json to the request body as JSON, converted from protobuf or YAML if necessary. A JSON
- * body, or one without a content type that is not protobuf, is borrowed and not validated. Returns
- * TT_EMEDIATYPE for other content types. */
+/* Sets *ret_json to the request body as JSON, converted from protobuf or YAML if necessary. JSON is
+ * borrowed and not validated. A body without a content type is treated as JSON unless it is
+ * recognized as protobuf. Returns TT_EMEDIATYPE for other content types. */
 int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
 /* Converts the first YAML document of the body to JSON in the request's arena, regardless of the
- * content type. Uses the worker's scratch arena without resetting it. */
+ * content type. Returns TT_ETOOLARGE if the body exceeds TT_OBJECT_SIZE_MAX. Uses the worker's
+ * scratch arena without resetting it. */
 int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
 /* Validates `doc`, a parsed body that is not of the route's kind, against the built-in type with
  * the full name `type_name`, such as "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions". Handles
@@ -240,8 +241,8 @@ size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare 
 int api_authorize(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
 /* Suspends the request and returns true if this server is still loading CustomResourceDefinitions
- * or RBAC changes. The handler must then return TT_OK, and is called again later. Returns false if
- * nothing is loading or the request has already waited for kinds. */
+ * or RBAC changes. The handler must then return TT_OK, and is called again from its start. Returns
+ * false if nothing is loading or the request has already waited for kinds. */
 bool api_kinds_defer(struct api_request *rq);
 
 #endif

@@ -29,9 +29,9 @@ struct api_reviews {
 };
 
 /* Sets *ret_reviews to the request's webhook call state, prepared for an admission attempt on
- * `version`. Sets it to NULL if the API has no webhook caller, if no webhook, policy or conversion
- * is configured, or if the request is exempt: it comes from an agent, server or site, or is for the
- * group TT_REVIEW_GROUP or TT_POLICY_GROUP. */
+ * `version`. Sets it to NULL if the API has no webhook caller; if rq->kind is set, has no
+ * conversion webhook, and no admission webhook or policy can affect its group; or if the request
+ * comes from an agent, server or site, or is for the group TT_REVIEW_GROUP or TT_POLICY_GROUP. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
 /* Starts the request's pending webhook calls and returns; call it only after admission returned
@@ -42,8 +42,8 @@ int api_reviews_send(struct api_request *rq,
                      int (*resume)(struct api_request *rq, struct tt_version *version,
                                    struct tt_err *err),
                      struct tt_err *err) TT_MUST_USE;
-/* Discards the request's admission webhook calls and responses, when it moves on to other
- * objects. */
+/* Discards the request's unsent webhook calls and stored webhook responses, when it moves on to
+ * other objects. Does nothing if it has none. */
 void api_reviews_clear(struct api_request *rq);
 /* Makes the full message of a webhook's or policy's rejection, which the error may have truncated,
  * the message of the error response, by replacing rq->causes. Does nothing if there was no such

@@ -29,9 +29,9 @@ struct api_routing {
 /* Builds the table from the NULL-terminated `features`. Aborts if two claim the same route or
  * operation, or if a table is full. */
 void api_routing_init(struct api_routing *routing, const struct api_feature *const *features);
-/* Finds the non-resource route for a method and path, and sets *ret_rest to the part of the path
- * that a trailing "*" matched. Returns TT_ENOTFOUND, or TT_EMETHOD if the path exists only for
- * other methods. */
+/* Finds the first non-resource route that matches a method and path, and sets *ret_rest to the part
+ * of the path that a trailing "*" matched, which is at least one character. Returns TT_ENOTFOUND,
+ * or TT_EMETHOD if the path exists only for other methods. */
 int api_routing_find(const struct api_routing *routing, enum tt_http_method method,
                      struct tt_str path, const struct api_route **ret_route,
                      struct tt_str *ret_rest) TT_MUST_USE;

@@ -12,7 +12,8 @@
 #include "api/serve/request.h"
 
 /* Parses the selectors of a list, watch or deletecollection into rq->labels and rq->fields; does
- * nothing for other verbs. A name in a watch's path is added as a metadata.name requirement. */
+ * nothing for other verbs. A name in a watch's path is added as a metadata.name requirement, and is
+ * rejected if the field selector requires a different name. */
 int api_selectors_parse(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Returns the value that the request's field selector requires the field `path` (such as
  * "spec.nodeName") to equal, or "" if there is no such requirement. */

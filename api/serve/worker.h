@@ -149,8 +149,8 @@ void api_on_request(void *ctx, struct tt_http_exchange *ex);
 /* Ends the request of an exchange whose client has disconnected. */
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
 /* Checks the token, console session or access key of a request whose large body has not arrived
- * yet, and lets the HTTP server accept the body if this cluster issued it. This is a partial check;
- * api_on_request authenticates the request. */
+ * yet. If this cluster issued it, the body gets the size limit of authenticated clients. Sends no
+ * error and does not verify a request signature; api_on_request authenticates the request. */
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
 /* Routes and authorizes the HTTP request rq->http for the authenticated caller rq->subject, and
  * runs its handler. Returns TT_OK if the request was responded to or is waiting. The caller must
@@ -184,7 +184,8 @@ bool api_guard_needed(const struct api_request *rq);
 
 /* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it
  * is new, the RBAC index has changed (users), or one of the node's pods was deleted (agents).
- * Checks of users may be deferred to a later tick to limit their CPU time. */
+ * Checks of users may be deferred to a later tick. Once the checks for one user and namespace have
+ * used 100 ms of CPU time, their remaining streams that are due are ended even if authorized. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
 /* Ends the streams whose bearer token or console session is no longer valid. Checks at most once
  * every API_BEARER_RECHECK_MS. */
@@ -192,14 +193,15 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
 /* Reserves one of this worker's slots for connections to node agents, until the request ends or
  * calls api_tunnel_release. The request must not hold one already. Returns TT_EBUSY if the client
- * already holds at least as many slots as remain free. */
+ * already holds at least as many slots as remain free. The ServiceAccounts of a namespace count as
+ * one client. */
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Releases the agent connection that api_tunnel_acquire reserved for the request, if any. */
 void api_tunnel_release(struct api_request *rq);
 
-/* Runs the `open` hook of every API feature to create its state for this worker, and returns the
- * first error. The other api_features_* functions likewise run the hook that they are named
- * after. */
+/* Runs the `open` hook of each API feature, in order, to create its state for this worker. Stops at
+ * the first error and returns it, without freeing the states created so far. The other
+ * api_features_* functions run the hook that they are named after. */
 int api_features_open(struct tt_api_worker *worker, struct tt_err *err) TT_MUST_USE;
 void api_features_publish(struct tt_api_worker *worker, struct tt_version *version);
 void api_features_tick(struct tt_api_worker *worker, struct tt_version *version);

@@ -54,7 +54,8 @@ extern const struct states_operation states_machine_operations[], states_executi
     states_task_operations[], states_tag_operations[], states_test_state_operations[],
     states_map_run_operations[];
 /* Each table ends with a NULL name. */
-/* Returns the EventBridge operation that the header X-Amz-Target names, or NULL. */
+/* Returns the EventBridge operation for `target`, the value of the header X-Amz-Target, or NULL
+ * unless it is "AWSEvents.PutEvents" or "AWSEvents.TestEventPattern". */
 const struct states_operation *states_find_events_operation(struct tt_str target);
 
 struct states_subrequest {
@@ -67,9 +68,10 @@ struct states_subrequest {
     bool is_metadata_only;                  /* request only metadata */
     void (*next)(struct states_call *call); /* handles the response */
 };
-/* Sends an internal API request for a workflow.tutti.dev resource in call->ns, then calls
- * request->next, possibly before returning, with call->http_status and call->out set. If the
- * request is too large, responds with an error instead. */
+/* Sends an internal API request for a workflow.tutti.dev resource (events.tutti.dev for an event
+ * batch) in call->ns, then calls request->next, possibly before returning, with call->http_status
+ * and call->out set, also if it failed. If the request is too large, responds with an error
+ * instead. */
 void states_send(struct states_call *call, const struct states_subrequest *request);
 /* Reads this server's local state, which may be slightly stale. A 404 must be confirmed with a
  * linearizable read. */
@@ -101,9 +103,9 @@ struct tt_str states_text(const struct states_call *call, const char *member);
  * responding with an error if it is negative or above 1000. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
-/* Appends the request's maxResults and nextToken to `query` as
- * "?limit=N[&continue=TOKEN]", for a Kubernetes list. Returns false after responding with an
- * error. */
+/* Appends the request's maxResults (default 100) and nextToken to `query` as
+ * "?limit=N[&continue=TOKEN]", for a Kubernetes list. Returns false after responding with an error
+ * if maxResults is not 0 to 1000 or the token has characters outside base64url. */
 bool states_page(struct states_call *call, struct tt_buf *query);
 /* Returns the timestamp at the path `dotted` of `object`, such as "metadata.creationTimestamp", as
  * a JSON number of Unix seconds with milliseconds, or NULL if there is none. */
@@ -114,7 +116,8 @@ yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *val
 
 /* Parses the request field `member` as an ARN of type `kind` ("stateMachine") into call->arn and
  * call->title (all that follows the type). On failure, responds and returns false: with InvalidArn
- * if it does not start with "arn:" or names another type, otherwise with the error `missing`. */
+ * if it does not start with "arn:" or names another type, or with the error name `missing` if it
+ * has no name or lacks TT_ARN_PREFIX (another service, region or account). */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing);
 /* Parses the request field `member` as the ARN of a state machine, version or alias into call->arn,
@@ -128,8 +131,9 @@ void states_fail_missing(struct states_call *call, const char *type);
  * after responding with InvalidName. */
 bool states_check_name(struct states_call *call, struct tt_str title);
 /* Returns the object name of the state machine or activity `title` in the resource `plural`: the
- * result of tt_workflow_object_name, unless only an object named `title` exists. Such an object,
- * for example "orders.v2", was created through the object API. */
+ * result of tt_workflow_object_name, or `title` itself if the local store has only an object with
+ * that name in call->ns. Such an object, for example "orders.v2", was created through the object
+ * API. Does not check permissions. */
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
                                  const char *plural);
 
@@ -156,38 +160,43 @@ struct tt_str states_published_arn(const struct states_call *call);
  * ValidationException that names the request's member `member`, and returns false. */
 bool states_check_description(struct states_call *call, struct tt_str description,
                               const char *member);
-/* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
- * with the same name. */
+/* Reports whether the first ownerReference of a version or alias has the uid of the StateMachine
+ * call->object. It does not if it is orphaned or belongs to an earlier one with the same name. */
 bool states_is_owned(const struct states_call *call, yyjson_val *version);
 /* Suspends the call and returns true if call->out, the version or alias just read, belongs to an
  * earlier state machine than call->object. Calls `retry` later, when the object has been removed or
  * 10 s in total have passed. Returns false, without responding, if the read failed, the object
  * belongs to call->object, or the wait has already timed out. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
-/* Sends an internal GET request for the version or alias of call->machine that the ARN named, with
- * the URL suffix `suffix` (may be NULL). `next` handles the response. */
+/* Sends an internal GET request for the alias call->alias of call->machine or, if that is "", for
+ * its version call->version, with the URL suffix `suffix` (may be NULL). `next` handles the
+ * response. */
 void states_get_target(struct states_call *call, const char *suffix,
                        void (*next)(struct states_call *call));
 /* Returns the Step Functions revision ID of a state machine or, for a version, of the revision that
  * it was published from. The initial revision is "". */
 const char *states_revision(const struct states_call *call, yyjson_val *machine);
-/* Validates a state machine definition (Amazon States Language). The type "EXPRESS" adds
- * restrictions; pass "" if it is unknown. Returns false after responding with an error. */
+/* Validates a state machine definition (Amazon States Language). The type "EXPRESS" also forbids
+ * activities and .sync and .waitForTaskToken tasks; pass "" if the type is unknown. Returns false
+ * after responding with InvalidDefinition and the first diagnostic. */
 bool states_check_definition(struct states_call *call, struct tt_str definition,
                              struct tt_str type);
 /* Implements ValidateStateMachineDefinition: responds with the definition's diagnostics. */
 void states_validate(struct states_call *call);
 #define STATES_ACTIVITY TT_ARN_PREFIX "activity:"
-/* Validates the request's loggingConfiguration. Returns false after responding with an error. */
+/* Checks that the request's loggingConfiguration, if any, has a known level and exactly one
+ * destination (optional for OFF, the default) with a log group ARN of 1 to 256 bytes. Returns false
+ * after responding with an error. */
 bool states_check_logging(struct states_call *call);
-/* Adds the request's loggingConfiguration, if any, to a StateMachine spec. Returns the spec, or
- * NULL if out of memory. */
+/* Sets `logging` in a StateMachine spec to the request's loggingConfiguration, if any, which must
+ * have passed states_check_logging. Returns the spec, or NULL if out of memory. */
 yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec);
 /* Makes spec, a merge patch, remove the existing log destinations if its logging configuration
  * lists none. Does nothing if spec has no logging configuration. Returns false if out of memory. */
 bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec);
 /* Reports whether the logging configuration of the StateMachine `machine` equals the request's
- * loggingConfiguration, which includes both being absent. */
+ * loggingConfiguration, which includes both being absent. An absent one differs from the level OFF.
+ * Call states_check_logging first. */
 bool states_has_logging(const struct states_call *call, yyjson_val *machine);
 /* Returns the loggingConfiguration of a StateMachine for a response, with the level OFF if it has
  * none, or NULL if out of memory. */

@@ -11,17 +11,23 @@
 
 enum { STATES_TAGS_MAX = 50 }; /* of one resource */
 
-/* Checks that the request has the members that `operation` requires, and that each member has its
- * type, length, range and values. Returns false after responding with an error. */
+/* Checks the type, length, range and enum values of the request's common members and tags, whether
+ * or not `operation` uses them. Ignores unknown and null members. Checks that a required member is
+ * present only where the operation does not do so itself. Returns false after responding with an
+ * error. */
 bool states_check_request(struct states_call *call, const char *operation);
 /* Responds with the error for a request body that cannot be parsed as a JSON object. */
 void states_reject_body(struct states_call *call, struct tt_str body);
-/* Rejects customer managed keys. Returns false after responding with an error. */
+/* Returns false after responding with InvalidEncryptionConfiguration if the request's
+ * encryptionConfiguration has the type CUSTOMER_MANAGED_KMS_KEY or any kmsKeyId. Otherwise returns
+ * true. */
 bool states_check_encryption(struct states_call *call);
-/* Reports whether the request's includedData permits definitions, inputs and outputs. */
+/* Reports whether the response may include definitions, inputs and outputs, which it may unless the
+ * request's includedData is METADATA_ONLY. */
 bool states_includes_data(const struct states_call *call);
-/* Adds variableReferences, the variables that `definition` assigns and each of its states reads, to
- * `response`, unless there are none. Returns false if out of memory. */
+/* Adds variableReferences to `response`: a map from each state's name to the variables that the
+ * state reads. Adds nothing if there are none, or `definition` has no "Assign" or is not valid
+ * JSON. Returns false if out of memory. */
 bool states_add_variable_references(const struct states_call *call, yyjson_mut_val *response,
                                     struct tt_str definition) TT_MUST_USE;
 

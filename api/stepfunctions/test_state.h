@@ -32,9 +32,10 @@ struct test_state {
     void (*done)(struct test_state *test_state); /* called when the task completes */
 };
 
-/* Finds the state that a TestState request is to run, sets test->name, state, defined and type, and
- * validates the request's mock, options and context. Returns false after responding with an
- * error. */
+/* Finds the state that a TestState request is to run, and validates the request's mock, options,
+ * context and variables. The caller sets test->call, mock, configuration and result first. Sets
+ * name (always "StateName"), state, defined, type and the JSONata flags, and replaces an ItemReader
+ * with test->items if mapItemReaderData is given. Returns false after responding with an error. */
 bool test_state_validate(struct test_state *test);
 
 bool test_state_is_map(const struct test_state *test);
@@ -55,8 +56,8 @@ bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
                          yyjson_mut_val *parameters);
 /* Serializes `value` as JSON text in the call's arena. Returns "" if out of memory. */
 struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *value);
-/* Parses a request member that holds a JSON object as a string. Returns NULL if it is absent or not
- * an object. */
+/* Parses a request member that holds a JSON object as a string. Returns NULL, without responding,
+ * if it is absent, is invalid JSON, has duplicate keys or is not an object. */
 yyjson_mut_val *test_state_object_arg(const struct states_call *call, const char *member);
 
 #endif

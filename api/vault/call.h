@@ -51,11 +51,15 @@ struct vault_subrequest {
  * instead. */
 void vault_send(struct vault_call *call, const struct vault_subrequest *request);
 
-/* Responds with `body` as it is. NULL means that the arena is full, and is sent as an error. */
+/* Responds with `body`, without Vault's envelope, and ends the call. Responds with 413 instead if
+ * `body` is NULL (the arena is full) or too large. */
 void vault_respond_json(struct vault_call *call, int http_status, yyjson_mut_val *body);
-/* Responds with the object `members`, after adding the other members of Vault's envelope. */
+/* Responds with the object `members` and ends the call. First adds request_id, and defaults for the
+ * missing members of Vault's envelope: an empty lease, and null data, wrap_info, warnings and auth.
+ * Responds with 413 instead if `members` is NULL or too large. */
 void vault_respond(struct vault_call *call, int http_status, yyjson_mut_val *members);
-/* Responds with an envelope that has only `data`. */
+/* Responds with Vault's envelope, in which `data` is set and the lease, warnings and auth are
+ * empty, and ends the call. */
 void vault_respond_data(struct vault_call *call, int http_status, yyjson_mut_val *data);
 void vault_respond_empty(struct vault_call *call);
 /* Responds with status 404 and no message, which clients take as "no value at this path". */
@@ -79,7 +83,7 @@ bool vault_integer(yyjson_mut_val *value, int64_t *ret_number);
 bool vault_duration(yyjson_mut_val *value, int64_t *ret_s);
 /* Returns the first value of the caller's extra attribute `key`, or "". */
 struct tt_str vault_caller_extra(const struct vault_call *call, const char *key);
-/* Returns the namespace of a ServiceAccount, or "" for another subject. */
+/* Returns NS if the subject's user name is "system:serviceaccount:NS:NAME", and otherwise "". */
 struct tt_str vault_account_namespace(const struct tt_subject *subject);
 
 #endif

@@ -28,7 +28,8 @@ struct vault_record {
 /* Returns the name of the Secret for a path: the path with dots for slashes if that is a valid name
  * and the path has no dots, and otherwise "kv-" and a digest. Returns "" if the arena is full. */
 struct tt_str vault_secret_name(struct tt_arena *arena, struct tt_str path);
-/* Returns the path of a Secret, which is the inverse of vault_secret_name, or "" if the arena is
+/* Returns the Vault path of a Secret: its VAULT_PATH_ANNOTATION if vault_secret_name maps that to
+ * the Secret's name, and otherwise the name with slashes for dots. Returns "" if the arena is
  * full. */
 struct tt_str vault_secret_path(struct tt_arena *arena, yyjson_mut_val *secret);
 
@@ -36,14 +37,20 @@ struct tt_str vault_secret_path(struct tt_arena *arena, yyjson_mut_val *secret);
  * uid is new and has no versions. If another client has changed the Secret's data, appends that
  * data as a new version. Removes TT_SECRET_VERSIONS_KEY from record->secret. */
 int vault_record_load(struct vault_record *record, struct tt_err *err) TT_MUST_USE;
-/* Returns the version with this number, or NULL if it does not exist. */
+/* Returns the version with this number, even if it is deleted or destroyed, or NULL if it does not
+ * exist. 0 does not select the current version. */
 yyjson_mut_val *vault_record_version(const struct vault_record *record, int64_t number);
 /* Returns the data of a version, or NULL if the version is NULL, deleted or destroyed. */
 yyjson_mut_val *vault_version_data(yyjson_mut_val *version);
-/* Adds a version with `data`, which it attaches, and removes the versions beyond max_versions. */
+/* Adds a new current version, created at `time` (RFC 3339), that holds `data` without copying it.
+ * Keeps only the newest max_versions (default 10) versions. Does not update record->secret; call
+ * vault_record_store for that. */
 int vault_record_append(struct vault_record *record, yyjson_mut_val *data, struct tt_str time,
                         struct tt_err *err) TT_MUST_USE;
-/* Replaces the data of record->secret with the current version and the list of versions. */
+/* Replaces the data of record->secret, in memory only, with TT_SECRET_VERSIONS_KEY and the keys of
+ * the current version, unless it is deleted. Keys that are invalid in a Secret appear only in the
+ * versions. Returns TT_ETOOLARGE above 1000 KiB of base64, and TT_EBADREQUEST if the data is nested
+ * too deeply. */
 int vault_record_store(struct vault_record *record, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -86,8 +86,9 @@ void tt_broadcaster_free(struct tt_broadcaster *broadcaster);
 int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
-/* Tells the watch that its sink, which returned TT_EBUSY, accepts events again; tt_broadcaster_work
- * then sends the missed ones. Does nothing if the watch is not blocked. */
+/* Unblocks a watch after its sink's `write` returned TT_EBUSY or its `convert` returned
+ * TT_EPENDING; tt_broadcaster_work then sends the missed events. Does nothing if the watch is not
+ * blocked. */
 void tt_watch_drained(struct tt_watch *watch);
 /* Stops and frees the watch without calling its sink's `ended` callback. */
 void tt_watch_cancel(struct tt_watch *watch);
@@ -99,8 +100,9 @@ bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
 /* Sends the changes since the last published revision to the live watches. Does nothing if
  * `version` is not newer. A watch whose sink is full gets them later, from history. */
 void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);
-/* Sends the bookmarks that are due, ends the watches that are stalled or past their deadline, and
- * resumes paused ones. Call it periodically with the monotonic time. */
+/* Sends the bookmarks that are due, and resumes the watches that were paused for their CPU usage.
+ * Ends the watches that have failed, are past their deadline or have been blocked for 4.5 s. Call
+ * it periodically with the monotonic time. */
 void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms);
 /* Ends every watch and calls its sink's `ended` callback, at server shutdown. Does not free the
  * broadcaster. */

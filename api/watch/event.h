@@ -83,19 +83,20 @@ struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_f
 /* Returns the JSON line of an ERROR watch event (410 Expired), for a watch at `revision` whose
  * history was compacted up to `compacted`. The caller owns the returned reference. */
 struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted);
-/* Returns the line of an ERROR watch event (500) for `err`, or NULL if it is too large. The caller
- * owns the returned reference. */
+/* Returns the line of an ERROR watch event with the root cause of `err` and the status 500,
+ * whatever its code, or NULL if it is too large. The caller owns the returned reference. */
 struct tt_bytes *watch_line_error(const struct tt_err *err);
 /* Reports whether a watch with `filter` needs a conversion webhook for the current change. */
 bool watch_context_needs_webhook(const struct watch_context *context,
                                  const struct watch_filter *filter);
 /* Sets `context` to the change of `from`, which may be the same context, with its objects converted
- * by `sink`. The result is valid only for that sink's watch. */
+ * to the version of filter->kind by sink->convert. Returns the result of that callback, which is
+ * TT_EPENDING until the webhook responds. The context is then valid only for that sink's watch. */
 int watch_context_convert(struct watch_context *context, const struct watch_context *from,
                           const struct watch_filter *filter, const struct tt_watch_sink *sink,
                           struct tt_err *err) TT_MUST_USE;
-/* Reports whether the changed object cannot be sent to a watch with `filter`, not even as a
- * placeholder. */
+/* Reports whether the object's state after the change cannot be decrypted and no placeholder can
+ * replace it, because there is none or filter->is_by_name is set. Returns false for a deletion. */
 bool watch_context_is_unreadable(struct watch_context *context, const struct watch_filter *filter);
 /* Builds the filter of a watch. Drops empty selectors, so that objects need not be parsed. */
 struct watch_filter watch_filter_of(const struct tt_watch_config *config);

@@ -28,7 +28,9 @@ struct watch_shares *watch_shares_new(const struct tt_clock *clock, struct tt_cp
                                       uint32_t per_client_max);
 /* Frees the shares, which must have no members. */
 void watch_shares_free(struct watch_shares *shares);
-/* Adds a zeroed member to the client and the account of `config`. */
+/* Registers a zeroed member as a watch of config->client that is charged to config->account, in a
+ * bucket separate from that of the account's requests. Returns TT_EBUSY if the client already has
+ * per_client_max watches, or if there are too many clients. */
 int watch_shares_join(struct watch_shares *shares, struct watch_member *member,
                       const struct tt_watch_config *config, struct tt_err *err) TT_MUST_USE;
 /* Removes a member. Does nothing if it has not joined. */
@@ -40,18 +42,21 @@ void watch_shares_enqueue(struct watch_shares *shares, struct watch_member *memb
 struct watch_member *watch_shares_next(struct watch_shares *shares);
 /* Reports whether an account that is not paused has a runnable member. */
 bool watch_shares_has_work(const struct watch_shares *shares);
-/* Resumes the paused accounts that no longer have to wait. */
+/* Resumes the paused accounts for which tt_cpu_share_wait_ms now returns 0. Call it
+ * periodically. */
 void watch_shares_tick(struct watch_shares *shares);
 
 /* Begins a turn in which each account may use `slice_ms`. */
 void watch_shares_turn(struct watch_shares *shares, uint64_t slice_ms);
-/* Excludes the time since the last charge from the next one. */
+/* Makes the next watch_shares_admit restart the measurement, so that no account is charged for the
+ * time since the last watch_shares_charge. */
 void watch_shares_skip(struct watch_shares *shares);
-/* Reports whether the member may work now. If so, the caller calls watch_shares_charge after the
- * work. */
+/* Reports whether the member may work now: its account is TT_CPU_EXEMPT, or is not paused and has
+ * time left in this turn. If so, the caller calls watch_shares_charge after the work. */
 bool watch_shares_admit(struct watch_shares *shares, const struct watch_member *member);
-/* Charges the work since watch_shares_admit, and the later transmission of `size` bytes. Pauses the
- * member's account if it has exceeded its CPU share. */
+/* Charges the member's account for the CPU time since the last charge, or since watch_shares_admit
+ * restarted the measurement, plus an estimate for sending `size` bytes. Pauses the account if it
+ * has exceeded its CPU share. Does nothing for TT_CPU_EXEMPT. */
 void watch_shares_charge(struct watch_shares *shares, const struct watch_member *member,
                          size_t size);
 

@@ -8,7 +8,9 @@
 
 #include "lib/json/json.h"
 
-/* Appends each finding and its next step. Returns the number of findings. */
+/* Appends two lines for each entry of the `findings` array of `diagnosis`: its `message`, and its
+ * `next` step. Returns the number of findings. Ignores the `incomplete` field, so 0 does not mean
+ * that all checks ran. */
 size_t ctl_diagnosis_format(yyjson_val *diagnosis, struct tt_buf *text);
 
 #endif

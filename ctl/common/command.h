@@ -59,8 +59,9 @@ struct ctl_option {
 /* The options that set a struct ctl_common; terminated by a NULL name. */
 extern const struct ctl_option ctl_connection_options[];
 void ctl_connection_options_print(void);
-/* Reports whether the argument `word` is `option`. If so, *ret_value receives the value that is
- * attached to it, or NULL. */
+/* Reports whether the argument `word` names `option` as --name, --name=VALUE, -x, -xVALUE or
+ * -x=VALUE, whatever the option's kind. Sets *ret_value to VALUE, or to NULL if there is none or
+ * `word` does not match. */
 bool ctl_option_match(const struct ctl_option *option, const char *word, const char **ret_value);
 
 /* One invocation of a command. Valid until the command returns. */
@@ -102,8 +103,9 @@ struct ctl_command {
  * TT_EINTERNAL if the command has has_detailed_exit_code. */
 int ctl_command_run(const struct ctl_command *command, int argc, char **argv,
                     struct tt_err *err) TT_MUST_USE;
-/* Returns the name in `word` without a leading "TYPE/" that names `singular`, as in "stack/shop" or
- * "stacks.infra.tutti.dev/shop". Commands print names in that form. */
+/* Returns the part of `word` after a leading "TYPE/" or "TYPE.GROUP/", as in "stack/shop", if TYPE
+ * without any final "s" equals `singular`, ignoring case. Does not check GROUP. Returns `word`
+ * itself if it has no such prefix or nothing follows the slash. */
 const char *ctl_plain_name(const char *word, const char *singular);
 /* Writes printf-style formatted text to standard output. */
 void ctl_print(const char *fmt, ...) TT_PRINTF(1, 2);

@@ -24,8 +24,9 @@ struct ctl_graph_headers {
  * TT_EBADREQUEST for any other format, and TT_ETOOLARGE for more than 10,000 nodes. */
 int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
-/* Prints the dependency graph `nodes` to standard output as "text", "dot" or "svg", with the same
- * output and errors as ctl_graph_write. */
+/* Prints the dependency graph `nodes`, a JSON array, to standard output in `format`: "text" (a
+ * table with the given headers), "dot" or "svg". Skips nodes without `resource` or `needs`. Returns
+ * TT_EBADREQUEST for any other format, and TT_ETOOLARGE for more than 10,000 nodes. */
 int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_err *err) TT_MUST_USE;
 

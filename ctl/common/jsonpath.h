@@ -18,9 +18,10 @@
  * validates the path. */
 int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_exists,
                  struct tt_err *err) TT_MUST_USE;
-/* Renders the template `text` against `root` as kubectl's -o jsonpath does: multiple matches are
- * separated by spaces, objects and lists are written as JSON, and missing values produce no output.
- * If `root` is NULL, only validates the template. */
+/* Renders the template `text` against `root` and appends the result to `buf`, as kubectl's -o
+ * jsonpath does: multiple matches are separated by spaces, objects and lists are written as JSON,
+ * and missing values produce no output. Returns TT_ETOOLARGE if `buf` overflows. If `root` is NULL,
+ * validates the template, but still appends its literal text. */
 int ctl_template(yyjson_val *root, struct tt_str text, struct tt_buf *buf,
                  struct tt_err *err) TT_MUST_USE;
 

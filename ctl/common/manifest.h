@@ -63,17 +63,21 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
  * must outlive the manifest. */
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
-/* Returns the line number in the manifest file of the object's `field`
- * ("spec.containers[0].image"), or of the field's nearest existing ancestor. */
+/* Returns the line in object->source of `field` ("spec.containers[0].image"), or of its nearest
+ * ancestor with a recorded line, or else object->line. Unlike ctl_field_location, ignores the lines
+ * of values that came from other files. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
-/* Returns the file and line of `field` or its nearest ancestor, which may be in a module or a
- * values file. */
+/* Returns the file and line of `field` ("spec.containers[0].image"), or of its nearest ancestor
+ * with a recorded location, or else of the object. The file may be one that ctl_object_add_origin
+ * recorded, such as a module or a values file. */
 struct ctl_location ctl_field_location(const struct ctl_object *object, struct tt_str field);
-/* Returns the file and line of `val`, or those of the object if they are unknown. */
+/* Returns the file and line of `val`, a value inside `object` that is matched by address. If none
+ * is recorded, returns the object's own file and first line. */
 struct ctl_location ctl_value_location(const struct ctl_object *object, const yyjson_mut_val *val);
 bool ctl_value_is_marked(const struct ctl_object *object, const yyjson_mut_val *val);
-/* Records that the marked values come from the file `source`, which must outlive the manifest.
- * Copies the marks. Returns false if the arena is full. */
+/* Records that the values in `marks`, which pair values of `object` with line numbers, come from
+ * the file `source`, which must outlive the manifest. Takes precedence over earlier locations of
+ * those values. Copies the marks. Returns false if the manifest's arena is full. */
 bool ctl_object_add_origin(struct ctl_manifest *manifest, struct ctl_object *object,
                            const char *source, const struct tt_yaml_mark *marks,
                            size_t count) TT_MUST_USE;

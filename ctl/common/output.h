@@ -21,7 +21,8 @@ enum ctl_format {
 /* Parses the value of the -o option: "wide", "json", "yaml" or "name". NULL selects the table
  * format. Returns TT_EBADREQUEST for any other text, including "table". */
 int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
-/* Parses the -o option like ctl_format_parse, but accepts only "json", "yaml" and NULL. */
+/* Parses the value of the -o option for a command that supports only "json" and "yaml". NULL
+ * selects the table format. Returns TT_EBADREQUEST for any other text. */
 int ctl_format_parse_data(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
 /* Appends `val` as JSON, indented by two spaces and followed by a newline. */
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val);

@@ -8,9 +8,10 @@
 
 #include "api/client/kubeconfig.h"
 
-/* Sets the proxy of `config` from $HTTPS_PROXY, if that is set, unless it has a proxy-url, or its
- * first server is a loopback address or matches $NO_PROXY. Call it before the credentials are first
- * used. */
+/* Sets the proxy of `config` from $HTTPS_PROXY. Does nothing if that is unset or empty, `config`
+ * has a proxy-url, or its first server is localhost, a loopback address or in $NO_PROXY. Lower-case
+ * variables are the fallback. Accepts only http:// (the default) and socks5://. Call it before the
+ * credentials are first used. */
 int ctl_proxy_from_env(struct tt_kubeconfig *config, struct tt_err *err) TT_MUST_USE;
 
 #endif

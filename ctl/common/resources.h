@@ -39,9 +39,10 @@ int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name
 int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_version,
                        struct tt_str kind, const struct ctl_resource **ret,
                        struct tt_err *err) TT_MUST_USE;
-/* Replaces *name, as a user gave it, with the object's metadata.name. They differ only for workflow
- * objects (workflow_name.h), for which this function may send requests. The new name lives as long
- * as the set. */
+/* Replaces *name with the object's metadata.name if `resource` is in the workflow API group, where
+ * a user may give a Step Functions name or an ARN; otherwise does nothing. May send requests in the
+ * session's namespace. Succeeds even if no object matches, and returns TT_EBADREQUEST if several
+ * do. The new name lives as long as the set. */
 int ctl_resources_name(const struct ctl_resources *resources, const struct ctl_resource *resource,
                        struct tt_str *name, struct tt_err *err) TT_MUST_USE;
 /* Appends the API path "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME" ("/api/VERSION/..." for the

@@ -9,9 +9,10 @@
 #include "ctl/common/session.h"
 #include "ctl/stack/module.h"
 
-/* Reads the manifests with ctl_manifest_resolve. Returns TT_EBADREQUEST if one has no name, or
- * if a namespaced object is in another namespace than the --namespace of `args`, which must have a
- * session. */
+/* Reads `files` into `manifest`, applies `values` and includes Stack modules
+ * (ctl_manifest_resolve). Returns TT_EBADREQUEST if an object has no metadata.name or, if
+ * --namespace was given, a namespaced object specifies a different namespace. `args` must have a
+ * session, which is used to look up the scope of kinds. */
 int ctl_sources_read(const struct ctl_args *args, const struct tt_option_values *files,
                      bool recursive, const struct ctl_values *values, struct ctl_manifest *manifest,
                      struct tt_err *err) TT_MUST_USE;

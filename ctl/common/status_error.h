@@ -14,7 +14,9 @@
  * `err` is the request's error and must not be NULL. */
 void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
                            struct tt_str status, const struct tt_err *err);
-/* Appends lines of the same form for `change`, an impossible change in the plan of `object`. */
+/* Appends to `buf` why the server would reject `change`, an entry of the plan for the manifest
+ * `object`: one line "FILE:LINE: KIND/NAME: message" per cause in its `why` member (at most 100).
+ * Appends no hint. */
 void ctl_explain_change(struct tt_buf *buf, const struct ctl_object *object, yyjson_val *change);
 
 #endif

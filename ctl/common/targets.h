@@ -30,8 +30,9 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
  * with -A. */
 int ctl_targets_check(const struct ctl_targets *targets, const struct ctl_selection *selection,
                       struct tt_err *err) TT_MUST_USE;
-/* Checks like ctl_targets_check, and also requires exactly one of names, a selector that is not
- * empty, and `all` (--all). */
+/* Returns TT_EBADREQUEST unless the objects are selected in exactly one way: by name, by a
+ * non-blank label or field selector, or by `all` (--all). Also rejects the name of a namespaced
+ * object with --all-namespaces. */
 int ctl_targets_require(const struct ctl_targets *targets, const struct ctl_selection *selection,
                         bool all, struct tt_err *err) TT_MUST_USE;
 /* Returns the namespace in which to request `resource`: the session's namespace, or "" with

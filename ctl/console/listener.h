@@ -38,7 +38,9 @@ struct console_listener {
     uv_signal_t signals[3];
     struct tt_err err;
 };
-/* Serves until the process is interrupted. */
+/* Serves the console on 127.0.0.1 until SIGINT, SIGTERM or SIGHUP, and then returns TT_OK. Prints a
+ * single-use sign-in URL, and opens it in a browser if opens_browser is set. Returns an error at
+ * once if it cannot listen. */
 int console_listener_run(struct console_listener *listener, struct tt_err *err) TT_MUST_USE;
 
 /* Forwards a request that tt_browser_guard has accepted to the API server. `session` is NULL for a
@@ -47,7 +49,9 @@ void console_forward_start(struct console_listener *listener, struct tt_http_exc
                            struct console_secret *session);
 /* Stops forwarding for a browser that has disconnected. */
 void console_forward_cancel(void *ctx, struct tt_http_exchange *ex);
-/* Ends the requests whose session was cleared, and those that cannot reach any server. */
+/* Fails the forwarded requests whose browser session was cleared (TT_EUNAUTHORIZED), and those that
+ * are older than 3 seconds and are waiting to retry the API server (TT_EUNAVAILABLE). Aborts a
+ * response that has already started. */
 void console_forwards_sweep(struct console_listener *listener);
 
 #endif

@@ -19,8 +19,9 @@ struct ctl_instance {
 /* Parses "ec2instance/ID" or "rdsinstance/ID", ignoring the case of the type. Returns false for any
  * other word. */
 bool ctl_instance_parse(const char *word, struct tt_instance_ref *ret_ref);
-/* Finds an instance by kind and name in the session's namespace. The name of an AWS instance may
- * end in ".REGION". If several Schedules list the instance, prefers one that runs it. */
+/* Finds an instance by kind and name in status.instances of the Schedules in the session's
+ * namespace. The name of an AWS instance may end in ".REGION". If several Schedules list the
+ * instance, returns the first whose entry has the desiredState Running, or else the last. */
 int ctl_instance_find(struct ctl_session *session, struct tt_str kind, struct tt_str name,
                       struct ctl_instance *ret_instance, struct tt_err *err) TT_MUST_USE;
 

@@ -8,8 +8,9 @@
 
 #include "ctl/common/session.h"
 
-/* Initializes `path` to a subresource of a Topic or Subscription in the session's namespace.
- * `singular` is "topic" or "subscription", and `word` is the name that the user gave. */
+/* Initializes `path` with the API path of a subresource of a Topic or Subscription in the session's
+ * namespace. `singular` is "topic" or "subscription", and `word` is NAME or TYPE/NAME, such as
+ * "topic/orders". */
 void ctl_subresource_path(struct tt_buf *path, const struct ctl_session *session,
                           const char *singular, const char *word, const char *subresource);
 

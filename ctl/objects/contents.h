@@ -13,8 +13,9 @@ struct ctl_contents {
     const struct ctl_resources *resources;
     bool is_orphaning; /* --cascade=orphan, with which a Stack retains its objects */
 };
-/* Appends to `text` what deleting `target` in the namespace `ns` also deletes. Appends nothing for
- * other kinds and for an object that does not exist. */
+/* Queries the server and appends to `text` a list of the objects that would be deleted together
+ * with `target`, a Stack in the namespace `ns` or a Namespace (`ns` is ""). Deletes nothing.
+ * Appends nothing for other kinds and for an object that does not exist. */
 void ctl_contents_write(const struct ctl_contents *contents, const struct ctl_target *target,
                         struct tt_str ns, struct tt_buf *text);
 

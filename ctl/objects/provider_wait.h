@@ -9,8 +9,9 @@
 #include "ctl/common/manifest.h"
 #include "ctl/common/session.h"
 
-/* Waits until each Provider in the manifest is ready or has failed, or until the monotonic time
- * `deadline_ms`. */
+/* Polls each Provider in the manifest until its status.observedGeneration reaches its generation,
+ * or until the monotonic time `deadline_ms`. Prints a message if a condition is then False, a
+ * request fails or the deadline passes. Silently skips a Provider that does not exist. */
 void ctl_providers_wait(struct ctl_session *session, const struct ctl_manifest *manifest,
                         uint64_t deadline_ms);
 

@@ -18,10 +18,14 @@ struct ctl_joining {
     struct tt_join_token token;     /* parsed from token_text */
     struct tt_buf csr_pem, key_pem; /* the new pair */
 };
-/* Reads and parses the token, and checks that its role belongs to the command. */
+/* Reads token_file into token_text and parses it into `token`; prompts if it is "-" and standard
+ * input is a terminal. Returns TT_EBADREQUEST unless `group` matches the token's role: "site" or
+ * "user" for those roles, and "pki" for all others. */
 int ctl_join_read_token(struct ctl_joining *joining, struct tt_err *err) TT_MUST_USE;
-/* Generates key_pem and obtains its certificate. The response has the members "certificate" and
- * "ca"; the caller releases ret->body, even on failure. */
+/* Generates key_pem and csr_pem, and sends the CSR with the token, which must already be parsed, to
+ * `server`, verifying it against the token's CA fingerprint. The JSON response has the members
+ * "certificate" and "ca", and may contain private keys. The caller wipes and releases ret->body,
+ * even on failure. */
 int ctl_join_exchange(struct ctl_joining *joining, struct tt_api_result *ret,
                       struct tt_err *err) TT_MUST_USE;
 /* Calls ctl_join_exchange and writes NAME.key, NAME.crt and ca.crt to the directory `out`, and also

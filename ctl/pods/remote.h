@@ -16,7 +16,8 @@ struct ctl_remote {
 };
 /* Connects standard output and error, and with has_input also standard input, to a process in a
  * container (exec or attach), and blocks until the session ends. With has_terminal, the local
- * terminal is in raw mode meanwhile. Returns the remote exit code, or a negative error code. */
+ * terminal is in raw mode meanwhile and there is no separate error stream. Returns the remote exit
+ * code, or a negative error code. */
 int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -27,8 +27,10 @@ struct site_join {
 };
 
 /* Each function applies its objects to the site, or appends them to join->objects (objects.c). */
-/* Creates the agent's namespace, ServiceAccount and permissions. Omits the namespace with
- * `manifest`. */
+/* Applies the agent's namespace (omitted with `manifest`) and ServiceAccount, and permits it to
+ * list all Nodes and Pods. Binds the ClusterRole join->role in each of join->namespaces, which it
+ * creates if necessary. With all_namespaces, binds that role cluster-wide and also permits getting
+ * and creating Namespaces. With has_user, the bindings include SITE_USER. */
 int site_apply_permissions(struct site_join *join, struct tt_err *err) TT_MUST_USE;
 /* Creates the Secret SITE_AGENT "-token", which the site fills with a ServiceAccount token. */
 int site_apply_token_secret(struct site_join *join, struct tt_err *err) TT_MUST_USE;
@@ -40,11 +42,13 @@ int site_apply_name(struct site_join *join, struct tt_err *err) TT_MUST_USE;
 /* Appends `bytes` in base64. */
 void site_write_base64(struct tt_buf *buf, struct tt_str bytes);
 
-/* Checks that the agent can be installed as a service of this machine, which requires root and
- * systemd (host.c). */
+/* Returns TT_EBADREQUEST unless the process runs as root and systemd is running, which installing
+ * the agent as a service of this machine requires (host.c). */
 int site_host_check_service(struct tt_err *err) TT_MUST_USE;
-/* Obtains the credentials for both clusters and writes the agent's configuration. Without
- * join->out, also starts the service. */
+/* Installs the agent on this machine: obtains credentials for the site and, with the join token,
+ * for the hub, writes them and the agent's configuration, and calls site_apply_name. Writes to the
+ * directory join->out if it is set; otherwise uses the system paths, and enables and restarts the
+ * systemd service. */
 int site_host_install(struct site_join *join, struct tt_err *err) TT_MUST_USE;
 /* Returns the URLs of the kubeconfig's servers, joined by `separator`. The caller frees them. */
 char *site_server_urls(const struct tt_kubeconfig *config, const char *separator);

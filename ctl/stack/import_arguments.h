@@ -11,10 +11,10 @@
 #include "ctl/common/session.h"
 #include "lib/json/json.h"
 
-/* Plans the creation of a resource with the object's arguments, which changes nothing, and removes
- * rejected arguments until the provider accepts the rest or no more can be removed. Returns false
- * only if the plan request failed or the provider could not preview the creation, so true does not
- * mean that the arguments are valid. */
+/* Repeatedly plans the creation of `object`, which changes nothing in the cluster, and removes from
+ * spec.arguments the rejected top-level arguments that are 0 or false or that conflict with
+ * another. Returns false only if the plan request failed or the provider could not preview the
+ * creation, so true does not mean that the arguments are valid. */
 bool ctl_import_correct_arguments(struct ctl_session *session, yyjson_mut_val *object);
 
 #endif

@@ -9,8 +9,9 @@
 
 #include "ctl/stack/values.h"
 
-/* Reads the manifests like ctl_manifest_read, applies `values` and includes the modules. Omits the
- * files that were found in a directory but are modules or values files. */
+/* Reads the manifests like ctl_manifest_read, replaces each `module` resource with a nested Stack,
+ * applies `values` (ctl_values_apply), and names the modules' unnamed objects. Omits top-level
+ * Stacks from files that are used as modules, and values files found in a directory. */
 int ctl_manifest_resolve(struct ctl_manifest *manifest, const struct tt_option_values *files,
                          bool recursive, const struct ctl_values *values,
                          struct tt_err *err) TT_MUST_USE;

@@ -34,13 +34,15 @@ int ctl_plan_exit_code(yyjson_val *plan);
 /* Appends the plan to `text` in human-readable form: the summary, then each change field by field,
  * then the objects that would be destroyed, the monthly cost and the policy violations. */
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
-/* Appends one entry of a change's `fields` as a line. */
+/* Appends one entry of a change's `fields` as the indented line "PATH: BEFORE → AFTER". Truncates
+ * long values, and shows only "(sensitive value)" for a secret field. */
 void ctl_plan_show_field(yyjson_val *field, struct tt_buf *text);
 /* Appends the line that introduces a change: its symbol, its object and the reason. */
 void ctl_plan_show_action(yyjson_val *change, struct tt_buf *text);
 /* Appends the name of a change's object, such as "Deployment shop/web". */
 void ctl_plan_show_object(yyjson_val *change, struct tt_buf *text);
-/* Appends a line for each entry of a plan's `cost`, which may be NULL, and one for the total. */
+/* Appends a line with the monthly cost before and after for each changed object in a plan's `cost`,
+ * and one with the total change. Appends nothing if `cost` is NULL. */
 void ctl_plan_show_cost(yyjson_val *cost, struct tt_buf *text);
 /* Appends a line for each of a plan's `violations` of PlanPolicies, which may be NULL. */
 void ctl_plan_show_violations(yyjson_val *violations, struct tt_buf *text);
@@ -49,8 +51,9 @@ bool ctl_plan_is_destructive(yyjson_val *change);
 
 /* In bytes. GitHub accepts 65,536 characters per comment; the rest is left to the pipeline. */
 enum { CTL_PLAN_MARKDOWN_SIZE_MAX = 60000 };
-/* Appends the plan as a pull request comment of at most CTL_PLAN_MARKDOWN_SIZE_MAX bytes. Defined
- * in plan_markdown.c. */
+/* Appends the plan as Markdown for a pull request comment. Truncates it, with a notice, to at most
+ * CTL_PLAN_MARKDOWN_SIZE_MAX bytes; the list of destroyed objects has priority. Defined in
+ * plan_markdown.c. */
 void ctl_plan_show_markdown(yyjson_val *plan, struct tt_buf *text);
 
 struct ctl_plan_sources {
@@ -70,8 +73,9 @@ struct ctl_saved_plan {
     struct ctl_plan_sources sources; /* borrows from doc */
 };
 int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *err) TT_MUST_USE;
-/* Replaces `values`, the options of apply, with those that the plan was made with. A saved plan
- * omits the values of hidden parameters, so `values` must assign exactly those again. */
+/* Replaces `values`, the --values and --set options of apply, with those that the plan was made
+ * with. A saved plan omits the --set values of sensitive parameters, so `values` must repeat
+ * exactly those. Returns TT_EBADREQUEST if one is missing or `values` has anything else. */
 int ctl_plan_restore_values(const struct ctl_saved_plan *saved, struct ctl_values *values,
                             struct tt_err *err) TT_MUST_USE;
 void ctl_saved_plan_fini(struct ctl_saved_plan *saved); /* accepts a zeroed struct */

@@ -18,13 +18,15 @@ struct ctl_call {
 /* Returns the command's session paired with the object name in its first positional argument, for
  * use with the ctl_call_* request helpers. */
 struct ctl_call ctl_call_of(const struct ctl_args *args);
-/* Replaces call->name, as a user gave it, with the name of the object in the workflow collection
- * `plural` (workflow_name.h). */
+/* Replaces call->name (NAME, TYPE/NAME, a Step Functions name or an ARN) with the metadata.name of
+ * that object in the workflow collection `plural`; may query the server (ctl_workflow_name).
+ * Succeeds even if no such object exists. Returns TT_EBADREQUEST if the name is ambiguous. */
 int ctl_call_resolve(struct ctl_call *call, const char *plural, struct tt_err *err) TT_MUST_USE;
 /* Initialises `path` with the API path of the object named call->name in `plural`. */
 void ctl_call_object_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
-/* Writes a JSON patch that completes a Task with the JSON value `output`. A merge patch would drop
- * the output's null members. */
+/* Appends a JSON patch that sets a Task's status.phase to Succeeded and its status.output to the
+ * JSON text `output`, which is not validated. A merge patch would drop the output's null
+ * members. */
 void ctl_task_success_write(struct tt_buf *body, struct tt_str output);
 /* Initialises `path` with the API path of the workflow collection `plural`, such as "executions",
  * in the session's namespace. The caller frees it with tt_buf_fini. */

@@ -95,7 +95,9 @@ void asl_check_map_mode(struct asl_check *c, const struct asl_location *loc, yyj
 
 /* ---- check_jsonata.c ---- */
 
-/* Validates the expressions in a JSONata template. */
+/* Validates every "{% ... %}" string in `template`, at any depth. Adds a diagnostic for a syntax
+ * error, an unmatched delimiter, a top-level reference to the input, "$$", $eval, or a member of
+ * $states that this field lacks (c->outcome). May set c->uses_context. */
 void asl_check_jsonata(struct asl_check *c, const struct asl_location *loc,
                        yyjson_mut_val *template);
 /* Validates the field at `loc` and returns true, even if it is invalid, if it belongs to the other

@@ -24,7 +24,8 @@ struct asl_dataset {
  * becomes an object keyed by column name: missing fields are "", and extra fields are dropped. */
 int asl_dataset_next(struct asl_dataset *d, yyjson_mut_val **ret_item,
                      struct tt_err *err) TT_MUST_USE;
-/* Checks that a list of CSV column names is not too long and has no duplicates. */
+/* Returns TT_EBADREQUEST if the array of CSV column names has more than 1000 entries or contains
+ * duplicates. */
 int asl_dataset_check_headers(yyjson_mut_val *headers, struct tt_err *err) TT_MUST_USE;
 /* Returns the character that a CSVDelimiter such as "PIPE" names, or '\0'. */
 char asl_dataset_delimiter(struct tt_str name);

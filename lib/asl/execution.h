@@ -148,7 +148,8 @@ void asl_thread_remove(struct asl_thread *t);
 /* Schedules `t`, a branch of the execution, to run: sets its phase, clears its timer and adds it to
  * the ready queue unless it is queued. */
 void asl_ready(struct asl_execution *x, struct asl_thread *t, enum asl_phase phase);
-/* Removes and returns the first thread of the ready queue, or NULL if the queue is empty. */
+/* Removes and returns the first thread of the ready queue, or NULL if the queue is empty. The
+ * thread may have been aborted since it was queued, so check its phase. */
 struct asl_thread *asl_take_ready(struct asl_execution *x);
 
 /* Creates an empty JSON object, such as the details of a history event. Sets is_full and returns
@@ -170,8 +171,8 @@ void asl_event(struct asl_execution *x, struct asl_thread *t, const char *type,
 void asl_state_event(struct asl_execution *x, struct asl_thread *t, const char *suffix,
                      const char *details_key, yyjson_mut_val *details);
 
-/* Returns the budget for the next evaluation. It is 0 once work that cannot be deferred has taken
- * the step far beyond its own budget. */
+/* Returns the work budget for the next expression evaluation: limits->budget, or 0 once the step
+ * has spent eight times that amount. Does not charge anything. */
 size_t asl_budget(const struct asl_execution *x);
 /* Initializes `e` to evaluate the fields of the thread's state, with the thread's input as "$". */
 void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e);

@@ -41,11 +41,13 @@ void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_va
                     struct tt_str next);
 
 /* Schedules a retry of the failed state, after its backoff, if the first Retry entry that matches
- * `error` has attempts left. Returns whether it did. */
+ * `error` has attempts left. Returns whether it did. No entry matches States.Runtime, and
+ * States.ALL does not match States.DataLimitExceeded. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
 /* Handles a state's failure without retrying: moves the thread to the Next state of the first Catch
  * entry that matches `error`. Fails the thread if none matches, or if the entry's Assign,
- * ResultPath or Output fails or its output is too large. */
+ * ResultPath or Output fails or its output is too large. No entry matches States.Runtime, and
+ * States.ALL does not match States.DataLimitExceeded. */
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
 /* Handles a state's failure: schedules a retry if its Retry rules allow one. Otherwise moves to the

@@ -11,9 +11,12 @@
 
 #define ASL_QUERY_ERROR "States.QueryEvaluationError"
 
-/* Returns the text between "{%" and "%}", or TT_STR_NONE if `val` is not an expression. */
+/* Returns the text between "{%" and "%}" without surrounding whitespace, or TT_STR_NONE unless
+ * `val` is a string that starts and ends with those delimiters. Does not check the syntax. */
 struct tt_str asl_jsonata_text(yyjson_mut_val *val);
-/* Returns `template`, the value of the field e->field, with its expressions evaluated. */
+/* Returns a copy of `template` with each expression replaced by its value, or NULL with the error
+ * in `e`. An expression that yields undefined is an error. Set e->field to the name of the
+ * template's field first, for error messages. */
 yyjson_mut_val *asl_jsonata_interpolate(struct asl_eval *e, yyjson_mut_val *template);
 
 /* The type that the value of a field must have. */

@@ -61,15 +61,20 @@ struct asl_map_run {
 
 /* ---- map_run.c ---- */
 
-/* Starts the Map Run of `t`, whose MaxConcurrency has been evaluated with `e`. */
+/* Creates the Map Run of `t`, emits MapRunStarted and queues the thread; starts no child yet. Call
+ * asl_find_items with `e` first. If a field such as ItemReader cannot be evaluated, fails the state
+ * instead, applying its Retry and Catch rules. `concurrency` 0 means 10,000. */
 void asl_map_run_start(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                        uint64_t concurrency, double tolerated_percentage);
-/* Collects finished children, starts more, and ends the state if the run has ended. */
+/* Collects finished children, starts more, schedules the next S3 request and reports the progress.
+ * Completes the state once all items are done and any results are written. Aborts the children and
+ * fails the state if a failure threshold is exceeded or the run has another error. */
 void asl_map_run_continue(struct asl_execution *x, struct asl_thread *t);
 /* Counts a finished child and appends its result to the run's unwritten results. A failed child has
  * a result only if asl_map_has_records. Does not unlink the child. */
 void asl_map_run_record(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child);
-/* Adds the run's progress to the step's outcome. `phase` is as in status.mapRuns. */
+/* Stores the run's settings and counts in x->map_runs, replacing its earlier report in this step.
+ * `phase` is "Running", "Succeeded", "Failed" or "Aborted". */
 void asl_map_run_report(struct asl_execution *x, const struct asl_thread *t, const char *phase);
 
 /* ---- map_io.c ---- */
@@ -79,15 +84,19 @@ struct tt_str asl_map_run_arn(struct asl_execution *x, const struct asl_thread *
  * just outputs: its ResultWriter has a destination, or its Transformation is NONE. */
 bool asl_map_has_records(const struct asl_thread *t);
 /* Returns `val` as JSON text in the arena, or "" for NULL. Sets is_full and returns "" if the text
- * is too large. */
+ * exceeds 4 MiB or the arena is exhausted. */
 struct tt_str asl_map_text(struct asl_execution *x, yyjson_mut_val *val);
-/* Schedules the next S3 request, if one is due. `is_done`: all children have finished. */
+/* Schedules at most one S3 request, the first that is due of: writing a file of results, reading
+ * more items, writing the manifest. The thread must have no task. `is_done` means that all items
+ * have been read and have finished. Sets the run's `error` if the results exceed a file limit. */
 void asl_map_request(struct asl_execution *x, struct asl_thread *t, bool is_done);
-/* Applies the success or failure of the thread's S3 request, and queues the thread. Ignores other
- * signals. */
+/* Applies the success or failure of the thread's S3 request, and queues the thread. A failure only
+ * sets the run's `error`, which asl_map_run_continue raises. Ignores other signals. */
 void asl_map_response(struct asl_execution *x, struct asl_thread *t,
                       const struct tt_asl_signal *signal);
-/* Returns the result of a Map state whose run has succeeded. */
+/* Returns the result of a Map state whose run has succeeded: {MapRunArn, ResultWriterDetails} if
+ * its ResultWriter has a destination. Otherwise returns the children's results in item order, as an
+ * array or, if OutputType is JSONL, as a string. */
 yyjson_mut_val *asl_map_result(struct asl_execution *x, struct asl_thread *t);
 
 /* ---- map_save.c ---- */
@@ -101,7 +110,9 @@ struct asl_map_run *asl_map_run_load(struct asl_execution *x, yyjson_mut_val *sa
  * ItemReader, also sets t->fanout.items and t->fanout.item. Returns false if `e` holds an error,
  * for example because the items are not an array. */
 bool asl_find_items(struct asl_execution *x, struct asl_eval *e, struct asl_thread *t);
-/* Returns the input for an item: the evaluated ItemSelector, or the item. NULL on error. */
+/* Returns the input for a Map item: the evaluated ItemSelector (or Parameters), or `item` if the
+ * state has neither. Returns NULL with the error in `e` if `item` is NULL, the evaluation fails or
+ * its result exceeds the payload limit. */
 yyjson_mut_val *asl_select_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                                 size_t index, yyjson_mut_val *item);
 /* Sets child->held to an estimate of the thread's saved size (see save.c), and adds it to

@@ -20,7 +20,8 @@ void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 /* ---- task.c ---- */
 
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
-/* Schedules a task for a thread in ASL_FANOUT, without history events or a timeout. */
+/* Schedules a task that calls `resource` with `input` for a Map Run's thread, and stores its number
+ * in t->job. The thread stays in ASL_FANOUT. The task has no history events and no timeout. */
 void asl_request(struct asl_execution *x, struct asl_thread *t, struct tt_str resource,
                  yyjson_mut_val *input);
 /* Cancels the task of `t` because it or its heartbeat timed out, and fails the Task state with
@@ -44,8 +45,9 @@ void asl_run_map(struct asl_execution *x, struct asl_thread *t);
  * completes the state once all are done. Fails the state if a branch has failed, unless a
  * distributed Map tolerates the failure. */
 void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
-/* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
- * or Map state, rewinds only the children that did not succeed. */
+/* Prepares the thread of an unsuccessful execution for a redrive: resets it to enter its current
+ * state again, with no retries counted. A Parallel or Map state that has started keeps its
+ * progress, and only its unsuccessful children are rewound. Does not queue any thread. */
 void asl_rewind(struct asl_execution *x, struct asl_thread *t);
 /* Adds the estimated state size of the running Map items below `t` to x->held, and queues every Map
  * Run and the Map states that can start more items. Call it once on the root thread, after

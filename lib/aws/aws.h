@@ -42,7 +42,8 @@ struct tt_aws_operation {
 bool tt_aws_has_service(struct tt_str service);
 /* Reports whether `service` has the operation `name`, ignoring case, without loading its model. */
 bool tt_aws_has_operation(struct tt_str service, struct tt_str name);
-/* Loads the model of an operation into the arena, which takes up to 8 MiB. */
+/* Loads the operation `name`, ignoring case, of `service` (such as "dynamodb") into the arena,
+ * which takes up to 8 MiB. The style is TT_AWS_STYLE_SDK until the caller changes it. */
 int tt_aws_operation_open(struct tt_arena *arena, struct tt_str service, struct tt_str name,
                           struct tt_aws_operation *ret_operation, struct tt_err *err) TT_MUST_USE;
 
@@ -60,17 +61,19 @@ struct tt_aws_request {
     size_t header_count;
     struct tt_str body;
 };
-/* Builds the request for `parameters`, a JSON object or NULL. `token`, which may be empty, is the
- * default of the operation's idempotency token. */
+/* Builds the unsigned request for `parameters`, a JSON object or NULL. Rejects unknown members and
+ * wrong types, but not missing required members, unless the host or path needs them. `token`, which
+ * may be empty, is the default of the operation's idempotency token. */
 int tt_aws_request_build(const struct tt_aws_operation *operation, yyjson_val *parameters,
                          struct tt_str token, struct tt_aws_request *ret_request,
                          struct tt_err *err) TT_MUST_USE;
-/* Builds the request of an apigateway:invoke task, which has no model, from its Method, Stage,
- * Path, Headers, QueryParameters and RequestBody. */
+/* Builds the unsigned request of an apigateway:invoke task, which has no model, from its Method,
+ * Stage, Path, Headers, QueryParameters and RequestBody. Omits the stage "$default" from the path.
+ * Does not validate the parameters; fails only with TT_ETOOLARGE. */
 int tt_aws_gateway_request(struct tt_arena *arena, yyjson_val *parameters,
                            struct tt_aws_request *ret_request, struct tt_err *err) TT_MUST_USE;
-/* Returns "https://HOST" of AWS's own endpoint, or "" if the arena is full. Replaces *region if the
- * service is global, and so is signed for a fixed region. */
+/* Returns "https://HOST" of AWS's own endpoint in *region, including the request's host prefix, or
+ * "" if the arena is full. For a global service, replaces *region with its fixed signing region. */
 struct tt_str tt_aws_endpoint(const struct tt_aws_operation *operation,
                               const struct tt_aws_request *request, struct tt_str *region);
 
@@ -91,15 +94,16 @@ struct tt_aws_response {
     struct tt_str body;
 };
 /* Converts a response to a value of `doc`: {status, requestId, output} for a success, and {status,
- * requestId, service, code, exception, message} for an error. `exception` is the name of the
- * error's class, and is absent if the model does not list the code. */
+ * requestId, service, code, exception, message} for an error (a status of 300 or more, or an S3
+ * <Error> body). Both return TT_OK. `exception` is the name of the error's class, and is absent if
+ * the model does not list the code. `output` omits members that the model does not describe. */
 int tt_aws_response_read(const struct tt_aws_operation *operation,
                          const struct tt_aws_response *response, yyjson_mut_doc *doc,
                          yyjson_mut_val **ret_result, struct tt_err *err) TT_MUST_USE;
 /* Returns the value of the first header called `name`, ignoring case, or TT_STR_NONE. */
 struct tt_str tt_aws_header(const struct tt_aws_header *headers, size_t count, struct tt_str name);
 /* Converts bytes to a value of `doc`: JSON if `parses` is set and they are valid JSON, else a
- * string with U+FFFD in place of whatever is not text. Returns NULL if the arena is full. */
+ * string with U+FFFD in place of NUL and invalid UTF-8. Returns NULL if the arena is full. */
 yyjson_mut_val *tt_aws_bytes_value(struct tt_arena *arena, yyjson_mut_doc *doc, struct tt_str bytes,
                                    bool parses);
 

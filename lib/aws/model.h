@@ -50,7 +50,8 @@ struct aws_shape aws_shape_of(const struct tt_aws_operation *operation, yyjson_v
 /* Returns the shape of a list's items or a map's values ("e"), or of a map's keys ("k"). */
 struct aws_shape aws_shape_part(const struct tt_aws_operation *operation, struct aws_shape shape,
                                 const char *part);
-/* Returns the text of a trait, or `fallback` if the shape lacks it. */
+/* Returns the text of a trait, or `fallback` if the shape lacks it. A trait is an attribute of a
+ * shape, with a short key such as "n" for the name on the wire. */
 struct tt_str aws_trait(struct aws_shape shape, const char *trait, struct tt_str fallback);
 static inline bool aws_has_trait(struct aws_shape shape, const char *trait)
 {
@@ -71,8 +72,9 @@ struct aws_value {
     bool is_null;                   /* only items of lists and maps can be null */
     struct aws_value *first, *next; /* the first child, and the next sibling */
 };
-/* Validates `parameters`, which may be NULL, against the operation's input shape and converts them
- * to the tree *ret_input. `token`, unless empty, is the default of the idempotency token. */
+/* Converts `parameters`, which may be NULL, to the tree *ret_input, following the operation's input
+ * shape. Rejects unknown members and wrong types, omits null structure members, and does not check
+ * required members. `token`, unless empty, is the default of the idempotency token. */
 int aws_bind(const struct tt_aws_operation *operation, yyjson_val *parameters, struct tt_str token,
              struct aws_value **ret_input, struct tt_err *err) TT_MUST_USE;
 /* Returns a string unchanged and any other value as JSON. Returns TT_STR_NONE if the JSON exceeds
@@ -81,9 +83,10 @@ struct tt_str aws_text_of(struct tt_arena *arena, yyjson_val *json);
 /* Copies a buffer into the arena. Returns TT_STR_NONE if either has overflowed. */
 struct tt_str aws_keep(struct tt_arena *arena, const struct tt_buf *buf);
 
-/* Appends a scalar as text. `format` applies to a timestamp whose shape specifies none. */
+/* Appends a scalar as unquoted, unescaped text; a blob becomes base64. `format` ("iso8601",
+ * "rfc822" or "unixTimestamp") applies to a timestamp whose shape specifies none. */
 void aws_write_scalar(struct tt_buf *out, const struct aws_value *value, const char *format);
-/* Appends `text` with all but letters, digits, "-._~" and the characters in `kept` escaped. */
+/* Appends `text`, percent-encoding all but letters, digits, "-._~" and the characters in `kept`. */
 void aws_escape(struct tt_buf *out, struct tt_str text, const char *kept);
 void aws_write_base64(struct tt_buf *out, struct tt_str bytes);
 /* Parses an ISO 8601 or RFC 822 timestamp, or Unix seconds, into Unix milliseconds. A missing zone

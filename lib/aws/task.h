@@ -59,12 +59,15 @@ bool tt_aws_task_parse(struct tt_str resource, struct tt_aws_task *ret_task);
 bool tt_aws_task_is_known(const struct tt_aws_task *task);
 
 enum tt_aws_step { TT_AWS_START, TT_AWS_POLL, TT_AWS_STOP };
-/* Returns the call {service, operation, style, parameters} of one step. `started` is the result of
- * TT_AWS_START, for the later steps. */
+/* Returns the call {service, operation, style, parameters} that starts the task, or polls or stops
+ * its job. `input` is the task's input. TT_AWS_POLL and TT_AWS_STOP require `started`, the result
+ * of the first call (tt_aws_response_read), and a task->action with `poll` or `stop`
+ * respectively. */
 yyjson_mut_val *tt_aws_task_call(yyjson_mut_doc *doc, const struct tt_aws_task *task,
                                  enum tt_aws_step step, yyjson_val *input, yyjson_val *started);
-/* Converts the result of a step (tt_aws_response_read, with the response's `headers`) to {output},
- * to {error, cause} or, if the job is still running or the poll should be repeated, to {}. */
+/* Converts the result of a step (tt_aws_response_read, with the response's `headers`) to {output}
+ * or {error, cause}. A poll yields {} if the job is still running or the error is transient, such
+ * as throttling. For a .sync task, {output} from TT_AWS_START only means that the job started. */
 yyjson_mut_val *tt_aws_task_outcome(yyjson_mut_doc *doc, const struct tt_aws_task *task,
                                     enum tt_aws_step step, yyjson_val *input, yyjson_val *result);
 

@@ -72,7 +72,8 @@ struct tt_cel_run {
     const struct tt_cel_value *values; /* variable values, in the order of their names */
     uint64_t *budget;                  /* remaining cost budget; decremented in place */
 };
-/* Compiles `text`, which may use the variables in `names`. The result borrows from `text`. */
+/* Compiles `text`, which may use the variables in `names`. Rejects syntax errors, unknown names and
+ * text above 64 KiB, but does not check types. The result borrows from `text`. */
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
 /* Compiles like tt_cel_compile, and also allows the global functions that have Terraform's names,
@@ -83,7 +84,8 @@ int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
 /* Reports whether the expression might yield `type`, judging only by its outermost operation. False
  * means that it never does; true is not a guarantee. */
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
-/* Returns one bit for each of the first 32 variables that the expression reads. */
+/* Returns a mask in which bit i is set if the expression refers to variable i of the names that it
+ * was compiled with. Variables after the first 32 are not reported. */
 uint32_t tt_cel_variables(const struct tt_cel *cel);
 /* Calls `callback` for each use of a variable, such as VARIABLE.a.b, with the field names selected
  * from it (none for a bare use; an index ends the path). `variable` is an index into the names

@@ -41,26 +41,32 @@ extern const struct cel_function cel_core_functions[], cel_text_functions[], cel
     cel_time_functions[], cel_address_functions[], cel_semver_functions[],
     cel_authorizer_functions[];
 
-/* Returns the type that starts with `letter` in a signature, or TT_CEL_FAILED for any type. */
+/* Returns the type that `letter` denotes in a signature. Returns TT_CEL_FAILED, which stands for
+ * any type, for `*`, a type parameter or an unknown letter. */
 enum tt_cel_type cel_type_of_letter(char letter);
 /* Returns the end of the type that starts at `type` in a signature. */
 const char *cel_skip_type(const char *type);
 /* Wraps a copy of *value, or nothing if `value` is NULL, in the optional value *ret. */
 int cel_optional(struct cel_run *run, const struct tt_cel_value *value,
                  struct tt_cel_value *ret) TT_MUST_USE;
-/* Formats a string in the run's arena. */
+/* Formats a CEL string *ret in the run's arena as printf does, and charges the budget for its size.
+ * Returns TT_ETOOLARGE if the budget or the memory runs out. */
 int cel_printf(struct cel_run *run, struct tt_cel_value *ret, const char *fmt, ...) TT_PRINTF(3, 4);
-/* Implements string(value). */
+/* Converts `value` to the string *ret, as CEL's string() does. Fails for bytes that are not valid
+ * UTF-8. Does not check the type: `value` must be one that string() accepts, not a list or map. */
 int cel_string(struct cel_run *run, const struct tt_cel_value *value,
                struct tt_cel_value *ret) TT_MUST_USE;
 int cel_time_string(struct cel_run *run, const struct tt_cel_value *value,
                     struct tt_cel_value *ret) TT_MUST_USE;
 int cel_address_string(struct cel_run *run, const struct tt_cel_value *value,
                        struct tt_cel_value *ret) TT_MUST_USE;
-/* Parses `text` as a TT_CEL_TIMESTAMP or TT_CEL_DURATION. */
+/* Parses `text` as `type`: TT_CEL_TIMESTAMP in RFC 3339 format, or TT_CEL_DURATION such as "1h30m".
+ * Returns TT_EINVALID if it is malformed or out of range. */
 int cel_time_parse(struct cel_run *run, enum tt_cel_type type, struct tt_str text,
                    struct tt_cel_value *ret) TT_MUST_USE;
-/* Adds or subtracts timestamps and durations. */
+/* Applies CEL_ADD or CEL_SUBTRACT to `a`, which must be a timestamp or a duration, and `b`. Fails
+ * on overflow, for other operators or types of `b`, for the sum of two timestamps, and for a
+ * duration minus a timestamp. */
 int cel_time_calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
                        const struct tt_cel_value *b, struct tt_cel_value *ret) TT_MUST_USE;
 /* Implements 'text'.format([values]). */

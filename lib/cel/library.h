@@ -32,11 +32,15 @@ extern const struct cel_library_function cel_collection_functions[], cel_string_
 const struct cel_library_function *cel_library_find(struct tt_str name);
 /* Reports whether `function` can be called with `count` arguments. */
 bool cel_library_accepts(const struct cel_library_function *function, size_t count);
-/* Calls `function` with the list `args`, and prefixes an error with the function's name. */
+/* Converts the items of the list `args` to the declared types and calls `function`, which must
+ * accept their number and must not be try or can. Prefixes TT_EINVALID errors with the function's
+ * name, except those from a TT_CEL_FAILED value that try() cannot catch. */
 int cel_library_call(struct cel_run *run, const struct cel_library_function *function,
                      const struct tt_cel_value *args, struct tt_cel_value *ret) TT_MUST_USE;
 
-/* Converts *value in place to `type`, a letter of cel_library_function.parameters. */
+/* Converts *value in place to `type`, a letter of cel_library_function.parameters. Numbers and
+ * bools convert to strings, numeric strings to numbers, and "true" and "false" to bools. Returns
+ * TT_EINVALID for other mismatches, including null and a fraction for an integer. */
 int cel_convert(struct cel_run *run, char type, struct tt_cel_value *value) TT_MUST_USE;
 /* Fails with "expected EXPECTED, got TYPE", or raises `value` if it is TT_CEL_FAILED. */
 int cel_wrong_type(struct cel_run *run, const char *expected, const struct tt_cel_value *value);
@@ -55,10 +59,11 @@ static inline struct tt_cel_value cel_list_value(const struct cel_list *list, en
 {
     return (struct tt_cel_value){.type = type, .items = list->items, .count = list->count};
 }
-/* Sorts the elements of `list`, each of `width` items, by their first item. The first items must be
- * mutually comparable. Equal elements keep their order. */
+/* Sorts `list` in ascending order, treating each `width` consecutive items as one element whose key
+ * is its first item. The keys must be mutually comparable. The sort is stable. */
 int cel_list_sort(struct cel_run *run, struct cel_list *list, size_t width) TT_MUST_USE;
-/* Makes a sorted map of `entries`, whose keys are strings. The last of equal keys wins. */
+/* Sorts `entries`, which alternates string keys and values, by key and stores it as the map *ret.
+ * The last of equal keys wins. Modifies `entries`, whose storage the map shares. */
 int cel_list_to_map(struct cel_run *run, struct cel_list *entries,
                     struct tt_cel_value *ret) TT_MUST_USE;
 

@@ -157,8 +157,9 @@ int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt
              struct tt_cel_value *ret_value, bool *ret_found) TT_MUST_USE;
 int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
               bool *ret_equal) TT_MUST_USE;
-/* Orders two numbers of any numeric types, or two values of another ordered type, and sets
- * *ret_order to a negative, zero or positive value. Returns false for other types and for NaN. */
+/* Orders two numbers of any numeric types, or two strings, bytes, bools, timestamps or durations,
+ * and sets *ret_order to a negative, zero or positive value. Returns false for other or mismatched
+ * types and for NaN. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
 /* Applies the arithmetic operator `op`; CEL_ADD also concatenates. Fails on integer overflow, on
  * integer division by zero and, except for timestamps and durations, if the types differ. */

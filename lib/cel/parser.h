@@ -42,10 +42,13 @@ bool parser_find_variable(const struct parser *p, struct tt_str name, size_t *re
 /* Reports whether `name` is a type name, as in type(x) == string. */
 bool parser_is_type_name(struct tt_str name);
 int parser_undeclared(struct parser *p, size_t at, struct tt_str name);
-/* Resolves the overloads of `call`, whose arguments have already been parsed. */
+/* Stores in call->overloads the functions called `name` that match `is_method` and the number of
+ * arguments, which must already be parsed. Does not check argument types. Reports an error at byte
+ * `at` if the name is unknown or no overload matches. */
 int parser_resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,
                    struct cel_node *call);
-/* Resolves `call` to a library function, after its arguments have been parsed. */
+/* Makes `call`, whose arguments must already be parsed, a call of the library function `function`.
+ * Reports an error at byte `at` if the function does not accept that number of arguments. */
 int parser_resolve_in_library(struct parser *p, size_t at,
                               const struct cel_library_function *function, struct cel_node *call);
 /* Reports whether `name` is the first part of the qualified name of a function or a type, such as

@@ -20,8 +20,10 @@ struct tt_download {
     const char *proxy, *no_proxy;    /* as in HTTPS_PROXY and NO_PROXY; may be NULL */
     const atomic_bool *is_cancelled; /* ends the download within about a second */
 };
-/* Downloads the file, and stores the URL after redirects in *ret_url, which the caller frees. On
- * failure, the file may be incomplete and *ret_url is not set. */
+/* Downloads the file, following up to 10 HTTPS redirects, and stores the final URL in *ret_url,
+ * which the caller frees. Returns TT_ETOOLARGE above size_max, and TT_EUNAVAILABLE if the transfer
+ * is cancelled, stalls for 30 seconds or takes an hour. On failure, the file may be left empty or
+ * incomplete, and *ret_url is not set. */
 int tt_download(const struct tt_download *download, char **ret_url, struct tt_err *err) TT_MUST_USE;
 /* Returns `url` resolved against `base`, which may be NULL. Returns NULL if either is invalid or
  * libcurl cannot be loaded. The caller frees the result. */

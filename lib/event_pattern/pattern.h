@@ -14,15 +14,17 @@
 
 enum { TT_PATTERN_SIZE_MAX = 4096 /* bytes of compact JSON */, TT_PATTERN_FIELD_SIZE = 256 };
 
-/* Checks a pattern. Returns TT_EINVALID and the reason if it is not valid. */
+/* Validates the structure and operators of a pattern. Returns TT_EINVALID and the first problem if
+ * it is invalid or exceeds TT_PATTERN_SIZE_MAX. */
 int tt_pattern_check(yyjson_mut_val *pattern, struct tt_err *err) TT_MUST_USE;
 
 struct tt_pattern_result {
     bool is_match;
     char field[TT_PATTERN_FIELD_SIZE]; /* the dotted path of a field that does not match, or "" */
 };
-/* Matches an event against a pattern that has passed tt_pattern_check. Returns TT_ETOOLARGE if that
- * needs more than a few milliseconds of work, which only a very large event can cause. */
+/* Matches an event against a pattern that has passed tt_pattern_check, and stores the result in
+ * *ret_result; a mismatch also returns TT_OK. Returns TT_ETOOLARGE, with an unreliable result, if
+ * matching needs more than about a million comparisons. */
 int tt_pattern_match(yyjson_mut_val *pattern, yyjson_mut_val *event,
                      struct tt_pattern_result *ret_result, struct tt_err *err) TT_MUST_USE;
 

@@ -33,15 +33,16 @@ struct tt_git_ref {
 };
 
 /* Parses https://HOST[:PORT]/PATH, http://HOST[:PORT]/PATH, ssh://USER@HOST[:PORT]/PATH or
- * USER@HOST:PATH into *ret. Rejects a URL above 1,024 bytes, and a PATH with characters other than
- * letters, digits and /._-~+% or, for SSH, with "%0" or "%5". */
+ * USER@HOST:PATH into *ret. Rejects a URL above 1,024 bytes, credentials other than the SSH user,
+ * IPv6 addresses, and a PATH that is empty, starts with "-", has characters other than letters,
+ * digits and /._-~+% or, for SSH, contains "%0" or "%5". */
 int tt_git_parse_url(struct tt_str url, struct tt_git_url *ret, struct tt_err *err) TT_MUST_USE;
 /* Returns TT_OK if `ref` is the default branch, a full commit hash, or a valid branch or tag name
  * of at most 255 bytes that does not start with "-". */
 int tt_git_check_ref(struct tt_git_ref ref, struct tt_err *err) TT_MUST_USE;
 /* Validates a directory relative to the repository's root, and stores it in *ret without a leading
  * "./" and a trailing "/". The root, written as "", "." or "./", becomes "". Rejects other empty,
- * "." and ".." components, and more than 1,024 bytes. */
+ * "." and ".." components, control characters, invalid UTF-8 and more than 1,024 bytes. */
 int tt_git_parse_path(struct tt_str path, struct tt_str *ret, struct tt_err *err) TT_MUST_USE;
 
 #endif

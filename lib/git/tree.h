@@ -30,9 +30,10 @@ struct tt_git_tree {
 
 void tt_git_tree_init(struct tt_git_tree *tree, struct tt_str directory);
 void tt_git_tree_fini(struct tt_git_tree *tree);
-/* Selects the manifest files in `listing`, skipping hidden files and directories. Records a problem
- * for each symbolic link, submodule, Kustomize directory, Helm chart and too deep path, and if the
- * directory is missing or too large. */
+/* Adds the *.yaml, *.yml and *.json files in `listing`, the output of ls-tree, to tree->hashes and
+ * tree->paths, skipping hidden files and directories. Records a problem for each symbolic link,
+ * submodule, Kustomize directory, Helm chart and too deep path, and if the directory is missing or
+ * too large. */
 void tt_git_tree_select(struct tt_git_tree *tree, struct tt_str listing,
                         struct tt_git_manifests *manifests);
 /* Adds the selected files, whose contents are in `batch`, to `manifests`. Records a problem if they

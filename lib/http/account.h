@@ -44,13 +44,15 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
  * the authenticated identity `uri`, creating that account if needed. Checks no limits. */
 void http_account_move(struct http_conn *conn, struct tt_str uri);
 
-/* Updates the memory for which the exchange's tenant is charged (retained.c). */
+/* Recomputes the memory that the exchange retains (arena, buffers and queued output), and updates
+ * retained_bytes in its tenant's account by the difference. Checks no limit. */
 void http_exchange_charge(struct tt_http_exchange *ex);
-/* Reports whether the connection's tenant retains less than HTTP_RETAINED_MAX plus `extra_bytes`.
- * Always returns true for a server, an agent or a site. */
+/* Reports whether the connection's tenant (see retained.h) retains less than HTTP_RETAINED_MAX plus
+ * `extra_bytes`. Always returns true if the client has a server, agent or site certificate. */
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
 
-/* Returns the account that stands for the client's tenant. */
+/* Returns the namespace's account if `account` is that of a ServiceAccount, and otherwise `account`
+ * itself. */
 static inline struct http_account *http_account_owner(struct http_account *account)
 {
     return account->tenant ? account->tenant : account;

@@ -69,7 +69,8 @@ void http_client_end_call(struct tt_http_call *call, const struct tt_err *error)
 /* Submits waiting calls, oldest first, to the connections that have free HTTP/2 streams. Opens no
  * new connection. */
 void http_client_pump(struct tt_http_client *client);
-/* Submits the waiting calls after a connection has opened, and opens another if calls remain. */
+/* Submits the waiting calls after a connection has opened. If calls remain, opens another
+ * connection, unless one is already connecting or the pool has reached connections_max. */
 void http_client_conn_opened(struct tt_http_client *client);
 /* Schedules the client's deferred work, such as completion callbacks, for the end of the loop
  * iteration. */

@@ -16,8 +16,9 @@ enum { TT_HTTP_DEFAULT_HEADERS_MAX = 8 };
  * that `count` is at most TT_HTTP_DEFAULT_HEADERS_MAX. */
 void tt_http_server_set_default_headers(struct tt_http_server *server,
                                         const struct tt_http_header *headers, size_t count);
-/* Gives unauthenticated clients the header size limit of authenticated ones, because a browser also
- * sends the cookies of other applications on the same host or domain. */
+/* Raises the request header size limit of unauthenticated clients (8 KiB) to that of authenticated
+ * ones (32 KiB), because a browser also sends the cookies of other applications on the same host or
+ * domain. Does not otherwise affect cookies. */
 void tt_http_server_allow_cookies(struct tt_http_server *server);
 /* Returns the request for modification. New values must live as long as the exchange. */
 struct tt_http_request *tt_http_request_edit(struct tt_http_exchange *ex);

@@ -56,9 +56,9 @@ struct tt_grpc_call {
     char timeout_text[24]; /* grpc-timeout value: digits and "m" */
     int decode_error;      /* decoding error code; 0: none */
 };
-/* Starts an asynchronous gRPC call with a copy of the encoded request `message`. Set `path` and
- * `done` first. The call's `done` callback runs when it ends, unless this function returns an
- * error. */
+/* Starts an asynchronous gRPC call with a copy of the encoded request `message`. Zero `call` before
+ * its first use, and set `path` and `done`. `done` runs when the call ends, unless this function
+ * returns an error, such as TT_ETOOLARGE for a message of about 16 MiB or more. */
 int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, struct tt_str message,
                   struct tt_err *err) TT_MUST_USE;
 void tt_grpc_cancel(struct tt_grpc_call *call);

@@ -15,8 +15,9 @@
 
 #define TT_HTTP_MULTIPLEX_PROTOCOL "v1.stream.tutti.dev"
 
-/* Checks that `ex` is a WebSocket handshake that offers the protocol, and fills in the response.
- * *ret_upgrade borrows from the exchange. Returns TT_EBADREQUEST otherwise. */
+/* Checks that `ex` is a WebSocket handshake that offers TT_HTTP_MULTIPLEX_PROTOCOL, and returns
+ * TT_EBADREQUEST otherwise. Sends nothing: it fills *ret_upgrade, which borrows from the exchange,
+ * for the caller to pass to tt_http_upgrade. */
 int tt_http_multiplex_accept(struct tt_http_exchange *ex, struct tt_http_upgrade *ret_upgrade,
                              struct tt_err *err) TT_MUST_USE;
 /* Starts serving channels, right after tt_http_upgrade. A channel for whose percent-encoded path

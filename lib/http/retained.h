@@ -14,12 +14,13 @@
     "namespace, use too much memory"
 #define TT_HTTP_BACKLOGGED "too much response data is waiting for this client to read"
 
-/* Reports whether the unread responses of the exchange's client or tenant have reached their limit.
- * The server checks this when a request arrives; a handler that responds later checks it again. */
+/* Reports whether the client's queued response bytes have reached response_bytes_per_client_max or,
+ * for a ServiceAccount, those of its namespace have reached a higher limit. The server checks this
+ * when a request arrives; a handler that responds later checks it again. */
 bool tt_http_is_backlogged(const struct tt_http_exchange *ex);
-/* Reports whether the tenant's other exchanges retain less than the limit; servers, agents and
- * sites have none. Call it before each step that allocates in the exchange's arena; the next call,
- * for any exchange, charges that step. */
+/* Reports whether the tenant's other exchanges retain less than HTTP_RETAINED_MAX. Always returns
+ * true for a client with a server, agent or site certificate. Call it before each step that
+ * allocates in the exchange's arena; the next call, for any exchange, charges that step. */
 bool tt_http_may_allocate(struct tt_http_exchange *ex);
 /* Calls `closed` when the exchange has sent its last byte or is lost, so that a handler can count
  * it against a limit of its own after ending the response. Replaces an earlier callback. */

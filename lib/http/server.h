@@ -196,8 +196,9 @@ void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_ht
 void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *content_type,
                           struct tt_str body);
 
-/* Ends the exchange with a Kubernetes Status failure, with `message` truncated to 2048 bytes. A
- * NULL `reason` is derived from the HTTP status. Adds "Retry-After: 1" for 429 and 503. */
+/* Responds with HTTP `status` and a Kubernetes Status failure as JSON, and ends the exchange.
+ * Truncates `message` to 2048 bytes. A NULL `reason` is derived from `status`. Adds "Retry-After:
+ * 1" for 429 and 503. */
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
@@ -208,7 +209,8 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 /* Queues `parts` as the next bytes of a streamed response after tt_http_stream_begin, and takes
  * ownership of them; parts without an owner are copied. Discards them for a HEAD request. If too
- * much is unsent, returns TT_EBUSY and takes nothing; wait for on_drain before retrying. */
+ * much is unsent, returns TT_EBUSY and takes nothing; wait for on_drain before retrying. A write
+ * above 4 KiB also aborts the connection if the tenant is far over its limit (retained.h). */
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
 /* Returns the number of bytes not yet written to the kernel: the response's queued output plus the

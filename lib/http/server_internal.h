@@ -200,11 +200,11 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
  * connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-/* Reports whether the connection may start another request, given its tenant's memory and the
- * concurrency limit that all unauthenticated clients share. */
+/* Reports whether the connection may start another request: its tenant retains less than
+ * HTTP_RETAINED_MAX, and all unauthenticated clients (if it is one) are below exchanges_max. */
 bool http_conn_may_begin(const struct http_conn *conn);
-/* Rate-limits a connection: increments `counter`, one of its counters that reset every second.
- * Returns false if the count exceeds `max`. */
+/* Increments `counter`, which must be conn->budget_resets or conn->budget_frames; both reset every
+ * second. Returns false if the count exceeds `max`, and leaves the reaction to the caller. */
 bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);
 /* Keeps the event loop from blocking until the connections with pending output are flushed. */
 void http_server_has_dirty(struct tt_http_server *server);

@@ -24,13 +24,14 @@ struct tt_unary {
 };
 /* Starts a unary gRPC call that sends `request` to the method at `path`, which is borrowed until
  * `done`. Set `reply_type` and `done` first, and call tt_unary_fini before reusing `call`. A
- * `timeout_ms` of 0 means no timeout. If this function returns an error, `done` is not called. */
+ * `timeout_ms` of 0 means no timeout. If this function returns an error, such as TT_ETOOLARGE for a
+ * request above 4 MiB, `done` is not called. */
 int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const char *path,
                    const ProtobufCMessage *request, uint64_t timeout_ms,
                    struct tt_err *err) TT_MUST_USE;
 void tt_unary_fini(struct tt_unary *call);
 /* Decodes untrusted protobuf bytes into a message of `type`, allocated in `arena`. Returns NULL if
- * they are invalid or too large. */
+ * they are invalid or the arena is exhausted; there is no other size limit. */
 ProtobufCMessage *tt_unary_decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                                   struct tt_arena *arena) TT_MUST_USE;
 

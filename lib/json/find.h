@@ -17,7 +17,8 @@ unsigned tt_json_find_members(struct tt_str text, size_t at, const struct tt_str
 /* Returns the string member `name` of the top-level object member `part` in the JSON `text`,
  * without its quotes and without unescaping it. Returns "" if it is absent or is not a string. */
 struct tt_str tt_json_find_str(struct tt_str text, struct tt_str part, struct tt_str name);
-/* Returns the JSON value, of any type, with which `text` starts. */
+/* Returns the text of the JSON value, of any type, with which `text` starts, including its quotes
+ * or brackets. Here `text` need not be an object, and may continue after the value. */
 struct tt_str tt_json_find_first(struct tt_str text);
 /* Returns the JSON text of the top-level member `name`, or "" if it is absent. */
 struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);

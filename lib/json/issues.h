@@ -52,10 +52,10 @@ struct tt_issues {
     struct tt_str rejection;
 };
 void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
-/* Adds a validation error of `kind` for the field path `field`, which is copied. Formats the
- * message into the list's arena, elided to less than TT_MESSAGE_SIZE for the first 8 issues and 2
- * KiB for later ones. Only increments issues->dropped if the list already has TT_ISSUES_MAX entries
- * or the arena is exhausted. */
+/* Adds an issue of `kind` for the field path `field`, which is copied. Formats the message into the
+ * list's arena, elided to less than TT_MESSAGE_SIZE for the first 8 issues and 2 KiB for later
+ * ones. If the list already has TT_ISSUES_MAX entries or the arena is exhausted, increments
+ * issues->dropped instead. */
 void tt_issues_add(struct tt_issues *issues, enum tt_issue_kind kind, struct tt_str field,
                    const char *fmt, ...) TT_PRINTF(4, 5);
 /* Appends copies of the issues of `from` to `to`, within the limits of tt_issues_add, and adds its

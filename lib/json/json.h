@@ -42,7 +42,8 @@ int tt_json_parse(struct tt_arena *arena, struct tt_str text, enum tt_json_dupli
                   struct tt_issues *issues, yyjson_mut_doc **ret_doc,
                   struct tt_err *err) TT_MUST_USE;
 /* Parses text that tutti stored into an immutable document, which is faster than building a mutable
- * tree. Applies the limits but does not check for duplicates. Strings are copied into the arena. */
+ * tree. Enforces TT_JSON_SIZE_MAX and TT_JSON_DEPTH_MAX, and rejects invalid UTF-8 and NUL, but
+ * does not check for duplicate members. Strings are copied into the arena. */
 int tt_json_read(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
                  struct tt_err *err) TT_MUST_USE;
 /* Parses text of up to `size_max` bytes into an immutable document, for large text that is only
@@ -77,9 +78,12 @@ struct tt_str tt_json_str_of(yyjson_val *val);
  * of 2^53. Returns false if `val` is not an integer that fits in int64_t, or was created as a
  * real. */
 bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret);
-/* Reads any number into *ret. Returns false for other types and for 512 or more characters. */
+/* Converts a number to the nearest double in *ret, which is infinite for one such as 1e400. Returns
+ * false for other types and for a number whose text has 512 or more characters. */
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
-/* Reads an integer from an immutable value, as tt_json_mut_to_i64 does. */
+/* Reads an integer into *ret; forms such as 3.0 and 3e2 count up to a magnitude of 2^53. Returns
+ * false if `val` is not an integer that fits in int64_t, or if its document was not parsed with raw
+ * numbers, as the tt_json_read functions do. */
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
 /* Reports whether `val` is a number, whether parsed or created. */
 bool tt_json_is_number(yyjson_mut_val *val);
@@ -95,8 +99,8 @@ struct tt_str tt_json_get_str(yyjson_val *root, const char *dotted);
 /* Returns the string at the path `dotted` (such as "metadata.name"), or an empty string (never a
  * NULL pointer) if there is none. */
 struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted);
-/* Returns the integer at the path `dotted` (such as "spec.replicas"), or `fallback` if there is
- * none. */
+/* Returns the integer at the path `dotted` (such as "spec.replicas"), or `fallback` if the value is
+ * missing or is not an integer that fits in int64_t. */
 int64_t tt_json_mut_get_i64(yyjson_mut_val *root, const char *dotted, int64_t fallback);
 int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 
@@ -128,22 +132,26 @@ bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted);
 void tt_json_remove_item(yyjson_mut_arr_iter *items);
 
 /* Reports whether two values are deeply equal, ignoring member order. Numbers are equal if they
- * have the same text or the same integer value, so 3 equals 3.0 but 0.5 differs from 0.50. A NULL
- * pointer equals only another NULL pointer. */
+ * have the same text or the same integer value, so 3 equals 3.0 but 0.5 differs from 0.50, and a
+ * number created as a real equals nothing. A NULL pointer equals only another NULL pointer. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
 /* Reports whether `part` is a recursive subset of `whole`: objects in `whole` may have extra
  * members, even inside lists, but lists must match item by item. Returns false if `part` contains a
  * null, which means deletion in a merge. May return a false negative for large objects with very
  * different member order. */
 bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
-/* Reports whether a mutable value deeply equals a parsed one, ignoring member order. Returns false
- * if either is NULL, and may do so for large objects with very different member order. */
+/* Reports whether a mutable value deeply equals a parsed one, ignoring member order. Numbers must
+ * have the same text or the same integer value. Returns false if either pointer is NULL, and may do
+ * so for large objects with very different member order. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
 /* Appends `val` as compact, deterministic JSON with members in document order, or "null" if `val`
- * is NULL. Sets the buffer's `failed` flag if it does not fit. */
+ * is NULL. Writes invalid UTF-8 and NUL as U+FFFD. Sets the buffer's `failed` flag if the text does
+ * not fit. */
 void tt_json_mut_write(struct tt_buf *buf, yyjson_mut_val *val);
-/* Appends the immutable `val` as compact JSON, in the same way as tt_json_mut_write. */
+/* Appends `val` as compact JSON with members in document order, or "null" if `val` is NULL. Its
+ * numbers must be raw, as the tt_json_read functions leave them; others are written as null. Sets
+ * the buffer's `failed` flag if the text does not fit. */
 void tt_json_write(struct tt_buf *buf, yyjson_val *val);
 
 #endif

@@ -15,7 +15,8 @@ struct tt_json_members {
     yyjson_mut_val **keys;  /* owned, sorted; NULL if the object is small */
     size_t count;           /* indexed members */
 };
-/* Returns an index of `object`. NULL and values other than objects have no members. */
+/* Returns an index of `object`, which the caller frees with tt_json_members_fini. NULL and values
+ * other than objects have no members. */
 struct tt_json_members tt_json_members_of(yyjson_mut_val *object);
 void tt_json_members_fini(struct tt_json_members *members);
 /* Returns the key of the member `name`, or NULL if there is none. */

@@ -59,7 +59,8 @@ struct filter {
     struct operand right;        /* FILTER_COMPARE */
 };
 
-/* Applies an operator from COMPARE_IN on. Either operand may be NULL. */
+/* Reports whether `left compare right` holds, where `compare` is COMPARE_IN or a later operator. A
+ * NULL operand stands for a path that matched nothing. */
 bool json_path_relates(enum compare compare, yyjson_mut_val *left, yyjson_mut_val *right);
 
 #endif

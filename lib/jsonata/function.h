@@ -15,7 +15,8 @@ struct jn_scope {
     struct jn_value variables; /* an object, or undefined */
 };
 struct jn_scope *jn_scope_new(struct jn_run *run, struct jn_scope *outer);
-/* Binds a variable, even to undefined. */
+/* Sets the variable `name` in `scope` itself, shadowing any outer one, even if `value` is
+ * undefined. */
 void jn_bind(struct jn_run *run, struct jn_scope *scope, struct tt_str name, struct jn_value value);
 struct jn_value jn_variable(struct jn_run *run, struct jn_scope *scope, struct tt_str name);
 
@@ -59,10 +60,13 @@ struct jn_function {
     size_t offset, position;          /* REGEX: where to continue, in bytes and in characters */
 };
 struct jn_value jn_function_new(struct jn_run *run, const struct jn_function *function);
-/* Calls `function` with the array `args`. `input` replaces an omitted context argument. */
+/* Calls `function` with the array `args`, follows its tail calls and returns the result. `input` is
+ * passed for an omitted parameter that defaults to the context ("-" in a signature). Fails `run` if
+ * `function` is not a function. */
 struct jn_value jn_apply(struct jn_run *run, struct jn_value function, struct jn_value args,
                          struct jn_value input);
-/* Calls `function` with as many of the `count` arguments as it accepts, but at least one. */
+/* Calls the callback `function` with the first of the `count` arguments, and with further ones up
+ * to its arity. Returns its result. The context value of the call is null. */
 struct jn_value jn_invoke(struct jn_run *run, struct jn_value function, const struct jn_value *args,
                           size_t count);
 struct jn_value jn_eval_call(const struct jn_context *c, const struct jn_node *node);
@@ -111,18 +115,21 @@ extern const struct jn_builtin jn_collection_functions[], jn_string_functions[],
     jn_matching_functions[], jn_number_functions[], jn_time_functions[], jn_aws_functions[];
 
 struct jn_value jn_regex_new(struct jn_run *run, struct tt_str pattern);
-/* Finds the first match at or after the byte offset `from`, and stores an array of the match and
- * its groups in *ret_groups. Returns false if there is none or a limit of `run` is exceeded. */
+/* Finds the first match at or after the byte offset `from`. *ret_groups receives an array, in the
+ * run's arena, of the whole match followed by each group (ptr NULL: unmatched). Returns false if
+ * there is no match or a limit of `run` is exceeded. */
 bool jn_regex_find(struct jn_run *run, const struct tt_regex *regex, struct tt_str text,
                    size_t from, struct tt_str **ret_groups);
-/* Returns the first match in `text` as an object, or undefined. If `regex` is the `next` function
- * of a match, ignores `text` and returns the following match; an empty one fails `run`. */
+/* Returns the first match in `text` as an object with match, start, end, groups and next, or
+ * undefined if there is none or `text` is not a string. If `regex` is the `next` function of a
+ * match, ignores `text` and returns the following match; an empty one fails `run`. */
 struct jn_value jn_regex_apply(struct jn_run *run, const struct jn_function *regex,
                                struct jn_value text);
 /* Rounds half to even, to `digits` decimal places. */
 double jn_round(struct jn_run *run, double number, int digits);
 
-/* Returns fmod(a, b) and charges for its time, which grows with the ratio of the operands. */
+/* Returns fmod(a, b) and deducts its cost, which grows with a / b, from the budget of `run`. The
+ * result is meaningless if that exhausts the budget. */
 double jn_remainder(struct jn_run *run, double a, double b);
 
 #endif

@@ -43,8 +43,10 @@ struct tt_jsonata_visitor {
     void (*visit)(void *context, const struct tt_jsonata_reference *reference);
     void *context;
 };
-/* Validates the syntax of `text`, and passes its references to the visitor. Variables that the
- * expression binds itself are omitted. */
+/* Validates the syntax of `text` without evaluating it, and passes its references to the required
+ * `visitor`, which may run even if the result is an error. Omits each variable whose name the
+ * expression binds anywhere, and uses of the input inside functions, transforms, filters and the
+ * later steps of a path. */
 int tt_jsonata_check(struct tt_str text, const struct tt_jsonata_visitor *visitor,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -105,14 +105,16 @@ void jn_advance(struct jn_parser *p);
 /* Records a syntax error at the current token and discards the remaining text, which ends
  * parsing. */
 void jn_reject(struct jn_parser *p, const char *message);
-/* Compiles the regular expression that starts at the current token, "/", into a function. */
+/* Consumes the regular expression and its flags (i, m) after the current token, "/", and returns it
+ * as a matcher function. Fails the run if it is invalid. Does not read the next token. */
 struct jn_value jn_read_regex(struct jn_parser *p);
 
 /* ---- steps.c: the construction of paths ---- */
 
 struct jn_node *jn_node_new(struct jn_parser *p, enum jn_kind kind);
 void jn_nodes_add(struct jn_parser *p, struct jn_nodes *nodes, struct jn_node *node);
-/* Passes the unresolved parent references of `child` on to `node`. Returns `child`. */
+/* Appends the parent operators ("%") in child->unresolved to node->unresolved, and returns `child`.
+ * Does not attach `child` to `node`. */
 struct jn_node *jn_adopt(struct jn_parser *p, struct jn_node *node, struct jn_node *child);
 /* Returns `node` if it is a path, and otherwise a path with `node` as its only step. */
 struct jn_node *jn_path_of(struct jn_parser *p, struct jn_node *node);
@@ -123,7 +125,8 @@ struct jn_node *jn_add_index(struct jn_parser *p, struct jn_node *left, struct t
 
 /* ---- parse.c ---- */
 
-/* Parses p->source. Only `run` and `source` must be set. */
+/* Parses p->source and returns the root of its syntax tree; check p->run->code for errors. Set
+ * `run` and `source`, and zero the other members of `p`. */
 struct jn_node *jn_parse(struct jn_parser *p);
 
 #endif

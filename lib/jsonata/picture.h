@@ -16,10 +16,11 @@ struct jn_grouping {
     uint32_t separators[JN_PICTURE_MAX + 1]; /* 0: none */
     size_t interval;                         /* of a separator that repeats; 0: irregular */
 };
-/* Sets `interval` if the separators are equal and evenly spaced. */
+/* Sets `interval` to N if the separators are the same character and are at N, 2N and so on without
+ * a gap. Sets it to 0 otherwise, or if there are none. */
 void jn_grouping_finish(struct jn_grouping *grouping);
-/* Writes the ASCII `digits` of an integer, padded to `width` and grouped, in the digit family that
- * starts at `zero`. */
+/* Appends the ASCII `digits` of an integer, padded with leading zeros to `width` digits and with
+ * the separators of `grouping`. Writes each digit d as the Unicode code point `zero` + d. */
 void jn_digits_write(struct tt_buf *buf, struct tt_str digits, size_t width, uint32_t zero,
                      const struct jn_grouping *grouping);
 
@@ -43,7 +44,8 @@ void jn_words_pattern(struct tt_buf *buf);
 /* Converts the ASCII letters of `buf` from the offset `from` on to upper or lower case. */
 void jn_set_case(struct tt_buf *buf, size_t from, bool is_upper);
 
-/* Implements $formatNumber. */
+/* Implements $formatNumber(number, picture, options): returns the number as a string in the format
+ * of the picture, whose symbols the options may override. An invalid picture fails the run. */
 struct jn_value jn_format_decimal(const struct jn_call *call);
 
 #endif

@@ -65,15 +65,17 @@ struct jn_run {
 
 #define JN_NONE ((struct jn_value){.type = JN_UNDEFINED})
 
-/* Records an error unless there already is one. `message` starts with the error code. Returns
- * undefined. */
+/* Fails the run with TT_EINVALID unless it has already failed. The format `message` starts with a
+ * JSONata error code such as "D1001: ". Returns undefined. */
 struct jn_value jn_fail(struct jn_run *run, const char *message, ...) TT_PRINTF(2, 3);
 void jn_exceed(struct jn_run *run, const char *limit);
 /* Charges `steps` to the budget. Returns false if the run has failed. */
 bool jn_spend(struct jn_run *run, size_t steps);
-/* Charges the scanning of `size` bytes, like jn_spend. */
+/* Charges one step per 32 bytes of `size` to the budget, and carries the remainder over to the next
+ * call. Returns false if the run has failed. */
 bool jn_scan(struct jn_run *run, size_t size);
-/* Enters a level of recursion and charges a step. After a true result, call jn_leave. */
+/* Enters a level of recursion and charges a step. More than 256 levels fail the run. Returns false
+ * if the run has failed; otherwise the caller must call jn_leave. */
 bool jn_enter(struct jn_run *run);
 static inline void jn_leave(struct jn_run *run)
 {
@@ -142,7 +144,7 @@ void jn_extend(struct jn_run *run, struct jn_value array, struct jn_value items)
 struct jn_value jn_array_of(struct jn_run *run, struct jn_value items, unsigned flags);
 /* Appends the items of `value` and of the arrays within it, at any depth. */
 void jn_flatten(struct jn_run *run, struct jn_value array, struct jn_value value);
-/* Reports whether all items of `array` have the given type. */
+/* Reports whether all items of `array` have the given type. Returns true if it has no items. */
 bool jn_all(struct jn_run *run, struct jn_value array, enum jn_type type);
 /* Sorts `array` in place, stably. `is_after` reports whether `a` belongs after `b`. */
 void jn_sort(struct jn_run *run, struct jn_value array,
@@ -158,13 +160,15 @@ static inline size_t jn_member_count(struct jn_value value)
 struct tt_str jn_name_at(struct jn_value object, size_t index);
 struct jn_value jn_value_at(struct jn_run *run, struct jn_value object, size_t index);
 struct jn_value jn_get(struct jn_run *run, struct jn_value object, struct tt_str name);
-/* Sets a member, unless `value` is undefined. */
+/* Adds or replaces a member, and borrows `name`. Does nothing if `value` is undefined. */
 void jn_put(struct jn_run *run, struct jn_value object, struct tt_str name, struct jn_value value);
 void jn_put_all(struct jn_run *run, struct jn_value object, struct jn_value from);
-/* Returns the array that is the member `name` of `object`, and creates it if necessary. */
+/* Returns the member `name` of `object` without checking its type. If there is none, adds and
+ * returns an empty array. */
 struct jn_value jn_list_in(struct jn_run *run, struct jn_value object, struct tt_str name);
 void jn_remove(struct jn_run *run, struct jn_value object, struct tt_str name);
-/* Returns the member `name` of an object, or the sequence of those of the objects in an array. */
+/* Returns the member `name` of an object, or undefined. For an array, returns a sequence, possibly
+ * empty, of the results for its items at any depth; a member that is an array adds its items. */
 struct jn_value jn_lookup(struct jn_run *run, struct jn_value value, struct tt_str name);
 
 /* ---- text.c ---- */
@@ -200,11 +204,11 @@ struct tt_str jn_format_number(struct jn_run *run, double number, int digits_max
 
 /* Converts a JSON value; NULL is undefined. The entries of a container are converted on demand. */
 struct jn_value jn_from_json(struct jn_run *run, yyjson_mut_val *json);
-/* Converts a value to JSON in the result's document. Returns NULL if the run has failed. A function
- * or a non-finite number fails the run. */
+/* Converts a value to JSON in run->env.doc; undefined becomes null. Returns NULL if the run has
+ * failed. A function, a non-finite number, or a string with NUL or invalid UTF-8 fails the run. */
 yyjson_mut_val *jn_to_json(struct jn_run *run, struct jn_value value);
 /* Returns a string unchanged, "" for undefined or a function, and other values as JSON text. A
- * non-finite number fails the run. */
+ * non-finite number fails the run, except that NaN inside a container is written as null. */
 struct jn_value jn_stringify(struct jn_run *run, struct jn_value value, bool is_indented);
 struct jn_value jn_clone(struct jn_run *run, struct jn_value value);
 

@@ -25,12 +25,14 @@ uint64_t tt_regex_cost(const struct tt_regex *pattern);
  * result is unknown. */
 bool tt_regex_matches(const struct tt_regex *pattern, struct tt_str text, uint64_t *work);
 /* Finds the leftmost match that starts at or after the byte offset `from`, preferring alternatives
- * and repetitions as Go does, and sets *ret_match to that part of `text`. Uses the budget like
- * tt_regex_matches. */
+ * and repetitions as Go does, and sets *ret_match to that part of `text`. Subtracts the steps taken
+ * from the budget *work. Returns false if there is no match, or if the budget ran out (*work is
+ * 0). */
 bool tt_regex_find(const struct tt_regex *pattern, struct tt_str text, size_t from, uint64_t *work,
                    struct tt_str *ret_match);
 
-/* Compiles a pattern like tt_regex_new, for tt_regex_capture. */
+/* Compiles the pattern `text` and keeps its capturing groups for tt_regex_capture. A pattern from
+ * tt_regex_new has no groups. */
 int tt_regex_new_capturing(struct tt_arena *arena, struct tt_str text,
                            struct tt_regex **ret_pattern, struct tt_err *err) TT_MUST_USE;
 size_t tt_regex_group_count(const struct tt_regex *pattern);

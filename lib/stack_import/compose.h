@@ -16,19 +16,24 @@ struct compose_service {
 
 /* ---- compose_text.c ---- */
 
-/* Reads a file that the project refers to. If the file is outside the project directory and the
- * request does not allow that, rejects `at`, or the file itself if `at` is NULL, and returns false.
- * Otherwise sets *ret_text, to a NULL ptr if the file cannot be read. */
+/* Reads the file `path`, relative to the project directory (that of the first Compose file), into
+ * *ret_text, whose ptr is NULL if it is not read. Returns true even if the file is missing. Returns
+ * false only if it is outside that directory without request->allows_outside_files, and then
+ * reports an error at `at`, or at the file itself if `at` is NULL. */
 bool compose_read(struct conv *c, yyjson_mut_val *at, const char *path, struct tt_str *ret_text);
-/* Reads the variables for interpolation from the request's env file, or from .env. */
+/* Reads the variables for interpolation from request->env_file, or else from the project's .env,
+ * which is optional. Returns TT_EINVALID if env_file cannot be read. Invalid lines are findings. */
 int compose_load_variables(struct conv *c, struct tt_err *err) TT_MUST_USE;
 /* Reports whether a variable has a sensitive name, or is built from one that has. */
 bool compose_is_sensitive_variable(struct conv *c, const char *name);
 /* Returns the value for `name` in a list of NAME=VALUE, or NULL. */
 const char *compose_lookup(const char *const *list, const char *name);
-/* Returns the value of a variable, or NULL if it is not set. */
+/* Returns the value of a variable from request->variables, or else from the loaded env file, or
+ * NULL. Does not read the process environment. */
 const char *compose_variable(struct conv *c, const char *name);
-/* Replaces the variables in all strings below `val`. */
+/* Expands $NAME, ${NAME} and modifiers such as ${NAME:-DEFAULT} in the string values of `val`, in
+ * place and at any depth. Marks those that use a sensitive variable as secret. An unset variable
+ * without a default becomes "" with a warning, or with an error for the modifier "?". */
 void compose_interpolate(struct conv *c, yyjson_mut_val *val);
 /* Adds the variables of an env file of the project to the mapping `into`. Returns false if the
  * file cannot be read and compose_read has not reported that. */
@@ -50,7 +55,8 @@ const char *compose_quantity(struct conv *c, yyjson_mut_val *val, bool is_cpu);
 void compose_mounts(struct compose_service *s);
 /* Converts ports and the settings of DNS and the network. */
 void compose_network(struct compose_service *s);
-/* Converts all settings of a service that do not refer to another one. */
+/* Adds the container of a service to its initialized workload and converts its settings, including
+ * mounts and the network. Leaves out depends_on and links, which refer to other services. */
 void compose_service(struct compose_service *s);
 
 #endif

@@ -1,6 +1,6 @@
 /* The parts that the Compose and ECS converters share: reading the source and building objects.
  *
- * Reading a source value marks it as consumed, and conv_finish reports every value that is not. A
+ * Reading a source value marks it as consumed, and conv_report_rest reports those that are not. A
  * key that the converter does not know, or a value of the wrong type, is therefore never lost.
  *
  * Ownership: everything is allocated in the arena, except `origins`, which conv_fini frees.
@@ -57,7 +57,8 @@ struct conv_workload {
 void conv_init(struct conv *c, struct tt_arena *arena,
                const struct tt_stack_import_request *request);
 void conv_fini(struct conv *c);
-/* Parses a file that holds one mapping. */
+/* Parses a YAML or JSON file and records the origin of each value. Returns TT_EINVALID unless it
+ * holds one document that is a mapping, and TT_ETOOLARGE above 20,000 values in all files. */
 int conv_load(struct conv *c, const struct tt_stack_import_file *file, yyjson_mut_val **ret_root,
               struct tt_err *err) TT_MUST_USE;
 /* Fails if a file that conv_load has accepted has a custom tag, which conv_load discards. */
@@ -75,13 +76,15 @@ const char *conv_copy(struct conv *c, struct tt_str text);
 /* Copies the text of a buffer into the arena. */
 const char *conv_copy_buf(struct conv *c, const struct tt_buf *buf);
 void conv_report(struct conv *c, struct tt_stack_import_finding finding);
-/* Reports a difference in behavior. This and the next two do nothing if `at` is NULL. */
+/* Adds a warning at the source value `at`, without consuming it. Does nothing if `at` is NULL or
+ * has no origin, or if its last finding has the same message. */
 void conv_warn(struct conv *c, yyjson_mut_val *at, const char *message);
-/* Reports that `at` is not converted, and consumes it. */
+/* Adds an error finding that the source value `at` is not converted, and consumes it. Does nothing
+ * if `at` is NULL or has no origin. */
 void conv_reject(struct conv *c, yyjson_mut_val *at, const char *message);
 void conv_consume(struct conv *c, yyjson_mut_val *at);
-/* Consumes the key of `at`, but none of its members. Does nothing unless `at` is a mapping or
- * null. */
+/* Marks a mapping or null as recognized, so that conv_report_rest rejects its unconsumed members
+ * one by one instead of `at` as a whole. Does nothing for other values. */
 void conv_use(struct conv *c, yyjson_mut_val *at);
 
 /* What to do with a key that has no equivalent. A table ends with a NULL path. */
@@ -103,8 +106,8 @@ const char *conv_text_at(struct conv *c, yyjson_mut_val *object, const char *pat
 /* Consumes the value at `path` only if its text is `expected`, ignoring case, and reports whether
  * it is. */
 bool conv_is(struct conv *c, yyjson_mut_val *object, const char *path, const char *expected);
-/* Consumes true, yes, false or no, in any case, and returns it as a boolean. Returns false for
- * other values. */
+/* Consumes true, yes, false or no at `path`, ignoring case, and returns it as a boolean. Returns
+ * false for an absent or other value, which is not consumed. */
 bool conv_flag(struct conv *c, yyjson_mut_val *object, const char *path);
 /* Consumes an integer from 0 to INT32_MAX and returns it. Returns `fallback` for other values. */
 int64_t conv_number(struct conv *c, yyjson_mut_val *object, const char *path, int64_t fallback);
@@ -142,7 +145,8 @@ yyjson_mut_val *conv_append(struct conv *c, yyjson_mut_val *object, const char *
 void conv_append_texts(struct conv *c, yyjson_mut_val *object, const char *path,
                        yyjson_mut_val *list);
 yyjson_mut_val *conv_string(struct conv *c, const char *text);
-/* Returns `text` as a DNS label that leaves room for a suffix. */
+/* Returns `text` as a DNS label: in lower case, with "-" for other characters than letters and
+ * digits, cut to 50 bytes, without outer "-", and prefixed with "x" unless a letter is first. */
 const char *conv_label(struct conv *c, const char *text);
 
 /* Names the Stack after the first that is set: the request's name, `own_name` (the name in the
@@ -159,11 +163,13 @@ yyjson_mut_val *conv_resource(struct conv *c, const char *kind, const char *name
 void conv_depend(struct conv *c, yyjson_mut_val *resource, yyjson_mut_val *on);
 /* Adds a Deployment, DaemonSet or Job. Rejects `at` and returns false if the name is in use. */
 bool conv_workload_init(struct conv_workload *w, yyjson_mut_val *at, const char *kind);
-/* Returns the spec of a Service that selects the workload, which is added if necessary. `type` is
- * a Service type or "Headless". Rejects `at` and returns NULL if the name is in use. */
+/* Returns the spec of the Service `name`, which selects the workload. Adds it if necessary, with
+ * `type`, a Service type or "Headless"; an existing one keeps its type. Rejects `at` and returns
+ * NULL if that Service selects another workload. */
 yyjson_mut_val *conv_service(struct conv_workload *w, yyjson_mut_val *at, const char *name,
                              const char *type);
-/* Makes the workload reachable under another host name, or reports why that is impossible. */
+/* Adds a headless Service `name` for the workload, unless `name` is "". Only warns if `name` is not
+ * a valid Service name, and rejects `at` if it belongs to another workload. */
 void conv_alias(struct conv_workload *w, yyjson_mut_val *at, const char *name);
 
 struct conv_port {
@@ -181,44 +187,50 @@ void conv_publish(struct conv_workload *w, yyjson_mut_val *at, struct conv_port 
  * Returns the mount. */
 yyjson_mut_val *conv_mount(struct conv_workload *w, yyjson_mut_val *volume, const char *target,
                            bool is_read_only);
-/* Adds a 1Gi PersistentVolumeClaim, unless it is external, and returns a volume that uses it. Also
- * sets the strategy of a Deployment to Recreate. */
+/* Returns a pod volume for the PersistentVolumeClaim `name`. Unless `is_external`, adds the claim
+ * (1Gi, ReadWriteOnce, deletionPolicy Retain) as a dependency of the workload. Always sets the
+ * strategy of a Deployment to Recreate. */
 yyjson_mut_val *conv_claim(struct conv_workload *w, const char *name, bool is_external);
 /* Converts USER[:GROUP] to runAsUser and runAsGroup. Rejects names other than root. */
 void conv_user(struct conv_workload *w, yyjson_mut_val *val);
 /* Converts a mapping of Docker labels to annotations of the pod. Rejects Traefik labels, invalid
  * names and, unless the request has includes_secrets, labels that look sensitive. */
 void conv_annotate(struct conv_workload *w, yyjson_mut_val *labels);
-/* Warns that the setting `at` violates the baseline Pod Security Standard. */
+/* Warns that the setting `at` requires a namespace with the privileged Pod Security level. */
 void conv_warn_privileged(struct conv *c, yyjson_mut_val *at);
 void conv_capabilities(struct conv_workload *w, yyjson_mut_val *add, yyjson_mut_val *drop);
 int conv_finish(struct conv *c, struct tt_stack_import *ret, struct tt_err *err) TT_MUST_USE;
 
 /* ---- secrets.c ---- */
 
-/* Reports whether the name of a variable or an option suggests a secret. */
+/* Reports whether a name contains a part such as PASSW, SECRET or TOKEN, or a word ending in KEY,
+ * ignoring case. Returns false if its last word is FILE, PATH, DIR, PLUGIN or NAME. */
 bool conv_is_sensitive_name(const char *name);
 /* Reports whether `text` contains a remembered secret (those under 6 bytes are not remembered), a
  * private key, or a URL or connection string that appears to have a password. */
 bool conv_has_secret(struct conv *c, const char *text);
 void conv_remember_secret(struct conv *c, const char *value);
-/* Stores a key of a Secret or a ConfigMap that the workload uses. */
+/* Sets `key` in the Secret or ConfigMap `name`, which is added to the Stack as a dependency of the
+ * workload. Without request->includes_secrets, a Secret goes to c->secrets instead. */
 void conv_store(struct conv_workload *w, bool is_secret, const char *name, const char *key,
                 struct tt_str value);
-/* Sets a variable of the container to a key of the container's own Secret with `suffix`. `owner`
- * identifies the value. Returns the name of the Secret, or NULL if it or the key is in use. */
+/* Adds the variable `name` to the container as a reference to a key of the Secret
+ * STACK-WORKLOAD[-CONTAINER]-`suffix`, but stores no value. Returns the name of the Secret. Rejects
+ * w->at and returns NULL if another container has that Secret or another `owner` has the key. */
 const char *conv_env_from_secret(struct conv_workload *w, const char *name, const char *suffix,
                                  const char *owner);
-/* Sets a variable of the container, through a Secret if it is or looks sensitive. */
+/* Adds a variable to the container. A non-empty value goes into a Secret if `is_secret` is set, or
+ * if conv_is_sensitive_name or conv_has_secret detects a secret. */
 void conv_env(struct conv_workload *w, const char *name, const char *value, bool is_secret);
 /* Sets the container's `field`, command or args, to an array of strings. Modifies `words`: escapes
  * $(...) and replaces sensitive words with references to variables from a Secret. Sets nothing if
  * `words` is empty. */
 void conv_arguments(struct conv_workload *w, const char *field, yyjson_mut_val *words);
-/* Returns an array with the text of each item of a source list. */
+/* Returns an array with the text of each item of a source list or of a single scalar, and consumes
+ * the scalars. Does not reject sensitive values; the items keep their origins. */
 yyjson_mut_val *conv_words(struct conv *c, yyjson_mut_val *list);
-/* Converts the test of a Docker health check to a probe. Returns NULL if the test is NONE, absent
- * or invalid, and rejects an invalid one. */
+/* Converts the test of a Docker health check to an exec probe. A command with a secret is moved to
+ * a Secret and run by /bin/sh. Returns NULL for NONE or an absent or invalid test (rejected). */
 yyjson_mut_val *conv_probe(struct conv_workload *w, yyjson_mut_val *test);
 
 #endif

@@ -46,10 +46,13 @@ struct tt_stack_import {
     size_t finding_count;
 };
 
-/* Converts the files of one Compose project or Swarm stack. */
+/* Merges the files (at least one) of a Compose project or Swarm stack and converts them to a Stack.
+ * TT_OK does not mean that everything was converted: check ret->findings for errors. */
 int tt_stack_import_compose(struct tt_arena *arena, const struct tt_stack_import_request *request,
                             struct tt_stack_import *ret, struct tt_err *err) TT_MUST_USE;
-/* Converts ECS task definitions and services, as the AWS CLI reads or prints them. */
+/* Converts ECS task definitions and services, as the AWS CLI reads or prints them, to a Stack.
+ * Requires at least one file, and returns TT_EINVALID if none has a task definition. TT_OK does not
+ * mean that everything was converted: check ret->findings for errors. */
 int tt_stack_import_ecs(struct tt_arena *arena, const struct tt_stack_import_request *request,
                         struct tt_stack_import *ret, struct tt_err *err) TT_MUST_USE;
 

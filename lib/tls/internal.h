@@ -16,8 +16,9 @@ int tt_tls_context_attach(struct tt_tls_context *context, SSL *ssl, int fd,
 bool tt_tls_context_is_server(const struct tt_tls_context *context);
 /* Returns the proxy through which the context's clients connect, or NULL. */
 const struct tls_proxy *tt_tls_context_proxy(const struct tt_tls_context *context);
-/* Reports whether the verified peer of `ssl` must have a tutti identity (client_context.h). It need
- * not if the context is insecure or accepted a chain from a CA outside tutti. */
+/* Reports whether the peer of `ssl` must have a tutti identity. Returns false only for a context
+ * from tt_tls_client_context_new that has is_insecure, or that verified the peer with a CA without
+ * a SPIFFE trust domain. */
 bool tt_tls_context_needs_identity(const struct tt_tls_context *context, const SSL *ssl);
 
 #endif

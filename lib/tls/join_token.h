@@ -60,7 +60,8 @@ void tt_join_token_wipe(struct tt_join_token *token);
 int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, const char *name,
                         struct tt_join_token_stored *ret_stored, struct tt_err *err) TT_MUST_USE;
 /* Reports whether `groups` is empty or a comma-separated list of at most TT_GROUPS_MAX names. A
- * name has 1 to 63 printable ASCII characters other than the space. */
+ * name has 1 to 63 printable ASCII characters other than the space. Certificates allow fewer
+ * characters (tt_identity_is_group). */
 bool tt_join_groups_valid(struct tt_str groups);
 void tt_join_stored_format(const struct tt_join_token_stored *stored,
                            char out[TT_JOIN_STORED_SIZE]);

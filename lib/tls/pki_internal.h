@@ -27,12 +27,15 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err) TT_MUST_USE;
 
-/* Creates a TLS server certificate for subject->hosts, without an identity, in the same way. */
+/* Creates a TLS server certificate without a SPIFFE identity for subject->hosts and `key`, signed
+ * by `ca` at the Unix time `wall_ms`. It expires no later than the CA. subject->role must be
+ * TT_IDENTITY_NONE. The caller frees *ret_cert. */
 int pki_build_serving(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err) TT_MUST_USE;
 
-/* Adds the authority key ID of `issuer`, if it has one. */
+/* Adds the subject key ID of `issuer` to `cert` as its authority key ID. Returns TT_OK without a
+ * change if `issuer` has none. */
 int pki_add_authority_id(X509 *cert, X509 *issuer, struct tt_err *err) TT_MUST_USE;
 /* Returns the PEM text from its second certificate on, or an empty string. */
 struct tt_str pki_next_cert(struct tt_str pem);

@@ -19,8 +19,8 @@ struct tls_proxy {
     uint16_t port;
     bool is_socks;
 };
-/* Parses "SCHEME://[USER:PASSWORD@]HOST[:PORT]", where SCHEME is http or socks5. Percent-decodes
- * the user and the password, and ignores a path. */
+/* Parses "SCHEME://[USER:PASSWORD@]HOST[:PORT]", where SCHEME is http (default port 80) or socks5
+ * (1080). Percent-decodes the user, the password and the host, and ignores a path. */
 int tls_proxy_parse(struct tt_str url, struct tls_proxy *ret, struct tt_err *err) TT_MUST_USE;
 
 enum tls_dial_step {

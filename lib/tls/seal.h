@@ -82,8 +82,9 @@ struct tt_seal_rotation {
     const char *path;  /* the ring's key file; created if it is missing */
     uint64_t now_ms;   /* monotonic */
 };
-/* Performs one step, which takes effect only after the key file has been written. Blocks on the
- * disk. Returns TT_ECONFLICT if an earlier step is missing. */
+/* Loads the keys in the file rotation->path, performs one step and writes the file, blocking on the
+ * disk. Activation and retirement take effect only after the write; an added key stays in the ring
+ * even if the write fails. Returns TT_ECONFLICT if an earlier step is missing. */
 int tt_seal_ring_rotate(struct tt_seal_ring *ring, const struct tt_seal_rotation *rotation,
                         struct tt_err *err) TT_MUST_USE;
 struct tt_seal_ring_status {

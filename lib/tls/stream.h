@@ -45,6 +45,7 @@ struct tt_tls_stream_config {
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
 /* Starts connecting to `host`, a numeric address or a DNS name whose addresses are tried in order.
+ * Uses the proxy of config->tls, if it has one. config->tls must be a client context, not NULL.
  * `opened` or `closed` reports the result, unless this function returns an error. */
 int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char *host,
                           uint16_t port, struct tt_tls_stream **ret_stream,
@@ -57,8 +58,9 @@ size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
 /* Pauses or resumes reading, for backpressure. */
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);
-/* Starts a graceful close: sends the queued bytes while the peer keeps reading, then close_notify.
- * A stream that is not yet open discards them. `closed` runs later. Idempotent. */
+/* Starts a graceful close: sends the queued bytes, then close_notify. Discards them, without an
+ * error, if the stream is not yet open or the peer accepts none for 1.5 s. Delivers no more data.
+ * `closed` runs later. Idempotent. */
 void tt_tls_stream_close(struct tt_tls_stream *stream);
 /* Closes the socket immediately with a TCP RST and discards the queued bytes. `closed` runs
  * later. */
@@ -69,12 +71,12 @@ void tt_tls_stream_abort(struct tt_tls_stream *stream);
  * one. */
 const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream);
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream);
-/* Reports whether every address refused the connection, which means that no process listens there.
- * Unreachable hosts and timeouts yield false. Call it in the `closed` callback of a client
- * stream. */
+/* Reports whether every address (the proxy's, if one is used) refused the connection, which means
+ * that no process listens there. Unreachable hosts and timeouts yield false. Call it in the
+ * `closed` callback of a client stream. */
 bool tt_tls_stream_refused(const struct tt_tls_stream *stream);
-/* Returns the peer's address and port, such as "127.0.0.1:4711", borrowed from the stream. Returns
- * "" while the host name is unresolved. */
+/* Returns the peer's address and port, such as "127.0.0.1:4711", borrowed from the stream. With a
+ * proxy, returns those of the proxy. Returns "" while the host name is unresolved. */
 const char *tt_tls_stream_remote(const struct tt_tls_stream *stream);
 
 /* A listener that passes accepted sockets to a callback. */
@@ -90,9 +92,9 @@ struct tt_tls_listener_config {
 };
 int tt_tls_listener_new(const struct tt_tls_listener_config *config,
                         struct tt_tls_listener **ret_listener, struct tt_err *err) TT_MUST_USE;
-/* Checks that `port` is free on `host`, and returns an error if it is in use. Needed because
- * SO_REUSEPORT would let a second process bind the port and receive some of the first one's
- * connections. */
+/* Checks that `port` is free on the numeric address `host`, and returns an error if a listener
+ * cannot be bound there. Needed because SO_REUSEPORT would let a second process bind the port and
+ * receive some of the first one's connections. */
 int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener);
 /* Stops listening; accepted sockets stay open. Call it once. `closed` (may be NULL) runs later on

@@ -63,7 +63,8 @@ struct tt_tls_stream {
 
 struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
                                     enum stream_state state);
-/* Creates the TLS state for a connected socket and starts the handshake. */
+/* Creates the TLS state for a connected socket and starts the handshake. On failure, closes the
+ * stream, which reports the error through `closed`. */
 void tt_stream_begin_handshake(struct tt_tls_stream *stream);
 /* Initialises the poll handle on stream->fd and starts polling for `mask`. */
 int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_event,

@@ -62,15 +62,18 @@ static inline yyjson_mut_val *import_get(yyjson_mut_val *object, const char *nam
 {
     return tt_json_member(object, tt_str_c(name));
 }
-/* Returns formatted text in the arena, or "" if it is full. */
+/* Returns formatted text in the arena. Returns "" if b->is_full is set, and sets it if the text
+ * does not fit in the arena or exceeds 1 MiB. */
 const char *import_printf(struct import_builder *b, const char *format, ...) TT_PRINTF(2, 3);
 /* Returns the text of a string, or "" for other values. */
 const char *import_text(struct import_builder *b, yyjson_mut_val *val);
 void import_warn(struct import_builder *b, yyjson_mut_val *at, const char *message);
-/* Reports that the source value `at` is not converted. Returns code that fails with the reason. */
+/* Records an error finding with the formatted reason, at the line of the source value `at`. Returns
+ * a JSONata expression that raises an error with that reason at run time. */
 struct import_code import_reject(struct import_builder *b, yyjson_mut_val *at, const char *format,
                                  ...) TT_PRINTF(3, 4);
-/* Rejects each member of `object` whose name is not in the space-separated list `known`. */
+/* Records an error finding for each member of `object` whose name is not in the space-separated
+ * list `known`. Does not modify `object`. */
 void import_check_members(struct import_builder *b, yyjson_mut_val *object, const char *known);
 
 /* Sets a member to `val`. Does nothing if `val` is NULL. */
@@ -89,8 +92,8 @@ void import_assign(struct import_builder *b, yyjson_mut_val *holder, const char 
 /* Returns a new variable name. */
 const char *import_temporary(struct import_builder *b, const char *purpose);
 
-/* Adds a state with a unique name based on `name`. Its Next, if it has one, becomes open. Points
- * all open transitions at it first. Returns the state. */
+/* Adds and returns a state with a unique name based on `name`, and points all open transitions at
+ * it. Its Next then becomes open, unless `type` is Choice, Succeed or Fail. */
 yyjson_mut_val *import_state(struct import_builder *b, const char *name, const char *type);
 void import_open(struct import_builder *b, yyjson_mut_val *holder, const char *field);
 /* Moves all exits of *from to *to. */
@@ -99,16 +102,18 @@ void import_move(struct import_exit **to, struct import_exit **from);
 yyjson_mut_val *import_label(struct import_builder *b);
 /* Points *exits at the state of `label`, which must have been added, and empties the list. */
 void import_jump(struct import_builder *b, struct import_exit **exits, yyjson_mut_val *label);
-/* Adds a Choice state. Its rule, which is returned, becomes open, and its Default is added to
- * *otherwise. */
+/* Adds a Choice state with one rule for the JSONata `condition`, and returns the rule. The rule's
+ * Next becomes the open transition, and the state's Default is added to *otherwise. */
 yyjson_mut_val *import_if(struct import_builder *b, const char *name, const char *condition,
                           struct import_exit **otherwise);
-/* Routes the errors of a state to the handler. Returns the catcher, or NULL without a handler. */
+/* Adds to `state` a catcher for all errors, which assigns the error to the variable of b->handler
+ * and becomes one of its exits. Returns the catcher, or NULL if b->handler is NULL. */
 yyjson_mut_val *import_catch(struct import_builder *b, yyjson_mut_val *state);
 /* Adds a state that raises the error that `code` computes: it passes the error to the handler or,
  * without one, fails with WorkflowError. */
 void import_raise(struct import_builder *b, const char *name, const char *code);
-/* Adds a state that stands for an unconverted step, and fails with `reason`. */
+/* Adds a Pass state in place of an unconverted step. The state evaluates `reason`, a result of
+ * import_reject, and therefore fails at run time. */
 void import_placeholder(struct import_builder *b, const char *name, struct import_code reason);
 
 struct import_loop {
@@ -116,7 +121,9 @@ struct import_loop {
     yyjson_mut_val *start;     /* a label */
     struct import_exit *done, *next;
 };
-/* Begins a sequential loop over the array that `items` computes. */
+/* Begins a sequential loop over the array that the JSONata `items` computes. The caller sets
+ * loop->value and loop->index and zeroes the rest. The states that are added before import_loop_end
+ * form the body. */
 void import_loop_begin(struct import_builder *b, const char *name, const char *items,
                        struct import_loop *loop);
 void import_loop_end(struct import_builder *b, struct import_loop *loop);
@@ -127,26 +134,33 @@ struct import_outer {
     struct import_exit *open;
     struct import_handler *handler;
 };
-/* Begins to add states to `machine`, an object that gets StartAt and States. */
+/* Begins to add states to `machine`, an object that gets StartAt and States. Clears the open
+ * transitions and the error handler, and returns the previous ones for import_machine_end. */
 struct import_outer import_machine_begin(struct import_builder *b, yyjson_mut_val *machine);
-/* Ends the open transitions with the result `output` (NULL: null), and removes unreachable
- * states. */
+/* Points the open transitions at a new Succeed state with the Output `output` (NULL: null), removes
+ * unreachable states, and resumes the enclosing state machine that `outer` saved. */
 void import_machine_end(struct import_builder *b, const struct import_outer *outer,
                         yyjson_mut_val *output);
 
 /* ---- expression.c ---- */
 
-/* Returns the variable for the source's `name`. */
+/* Returns the JSONata variable name, without "$", for the source's `name`: b->prefix, `kind` (a
+ * prefix such as "outputs_", or "") and `name`, altered if it is invalid, too long or reserved. */
 const char *import_variable(struct import_builder *b, const char *kind, struct tt_str name);
 /* Returns `text` as a JSONata string. */
 struct import_code import_quote(struct import_builder *b, struct tt_str text);
-/* Converts `text`, an expression that is part of the source value `at`. */
+/* Converts `text`, an expression without its delimiters in the source value `at`, to JSONata. For
+ * unsupported syntax, records an error finding and returns code that fails at run time. */
 struct import_code import_parse(struct import_builder *b, yyjson_mut_val *at, struct tt_str text);
 /* Converts a source value, which may contain expressions, to one expression. NULL is null. */
 struct import_code import_code_of(struct import_builder *b, yyjson_mut_val *val);
-/* Converts a source value to a template, such as that of Arguments. Returns NULL for NULL. */
+/* Converts a source value to JSON of the same shape, such as for Arguments, in which strings with
+ * expressions become "{% code %}". An object with an expression in a key becomes one such string.
+ * Returns NULL for NULL. */
 yyjson_mut_val *import_template(struct import_builder *b, yyjson_mut_val *val);
-/* Applies the function `name` of the source language. */
+/* Returns the JSONata for a call of the source language's function `name`, ignoring case. If
+ * b->functions has none for `count` arguments, records an error finding at `at` and returns code
+ * that fails at run time. */
 struct import_code import_call(struct import_builder *b, yyjson_mut_val *at, struct tt_str name,
                                const struct import_code *args, size_t count);
 /* Returns the code for the member or item `key` of `container`. */

@@ -24,10 +24,11 @@ struct xml_node {
 int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
              struct tt_err *err) TT_MUST_USE;
 
-/* Returns the first element at the path `dotted` ("a.b") below `node`, or NULL if there is none or
- * `node` is NULL. */
+/* Returns the element at the path `dotted` ("a.b") below `node`, following only the first child
+ * with each name. The path "" yields `node`. Returns NULL if there is none or `node` is NULL. */
 const struct xml_node *xml_get(const struct xml_node *node, const char *dotted);
-/* Returns the text of the element at the path `dotted`, or "" if the element is missing. */
+/* Returns the trimmed text of the element at the path `dotted` ("a.b") below `node`, or "" if the
+ * element is missing or has child elements. */
 struct tt_str xml_text(const struct xml_node *node, const char *dotted);
 /* Returns the first child of the element at the path `dotted`, or NULL. Use it to iterate a
  * list. */

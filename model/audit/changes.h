@@ -26,8 +26,9 @@ struct tt_changes_input {
 };
 /* Appends a JSON array of {"path", "op", "before", "after"} to `out`, or nothing if no field has
  * changed. "op" is add, remove or replace. List items are identified by their name if they have one
- * (containers[web]), and otherwise by index. Omits managedFields, the generation and the
- * last-applied annotation. Takes time proportional to the texts, which it does not parse. */
+ * (containers[web]), and otherwise by index. Omits managedFields, the generation, the last-applied
+ * annotation and, unless includes_status is set, the status. Takes time proportional to the
+ * texts. */
 void tt_changes_write(struct tt_buf *out, const struct tt_changes_input *input);
 
 #endif

@@ -75,9 +75,9 @@ struct tt_ledger_account {
 
 void tt_ledger_read(yyjson_val *row, struct tt_ledger_account *ret_account);
 void tt_ledger_write(const struct tt_ledger_account *account, struct tt_buf *row);
-/* Books the current state up to `until_ms` and moves since_ms there. Does nothing for an earlier
- * time, so no period is booked twice. The account must have at most TT_LEDGER_SPANS_MAX spans
- * before the call, and may have more afterwards. */
+/* Adds the running time and cost of the current state from since_ms to `until_ms` to the spans, and
+ * sets since_ms to `until_ms`. Does nothing for an earlier time. The account must have at most
+ * TT_LEDGER_SPANS_MAX spans before the call, and may have more afterwards. */
 void tt_ledger_accrue(struct tt_ledger_account *account, uint64_t until_ms);
 
 #endif

@@ -35,7 +35,8 @@ const char *tt_prices_currency(const struct tt_prices *prices);
  * because of the size limits. */
 size_t tt_prices_ignored_count(const struct tt_prices *prices);
 
-/* Returns the first startDate after the wall time `after_ms`, or UINT64_MAX if there is none. */
+/* Returns the earliest startDate of any price after the wall time `after_ms`, in Unix milliseconds,
+ * or UINT64_MAX if there is none. */
 uint64_t tt_prices_next_start_ms(const struct tt_prices *prices, uint64_t after_ms);
 
 enum tt_price_measure { TT_PRICE_EACH, TT_PRICE_MILLICORES, TT_PRICE_BYTES };
@@ -48,8 +49,9 @@ struct tt_price_query {
     enum tt_price_measure measure;
     int64_t amount; /* of the measure; ignored for TT_PRICE_EACH, which prices one */
 };
-/* Stores the rate of `query` at the wall time `at_ms`. Returns false if it is unpriced. `prices`
- * may be NULL, here and below. */
+/* Stores the rate of `query` at the wall time `at_ms`. Among the rows that apply, prefers a spot
+ * price (for a spot query), then a regional one, then the latest startDate. Stores 0 and returns
+ * false if no row applies or `prices` is NULL. */
 bool tt_price(const struct tt_prices *prices, const struct tt_price_query *query, uint64_t at_ms,
               int64_t *ret_rate);
 
@@ -57,24 +59,27 @@ struct tt_instance_type {
     struct tt_str sku; /* borrowed */
     int64_t millicores, memory_bytes, rate;
 };
-/* Stores the size and rate of the instance type in `query`. Returns false if either is unknown. */
+/* Stores the CPU, memory and rate of the instance type query->sku, which must match a row exactly,
+ * without SKU fallbacks. Returns false if any of them is unknown. */
 bool tt_price_type(const struct tt_prices *prices, const struct tt_price_query *query,
                    uint64_t at_ms, struct tt_instance_type *ret_type);
-/* Stores the cheapest type with at least the `needed` size, or returns false. If query->sku has a
- * family, such as "t3." in "t3.small", the result has the same, so that it runs the same image. */
+/* Stores the cheapest instance type in the query's provider and region with at least the CPU and
+ * memory of `needed`, or returns false. If query->sku has a family ("t3." in "t3.small", or an
+ * Azure size without its CPU count), the result has the same, so that it runs the same image. */
 bool tt_price_cheapest_type(const struct tt_prices *prices, const struct tt_price_query *query,
                             const struct tt_instance_type *needed, uint64_t at_ms,
                             struct tt_instance_type *ret_type);
 
 /* Returns the query for a Server spec, or a ServerPool's template, which it borrows. With `aws` it
  * uses region and instanceType. Otherwise it uses `provider` and the settings region or location,
- * and instanceType, size, type or flavor. */
+ * and instanceType, size, type or flavor. Sets is_spot if purchaseOption is Spot. */
 struct tt_price_query tt_price_query_of_server(yyjson_val *spec);
 /* Stores the rate of CPU and memory at the prices of the provider "cluster". Returns false if a
  * non-zero amount is unpriced, or if both amounts are 0. */
 bool tt_price_resources(const struct tt_prices *prices, int64_t millicores, int64_t memory_bytes,
                         uint64_t at_ms, int64_t *ret_rate);
-/* Returns the pod spec of a Pod or of a workload with a pod template. */
+/* Returns the pod spec of a Pod, a CronJob or a workload with a pod template. For any other object,
+ * returns its `spec`. */
 yyjson_val *tt_price_pod_spec(yyjson_val *workload);
 /* Stores the rate of the requests of one pod with this spec. Returns false as tt_price_resources
  * does, so a pod that requests no CPU or memory is unpriced. */
@@ -95,7 +100,8 @@ enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *objec
 int64_t tt_money_add(int64_t a, int64_t b);
 /* Returns amount * numerator / denominator, rounded to the nearest. `denominator` is positive. */
 int64_t tt_money_scale(int64_t amount, int64_t numerator, int64_t denominator);
-/* Parses a decimal such as "0.0416". Returns false unless it is between 0 and 1e9. */
+/* Parses a decimal amount of the currency, such as "0.0416", into units of 1e-9. Returns false
+ * unless it is a number between 0 and 1e9. */
 bool tt_money_parse(struct tt_str text, int64_t *ret_amount);
 /* Reads a JSON number as tt_money_parse does. */
 bool tt_money_of(yyjson_val *number, int64_t *ret_amount);

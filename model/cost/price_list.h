@@ -13,8 +13,9 @@
 #include "lib/json/json.h"
 
 /* Appends the JSON of the PriceBook `name` with the prices of `lists`, such as the pages of one
- * query. Numbers must have been parsed as raw text. A `region` other than "" omits the others. On
- * failure, `out` may hold partial output. */
+ * query. The output of "az vm list-skus" in `lists` supplies the CPU and memory of Azure sizes.
+ * Numbers must have been parsed as raw text. A `region` other than "" omits the others. On failure,
+ * `out` may hold partial output. */
 int tt_price_list_convert(yyjson_val *const *lists, size_t count, struct tt_str name,
                           struct tt_str region, struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
 

@@ -41,15 +41,18 @@ TT_DEFINE_AUTO(tt_report)
 void tt_report_range(const struct tt_report_query *query, struct tt_buf *ret_from,
                      struct tt_buf *ret_to);
 /* Adds the account with the stored text `row`, accrued up to the query's now_ms. Skips an account
- * that the query does not select. Fails for malformed JSON or too many groups. */
+ * that ns_uid or the selector excludes, but does not compare its namespace: pass only rows in
+ * tt_report_range. A spending report also skips nodes if it has a namespace or selector, and
+ * otherwise workloads if it is by hour or day. Fails for malformed JSON or too many groups. */
 int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *err) TT_MUST_USE;
 /* Returns the sum of the added accounts over the period. A report that allocates node costs omits
  * the workloads, whose cost is part of the nodes'. */
 struct tt_ledger_amounts tt_report_total(const struct tt_report *report);
-/* Returns the start of the first hour with any cost or running time, or else the end. */
+/* Returns the start of the period's first hour in which an account in the report's total has
+ * running or baseline time, or the end of the period if there is no such hour. */
 uint64_t tt_report_first_ms(const struct tt_report *report);
-/* Returns the rate at which the added targets cost money now. Omits workloads as tt_report_total
- * does. */
+/* Returns the current cost per hour of the added accounts' running replicas, regardless of the
+ * period. A report that allocates node costs omits the workloads. */
 int64_t tt_report_rate(const struct tt_report *report);
 /* Appends the report as JSON, as docs/reference/api.md describes it. Call it once. */
 void tt_report_write(struct tt_report *report, struct tt_buf *out);

@@ -56,7 +56,7 @@ struct tt_scaling_bound {
     bool is_overruled; /* it contradicts a stronger bound and has no effect */
 };
 /* Reads the spec of a ScalingBound, or an entry of status.scaling.bounds. A spec has no name or
- * owner. */
+ * owner. until_ms is `until` or else `expires`. An unknown source reads as TT_SOURCE_IDLE. */
 struct tt_scaling_bound tt_scaling_bound_read(yyjson_val *value);
 
 struct tt_scaling_range {
@@ -77,11 +77,13 @@ struct tt_scaling_decision {
 /* Clamps `desired`, the count from the spec or the autoscaler, to the bounds in status.scaling of
  * the object `target`. */
 struct tt_scaling_decision tt_scaling_decide(yyjson_val *target, int64_t desired);
-/* Does the same for a list of resolved bounds, such as that of a Schedule's instance. */
+/* Clamps `desired` to `entries`, an array in the format of status.scaling.bounds, such as that of a
+ * Schedule's instance. Skips overruled bounds; does not check whether a bound has expired. */
 struct tt_scaling_decision tt_scaling_clamp(yyjson_val *entries, int64_t desired);
-/* Returns the effective value of spec.replicas. */
+/* Returns spec.replicas (default 1), clamped to the bounds in the target's status.scaling. */
 int64_t tt_scaling_replicas(yyjson_val *target);
-/* Reports whether a bound limits the target to 0. It may still be stopping. */
+/* Reports whether a bound in status.scaling.bounds that is not overruled limits the target to 0.
+ * Reads neither spec.replicas nor the phase, so the target may still be running. */
 bool tt_scaling_is_stopped(yyjson_val *target);
 
 enum { TT_SCALING_SAMPLES_MAX = 20, TT_SCALING_START_S_MAX = 3600 };

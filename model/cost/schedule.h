@@ -36,7 +36,8 @@ struct tt_calendar {
 bool tt_schedule_parse_clock(struct tt_str text, int64_t *ret_seconds);
 /* Parses "YYYY-MM-DD" into a date. Returns false if it is invalid. */
 bool tt_schedule_parse_date(struct tt_str text, int64_t *ret_date);
-/* Returns the first instant at which the zone's clocks show at least `local`. */
+/* Converts `local`, a local time in seconds since 1970-01-01 00:00, to Unix seconds. A time that a
+ * clock change repeats yields its first occurrence; a skipped one yields the end of the gap. */
 int64_t tt_schedule_instant(const struct tt_zone *zone, int64_t local);
 
 /* Reads the windows and holidays of a Schedule's validated `spec`. `zone` is its time zone, from
@@ -54,7 +55,8 @@ struct tt_window_state {
     bool is_open;
     int64_t change; /* when it next closes or opens; 0: not within a year */
 };
-/* Returns whether a window is open at `now`, and until when. Adjacent windows count as one. */
+/* Returns whether a window is open at `now`, and when that next changes. Adjacent windows count as
+ * one. Ignores windows that start on a holiday. */
 struct tt_window_state tt_calendar_state(const struct tt_calendar *calendar, int64_t now);
 /* Returns the seconds of an ordinary week, without holidays or clock changes, in which no window
  * is open. */

@@ -21,7 +21,8 @@
 bool tt_versions_present(struct tt_str stored);
 /* Parses stored JSON into the arena, for use by selectors. A custom resource with saved webhook
  * conversions is first converted to the version of `kind`; other objects are parsed as stored.
- * Returns the root, or NULL if the JSON cannot be parsed or the arena is full. */
+ * Returns the root, or NULL if those conversions have no valid one for `kind`, the JSON cannot be
+ * parsed or the arena is full. */
 yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored);
 /* Moves the saved conversions (TT_VERSIONS_MEMBER) of a freshly parsed stored custom resource into
@@ -39,9 +40,11 @@ bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b);
 /* Adds to a CRD's spec.conversion.webhook, in `doc`, what decides whether cached conversions are
  * valid: the CRD's generation and the names of its versions. Returns false if the arena is full. */
 bool tt_versions_define(yyjson_mut_doc *doc, yyjson_mut_val *spec, int64_t generation) TT_MUST_USE;
-/* Reports whether the stored object can be read as `kind` without calling a conversion webhook. */
+/* Reports whether the stored object can be read as `kind` without calling a conversion webhook: the
+ * CRD has none, the object was written in that version, or it has a valid cached conversion. */
 bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored);
-/* Like tt_versions_available, for a freshly parsed object, before tt_versions_take. */
+/* Reports whether a freshly parsed stored object can be read as object->kind without calling a
+ * conversion webhook, as tt_versions_available does for text. Call it before tt_versions_take. */
 bool tt_versions_contain(const struct tt_object *object);
 /* Returns the version of `kind` from which a stored object is converted: the one in which it was
  * written, or a cached one if the CRD no longer has that version. The result for a version that is

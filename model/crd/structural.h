@@ -15,8 +15,9 @@
  * defaults only while `causes` is empty. path locates the schema in messages. */
 void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path);
-/* Checks a schema of any type as schema_check does, and deducts the cost from the budget *work.
- * Rules that use oldSelf are errors. */
+/* Checks that `schema`, whose root may have any type, is a valid structural schema, and adds a
+ * cause for each error. Deducts the cost from the budget *work. CEL rules that use oldSelf are
+ * errors. */
 void schema_check_field(struct tt_issues *causes, yyjson_mut_val *schema,
                         const struct tt_field_path *path, uint64_t *work);
 

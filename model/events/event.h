@@ -29,10 +29,11 @@ enum {
     TT_EVENT_HOPS_MAX = 16, /* an event with this count becomes a dead letter */
 };
 
-/* Validates `event`, a CloudEvent in the JSON format, and appends its stored form to `records`, the
- * data of an append. The record's ID is a hash of `source` and `id`, so the store drops a repeated
- * event. Ignores the server's attributes in `event`, except TT_EVENT_HOPS. Leaves `records`
- * unchanged if the event is invalid, and returns TT_ETOOLARGE if `records` is full. */
+/* Validates `event`, a CloudEvent in the JSON format, and appends it to `records` as a stream
+ * record whose ID is a hash of `source` and `id`, so the store drops a repeated event. Omits null
+ * members and attributes that start with "tutti", except TT_EVENT_HOPS, and adds `publisher`.
+ * Leaves `records` unchanged if the event is invalid, and returns TT_ETOOLARGE if `records` is
+ * full. */
 int tt_event_encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
                     struct tt_err *err) TT_MUST_USE;
 /* Parses a stored event into a document. */
@@ -45,7 +46,8 @@ int64_t tt_event_hops(yyjson_mut_val *event);
  * placeholders. */
 yyjson_mut_val *tt_event_to_eventbridge(yyjson_mut_doc *doc, yyjson_mut_val *event,
                                         uint64_t time_ms);
-/* Reports whether a media type is that of JSON. The empty one is. */
+/* Reports whether a media type, ignoring case and parameters, ends in "/json" or "+json" or is
+ * empty. */
 bool tt_event_is_json_type(struct tt_str media_type);
 /* Reports whether a member of an event is `data` or `data_base64`, and so not an attribute. */
 bool tt_event_is_data(struct tt_str name);

@@ -32,9 +32,11 @@ struct event_graph {
     bool is_truncated; /* or partly forbidden */
 };
 
-/* Reports whether `node` is a Subscription that may deliver events of `flow`. */
+/* Reports whether `node` is a Subscription of the flow's Topic whose pattern may match the flow's
+ * type and source. An unknown type or source matches every pattern. */
 bool event_flow_reaches(const struct event_flow *flow, const struct event_node *node);
-/* Appends the document, with the warnings, to `out`. */
+/* Checks the graph and appends it to `out` as a JSON object with `warnings`, `nodes`, `edges` and
+ * `truncated`. */
 void event_graph_write(struct event_graph *graph, struct tt_buf *out);
 
 #endif

@@ -21,8 +21,9 @@ struct tt_event_inspection {
 };
 int tt_event_graph_write(const struct tt_event_inspection *in, struct tt_buf *out,
                          struct tt_err *err) TT_MUST_USE;
-/* Writes what became of the retained events with this ID, in `topic` or, if that is empty, in all
- * Topics whose events the caller may read. */
+/* Appends JSON with the retained events whose `id` is `id`, and each one's outcome per
+ * Subscription. Searches `topic`, and fails if it is missing or forbidden; "" searches all Topics.
+ * Sets `truncated` if it skips an unreadable Topic, or stops at 20 events or the reader's limit. */
 int tt_event_trace_write(const struct tt_event_inspection *in, struct tt_str id,
                          struct tt_str topic, struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
 

@@ -42,11 +42,13 @@ int tt_put_events_parse(struct tt_put_events *put, yyjson_val *request,
 /* Starts the next batch, which has all valid entries for one Topic, and sets put->topic. Returns
  * false if there is none. */
 bool tt_put_events_next(struct tt_put_events *put);
-/* Reports whether an entry belongs to the current batch. */
+/* Reports whether an entry belongs to the current batch: it is for put->topic and has not
+ * failed. */
 bool tt_put_events_in_batch(const struct tt_put_events *put, const struct tt_put_entry *entry);
 /* Fails the entries of the current batch. `code` is static, and `message` is copied. */
 void tt_put_events_fail(struct tt_put_events *put, const char *code, struct tt_str message);
-/* Returns the response, or NULL if the arena is full. */
+/* Returns the PutEvents response: FailedEntryCount, and for each entry its ErrorCode and
+ * ErrorMessage if `code` is set, or else its EventId. Returns NULL if the arena is full. */
 yyjson_mut_val *tt_put_events_response(const struct tt_put_events *put);
 
 #endif

@@ -47,16 +47,21 @@ struct tt_subscription {
     char row_key[160];
     const struct tt_item *row; /* NULL: no progress is stored yet */
 };
-/* Looks up the streams and the row of the Subscription `item`, which is parsed as `root`. */
+/* Fills *ret_subscription with the Topic, the dead letters and the progress row of the stored
+ * Subscription `item`, which is parsed as `root`. Borrows from `version` and `root`. If the Topic
+ * does not exist, lanes[TT_LANE_TOPIC].item is NULL. */
 void tt_subscription_open(const struct tt_version *version, const struct tt_item *item,
                           yyjson_val *root, struct tt_subscription *ret_subscription);
-/* Returns the end of the offsets that are to be read from a lane. */
+/* Returns the offset after the last one to read from a lane: the next offset of the Topic's stream,
+ * or progress->redrive_end for the dead letters. */
 uint64_t tt_subscription_end(const struct tt_version *version,
                              const struct tt_subscription *subscription,
                              const struct tt_progress *progress, enum tt_lane lane);
 
-/* Reads the progress of a Subscription, which starts at status.startOffset, or at 0 in a Topic that
- * was created after it. Uses `arena` only during the call. Call tt_progress_fini afterwards. */
+/* Reads the stored progress of a Subscription. If there is none, the Topic's cursor starts at
+ * status.startOffset, or at 0 unless the Topic has status.topicUID. If the Topic was recreated,
+ * resets its cursor to 0 and discards its pending events. Fails only if the row cannot be parsed.
+ * Uses `arena` only during the call. Call tt_progress_fini afterwards. */
 int tt_progress_load(const struct tt_subscription *subscription, struct tt_arena *arena,
                      struct tt_progress *ret_progress, struct tt_err *err) TT_MUST_USE;
 void tt_progress_fini(struct tt_progress *progress);
@@ -95,8 +100,9 @@ struct tt_candidate {
  * restarts at one hop. */
 int tt_candidate_open(struct tt_arena *arena, const struct tt_event_filter *filter,
                       struct tt_candidate *candidate, struct tt_err *err) TT_MUST_USE;
-/* Applies the filter to an open candidate. Returns an error if it must become a dead letter,
- * because the filter fails or the event has reached the hop limit. */
+/* Sets ret_result->is_match if the envelope of a candidate from tt_candidate_open satisfies both
+ * the pattern and the `when` condition; an absent one matches. Returns an error if the event must
+ * become a dead letter: evaluation fails, or the event matches but exceeds TT_EVENT_HOPS_MAX. */
 int tt_event_filter_match(struct tt_arena *arena, const struct tt_event_filter *filter,
                           const struct tt_candidate *candidate,
                           struct tt_pattern_result *ret_result, struct tt_err *err) TT_MUST_USE;

@@ -24,7 +24,8 @@ struct tt_topic {
 /* Finds the Topic `name`. Returns TT_ENOTFOUND, and zeroes *ret_topic, if it does not exist. */
 int tt_topic_find(const struct tt_version *version, struct tt_str ns, struct tt_str name,
                   struct tt_topic *ret_topic, struct tt_err *err) TT_MUST_USE;
-/* Returns the stream of `item`, which is a stored Topic, or the dead letters of a Subscription. */
+/* Returns the stream name and the limits for `item`, a stored Topic or Subscription. For a
+ * Subscription, they describe its dead letters: at most 16 MiB, and the oldest are dropped. */
 struct tt_topic tt_topic_of(const struct tt_item *item);
 /* Splits a stream's name into its owner and the owner's UID. Returns false for another format. */
 bool tt_topic_stream_parse(struct tt_str stream, struct tt_object_ref *ret_ref,
@@ -35,8 +36,9 @@ bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str s
 /* Returns the size that a stream may have: its own limit, or less if its namespace is close to its
  * share of the cluster's space for events. */
 uint64_t tt_topic_capacity(const struct tt_version *version, const struct tt_topic *topic);
-/* Reports whether events use over a quarter of their space. Until then, no namespace has used half
- * of its share. */
+/* Reports whether all streams together use over a quarter of the cluster's space for events, which
+ * is half of the store's size limit, at most 2 GiB. Until then, no namespace has used half of its
+ * share. */
 bool tt_topic_space_is_scarce(const struct tt_version *version);
 
 /* The operations that publish events. The transaction must also compare the Topic. */
@@ -52,8 +54,9 @@ struct tt_topic_write {
 int tt_topic_plan_append(const struct tt_version *version, const struct tt_topic *topic,
                          struct tt_str records, struct tt_topic_write *ret_write,
                          struct tt_err *err) TT_MUST_USE;
-/* Parses a position in a stream: "earliest", "latest", an offset or an RFC 3339 time. Stores the
- * offset of the event there, limited to the retained ones. Returns TT_EBADREQUEST otherwise. */
+/* Converts a position in a stream to an offset: "earliest", "latest" (after the last event), an
+ * offset, or an RFC 3339 time (the first event at or after it). Clamps the result between the
+ * oldest retained event and "latest". Returns TT_EBADREQUEST for any other text. */
 int tt_topic_position(const struct tt_version *version, const struct tt_topic *topic,
                       struct tt_str text, uint64_t *ret_offset, struct tt_err *err) TT_MUST_USE;
 

@@ -33,9 +33,9 @@ void tt_journal_open(struct tt_journal *journal, struct tt_object *object, uint6
 /* Frees the journal's history row. Writes nothing to the store. */
 void tt_journal_close(struct tt_journal *journal);
 
-/* Sets the dotted `field` of an Execution to the Unix time `wall_ms` with millisecond precision, as
- * Step Functions clients expect (older servers wrote whole seconds). Returns false if the arena is
- * full. */
+/* Sets the dotted `field` of an Execution to the Unix time `wall_ms`, as an RFC 3339 string that
+ * keeps the milliseconds, which Step Functions clients expect (older servers wrote whole seconds).
+ * Returns false if the arena is full. */
 bool tt_journal_set_time(const struct tt_object *execution, const char *field,
                          uint64_t wall_ms) TT_MUST_USE;
 /* Records the start of the journal's Execution: sets status.startTime unless it is already set, and

@@ -20,11 +20,15 @@ struct tt_unserved {
     const char *reason;    /* static, in CamelCase; NULL: served, or meant for a worker */
     struct tt_str message; /* what is missing, and what to do */
 };
-/* Explains why the servers cannot run a task. `parameters` is its input or, in a definition, its
- * Parameters or Arguments; it may be NULL. */
+/* Explains why the servers cannot run a task with this Resource: it is an unknown ARN, contains
+ * "${", or needs an AWSAccount or Function that the namespace lacks. The reason is NULL if they
+ * can, or if the task is meant for a worker. `parameters`, which may be NULL, is the task's input
+ * or, in a definition, its Parameters or Arguments; only FunctionName is read. */
 struct tt_unserved tt_task_unserved(const struct tt_task_scope *scope, struct tt_str resource,
                                     yyjson_val *parameters);
-/* Adds a warning for each distinct unserved task of a definition. */
+/* Adds a warning for each task in `definition`, a state machine as JSON text, for which
+ * tt_task_unserved gives a reason. Includes nested states. Checks each pair of Resource and
+ * FunctionName once, and only the first 256 pairs. Ignores a definition that does not parse. */
 void tt_definition_warn_unserved(const struct tt_task_scope *scope, struct tt_str definition,
                                  struct tt_issues *warnings);
 

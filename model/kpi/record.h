@@ -26,7 +26,8 @@ enum {
     TT_KPI_BUCKET_COUNT = 272,
 };
 
-/* Stores "t/kpi/<namespace>:<revision>:". Returns false if the Namespace does not exist. */
+/* Writes the key prefix of the KPI rows of namespace `ns`, "t/kpi/<namespace>:<revision>:", to
+ * ret_prefix. Returns false if the Namespace does not exist. */
 bool tt_kpi_prefix(const struct tt_version *version, struct tt_str ns,
                    char ret_prefix[TT_KPI_PREFIX_SIZE]);
 /* Returns the Namespace `ns`, borrowed from the version, or NULL. */
@@ -39,10 +40,12 @@ const struct tt_item *tt_kpi_row(const struct tt_version *version, const char *p
 /* Creates a scan of the keys that start with `prefix` + `id`. */
 struct tt_scan *tt_kpi_scan_new(struct tt_version *version, const char *prefix, const char *id);
 
-/* Read and write a row that consists of named integers. Zeros are not stored. */
 struct tt_json_writer;
+/* Sets ret_values[i] to the integer member names[i] of `row`, or to 0 if it is absent. `row` may be
+ * NULL. */
 void tt_kpi_fields_read(yyjson_val *row, const char *const *names, int64_t *ret_values,
                         size_t count);
+/* Writes each nonzero values[i] as the member names[i] of the open object of `w`. */
 void tt_kpi_fields_write(struct tt_json_writer *w, const char *const *names, const int64_t *values,
                          size_t count);
 
@@ -94,9 +97,10 @@ enum tt_kpi_head_field {
     TT_KPI_HEAD_COUNT,
 };
 extern const char *const tt_kpi_head_names[TT_KPI_HEAD_COUNT];
-/* Adds the time since the day's last accrual (or midnight) until `at_ms`, a time within `day`, to
- * its measured and available totals, multiplied by the workload counts in `head`. Call it before
- * those counts change. Never counts a period twice. */
+/* Accrues the time from the day's last accrual (or midnight) until `at_ms`, a time within `day`:
+ * adds it to the measured and available totals, multiplied by the workload counts in `head`. Call
+ * it before those counts change. The day's first call also records them as the counts at midnight.
+ * Never counts a period twice. */
 void tt_kpi_day_accrue(struct tt_kpi_day *day, const int64_t head[TT_KPI_HEAD_COUNT],
                        uint64_t at_ms);
 

@@ -48,9 +48,10 @@ struct tt_kpi_query {
     void (*each)(void *ctx, const struct tt_kpi_result *result);
     void *ctx;
 };
-/* Evaluates the namespace's KPIs and calls query->each with each result, ordered by metric and then
- * by name. Does nothing if the Namespace does not exist. Returns the number of KPIs that were
- * omitted because their spec is invalid or they exceed TT_KPI_COUNT_MAX. */
+/* Evaluates the KPIs that query->names selects and, unless is_declared_only is set, each metric
+ * that none of them covers. Calls query->each with each result, ordered by metric and then by name.
+ * Does nothing if the Namespace does not exist. Returns the number of KPIs that were omitted
+ * because their spec is invalid or they exceed TT_KPI_COUNT_MAX. */
 size_t tt_kpi_evaluate(const struct tt_kpi_query *query);
 /* Writes a result as an item of the report that docs/reference/api.md describes. */
 void tt_kpi_result_write(struct tt_json_writer *w, const struct tt_kpi_result *result);

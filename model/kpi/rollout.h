@@ -56,7 +56,8 @@ struct tt_kpi_observation {
     int64_t since_ms, at_ms;   /* when its spec and its status were first seen */
 };
 /* Returns the rollout state and availability of `object`, without identity, since_ms and at_ms,
- * which the caller sets. Sets only the availability for a Placement or an object that a Stack
+ * which the caller sets. A workload is TT_KPI_UP if at least one pod is ready; a Stack is always
+ * TT_KPI_UNMEASURED. Sets only the availability for a Placement or an object that a Stack
  * manages. */
 struct tt_kpi_observation tt_kpi_observe(enum tt_kpi_source source, yyjson_val *object);
 
@@ -82,7 +83,10 @@ struct tt_kpi_outcome {
     int64_t reverted_ms;         /* the deployment of this time has turned out to be a failure */
     int64_t lead_ms, restore_ms; /* negative: no sample */
 };
-/* Advances `tracker`, which is all zeros for a new object, and returns what to record. */
+/* Updates an object's `tracker` with the observation `seen`, and returns the deployments, failures
+ * and durations to record. Pass zeros if no tracker is stored; a different seen->identity also
+ * resets it. The current spec of an object that is first seen over 10 minutes after its creation
+ * does not count as a rollout. */
 struct tt_kpi_outcome tt_kpi_advance(int64_t tracker[TT_KPI_TRACKER_COUNT],
                                      const struct tt_kpi_observation *seen);
 

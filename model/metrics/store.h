@@ -64,8 +64,9 @@ bool tt_metric_store_get(struct tt_metric_store *store, const struct tt_metrics_
  * and is removed by tt_metric_store_tick, which can be 10 seconds later. A controller that polls
  * can skip its work while the number is unchanged. */
 uint64_t tt_metric_store_revision(struct tt_metric_store *store, struct tt_str ns);
-/* Frees stale entries and closes the usage summaries of past hours. Call it once a
- * second. */
+/* Frees expired series, unregisters the pods and nodes whose samples are stale, and closes the
+ * usage summaries (usage.h) when an hour has ended. Call it once a second; it does this work only
+ * every 10 seconds and when the hour changes. */
 void tt_metric_store_tick(struct tt_metric_store *store);
 
 /* ---- Samples of agents ---- */
@@ -77,8 +78,10 @@ struct tt_workload_ref {
     struct tt_str name;
 };
 
-/* Registers a pod or node as measured by `node`. Replaces any entry with that name and discards its
- * samples, even if uid and node are the same. Returns TT_EBUSY at a limit. */
+/* Registers a pod or node, so that tt_metric_store_put accepts its samples from `node` and adds
+ * them to the hourly summary of `workload`. Replaces any entry with that name and discards its
+ * latest sample and history, even if uid and node are the same. The registration expires when
+ * samples stop. Returns TT_EBUSY if the store is full or the uid exceeds 39 bytes. */
 int tt_metric_store_register(struct tt_metric_store *store, const struct tt_metrics_target *target,
                              struct tt_str node, const struct tt_workload_ref *workload,
                              struct tt_err *err) TT_MUST_USE;
@@ -106,8 +109,9 @@ struct tt_series_batch {
     uint32_t ttl_ms; /* the series are unknown after this time */
 };
 /* Replaces all series of the batch's source. Silently drops a series whose value is not finite or
- * whose name and labels exceed 1024 bytes. Returns TT_EBUSY beyond TT_METRICS_SERIES_MAX; the
- * source's previous series are removed even then. */
+ * whose name and labels exceed 1024 bytes. Returns TT_EBUSY if the namespace would exceed
+ * TT_METRICS_SERIES_MAX series or 1000 sources; the source's previous series are removed even
+ * then. */
 int tt_metric_store_put_series(struct tt_metric_store *store, const struct tt_series_batch *batch,
                                struct tt_err *err) TT_MUST_USE;
 /* Calls `each` for every unexpired series of the namespace that has this name, and returns their

@@ -51,7 +51,8 @@ static inline struct metrics_namespace *metrics_namespace_open(struct tt_metric_
     return space;
 }
 
-/* Frees the series whose time has passed. */
+/* Frees the series of each MetricSource in `space` whose last batch has outlived its ttl_ms, and
+ * changes the namespace's revision if there are any. */
 void metrics_series_expire(struct tt_metric_store *store, struct metrics_namespace *space);
 
 /* Returns a reference to the workload's accumulators, creating them if necessary. Returns NULL if
@@ -64,8 +65,9 @@ void metrics_workload_unref(struct metrics_workload *workload);
 void metrics_workload_add(struct tt_metric_store *store, struct metrics_workload *workload,
                           const struct tt_metrics *sample, const struct tt_resource_usage *total,
                           uint64_t now_ms);
-/* Turns the accumulators into summaries of store->hour if `has_hour_ended`, and frees the workloads
- * that hold nothing. */
+/* Frees the workloads that have no references, accumulators or pending summaries. If
+ * `has_hour_ended`, first turns the accumulators into summaries of store->hour, and discards the
+ * pending summaries of unreferenced workloads that had no sample in that hour. */
 void metrics_workloads_sweep(struct tt_metric_store *store, struct metrics_namespace *space,
                              bool has_hour_ended);
 

@@ -43,12 +43,14 @@ void tt_usage_row_each(struct tt_str row, void (*each)(void *ctx, const struct t
                        void *ctx);
 /* Appends `row` (which may be empty) to `out` with `hours` merged in, and returns whether it
  * changed. Of two summaries of one container and hour, as two leaders produce, the one with the
- * larger replica_s is kept, with the higher peaks of both. Merging is therefore idempotent. */
+ * larger replica_s is kept, with the higher peaks of both. Merging is therefore idempotent.
+ * Silently drops new summaries beyond 24 * (TT_METRICS_CONTAINERS_MAX + 1) per row. */
 bool tt_usage_row_merge(struct tt_str row, const struct tt_usage_hour *hours, size_t count,
                         struct tt_buf *out);
 
-/* Offers the summaries that await storage to `each`, one workload at a time, until it returns a
- * negative value. Discards those for which it returns 1, and keeps those for which it returns 0. */
+/* Calls `each` with the summaries that await storage, one workload at a time. `each` returns 1 to
+ * discard them, 0 to keep them, or a negative value to keep them and stop. It runs under the mutex
+ * of `store`, so it must not call that store. */
 void tt_metric_store_each_summary(struct tt_metric_store *store,
                                   int (*each)(void *ctx, const struct tt_workload_ref *workload,
                                               const struct tt_usage_hour *hours, size_t count),

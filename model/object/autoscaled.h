@@ -14,9 +14,11 @@
 
 #define TT_AUTOSCALER_ANNOTATION "tutti.dev/autoscaler"
 
-/* Returns the name of the autoscaler that owns the object's replica count, or "". */
+/* Returns the autoscaler's name from the object's TT_AUTOSCALER_ANNOTATION, or "" if the annotation
+ * is absent or malformed or has another object's uid. Does not check that the autoscaler exists. */
 struct tt_str tt_autoscaler_of(yyjson_val *object);
-/* Returns the dotted path of the desired replica count of a kind with a scale subresource. */
+/* Returns the dotted path of the kind's desired replica count: the path that its scale subresource
+ * declares, or otherwise "spec.replicas". Returns NULL if the arena is full. */
 const char *tt_replicas_path(const struct tt_kind *kind, struct tt_arena *arena);
 /* Copies the replica count of `stored` to `desired`, a root in `doc`, if an autoscaler owns it.
  * Returns false if the arena is full. */

@@ -26,14 +26,15 @@ int kinds_decode(struct decode *ctx, const struct tt_type *type, yyjson_mut_val 
  * writes leave it unchanged. */
 bool kinds_is_spec(struct tt_str member);
 
-/* Reports whether `type` is one of Kubernetes' Go types, whose values are stored without the empty
- * members that Go omits. */
+/* Reports whether `type` is one of Kubernetes' own types, judged by its name (io.k8s.api* or
+ * io.k8s.kube-aggregator.*). Their values are stored in a "normal form": without the optional
+ * members that Go omits when they are empty. */
 bool kinds_has_normal_form(const struct tt_type *type);
 
 /* Sets the unset fields of `root` to their schema defaults and runs each type's defaulting
- * functions, top-down. "" and 0 count as unset unless the field is a pointer field. With is_status,
- * does not descend into spec members (kinds_is_spec). If `type` has a normal form, also removes
- * empty members. Returns false if the arena is full. */
+ * functions, top-down. "" and 0 count as unset unless the field is a pointer in Go. With is_status,
+ * descends only into metadata and status. For a Kubernetes type (kinds_has_normal_form), also
+ * removes the empty members that Go omits. Returns false if the arena is full. */
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status) TT_MUST_USE;
 

@@ -36,10 +36,10 @@ enum tt_deletion {
 };
 /* Decides whether a delete request removes `object`, a copy of the stored one, immediately, marks
  * it as being deleted, or leaves an already marked object unchanged, and stores the decision in
- * *ret_deletion. For TT_DELETION_MARK, modifies the object in place: sets its deletion time and the
- * propagation policy's finalizer, or shortens an existing grace period. Returns TT_ECONFLICT if the
- * object is still needed. The propagation policy is ignored for an object that is already
- * marked. */
+ * *ret_deletion. Marking modifies the object in place: it sets the deletion time and increments the
+ * generation, if any, or shortens an existing grace period. Unless the object is already marked,
+ * the propagation policy's finalizer (none for background) replaces any foregroundDeletion or
+ * orphan finalizer. Returns TT_ECONFLICT if the object is still needed. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
 /* Reports whether an object has a deletionTimestamp, no finalizers (for a Namespace, no

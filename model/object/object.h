@@ -44,8 +44,10 @@ int tt_object_decode(const struct tt_kind *kind, struct tt_str json,
 /* Formats the unknown and duplicate fields in `issues` as a "strict decoding error: ..." message in
  * the arena. Unlike the message in a tt_err, it is not truncated to the size of an error frame. */
 struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt_arena *arena);
-/* Type-checks and normalizes an already parsed object in place, such as the result of a patch, as
- * tt_object_decode does. Unknown fields are dropped, and reported according to `validation`. */
+/* Type-checks and normalizes an already parsed object in place, such as the result of a patch, and
+ * fills in kind and apiVersion. Drops unknown fields and, except with TT_FIELDS_IGNORE, adds them
+ * to ret_issues. Returns TT_EBADREQUEST for a wrong type, kind or apiVersion, and with
+ * TT_FIELDS_STRICT if ret_issues is not empty. Applies no defaults. */
 int tt_object_adopt(struct tt_object *object, enum tt_field_validation validation,
                     struct tt_issues *ret_issues, struct tt_err *err) TT_MUST_USE;
 /* Parses stored JSON into a mutable object of `kind` in the arena, without validating or defaulting
@@ -108,7 +110,8 @@ int tt_object_prepare_update(struct tt_object *object, const struct tt_object *o
  * Returns TT_ETOOLARGE if the arena is full. */
 int tt_object_default(struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 
-/* Validates a new object and adds each error to ret_causes. Returns TT_EINVALID if there are any,
+/* Validates the name, namespace, finalizer names and schema (including a CRD's rules) of a new
+ * object, and adds each error to ret_causes. Returns TT_EINVALID if ret_causes is then not empty,
  * with Kubernetes' message: `Deployment.apps "x" is invalid: spec.selector: Required value`. */
 int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_causes,
                        struct tt_err *err) TT_MUST_USE;
@@ -166,8 +169,9 @@ size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
 /* Returns the JSON to serve as `kind` for an object that was stored at `revision`, still without
  * resourceVersion. That is `stored` itself, or a copy in the arena if it needs another API version,
  * current field names, or the defaults of a newer CRD. *splice is the offset at which
- * resourceVersion is inserted: in `stored` on entry, in the result on return. Returns "" if a
- * conversion fails, as when the arena is full. */
+ * resourceVersion is inserted: in `stored` on entry, in the result on return. Returns "" if the
+ * arena is full or a conversion fails, or if a webhook has not converted the object to that
+ * version. */
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice);
 /* Appends the stored JSON of an object to buf, inserting `revision` as its resourceVersion at the

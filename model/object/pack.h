@@ -14,9 +14,12 @@
 size_t tt_pack_size(struct tt_str text);
 /* Appends the packed form of `text`, which must be smaller than 4 GiB. */
 void tt_pack(struct tt_str text, struct tt_buf *buf);
-/* Reports whether `bytes` is a packed form rather than JSON text. */
+/* Reports whether `bytes` starts with the marker byte of a packed form, which JSON text never does.
+ * Does not validate the rest. */
 bool tt_is_packed(struct tt_str bytes);
-/* Appends the text that `packed` was made from. Returns false if `packed` is malformed. */
+/* Appends the text that `packed` was made from. The caller checks tt_is_packed first, and `buf` for
+ * overflow afterwards. Returns false if `packed` is malformed; `buf` may then hold part of the
+ * text. */
 bool tt_unpack(struct tt_str packed, struct tt_buf *buf);
 
 #endif

@@ -17,11 +17,11 @@
 #include "lib/json/json.h"
 
 enum { TT_MISSING_SIZE = 256 };
-/* Reports whether root, an object of this group and kind ("apps", "Deployment"), is ready. Kinds
- * without their own check use the Ready condition; an object that lacks it is ready, unless its
- * kind is a tutti kind that reports one; those also need a current status.observedGeneration, if
- * present. Sets ret_missing to a NUL-terminated description of what is missing, or to "" if it is
- * ready. */
+/* Reports whether root, an object of this group and kind ("apps", "Deployment"), is ready by the
+ * rules above. A kind without its own check needs a Ready condition that is True or absent. For a
+ * *.tutti.dev kind that reports the condition, it must be present, and status.observedGeneration,
+ * if set, must be current. Sets ret_missing to a NUL-terminated description of what is missing,
+ * which may be truncated, or to "" if the object is ready. */
 bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *root,
                         char ret_missing[TT_MISSING_SIZE]);
 /* Reports whether the kind is Job or Execution, whose objects run to completion and have their own

@@ -44,8 +44,8 @@ void tt_renames_convert_as(const struct tt_kind *kind, yyjson_mut_val *object);
 void tt_renames_convert_patch(const struct tt_kind *kind, struct tt_arena *arena,
                               yyjson_mut_val *patch);
 
-/* Parses a stored object like tt_json_read, and replaces former field names and values with the
- * current ones. */
+/* Parses a stored object into the arena with tt_json_read_stored, whose errors it returns, and
+ * replaces former field names and values with the current ones. */
 int tt_renames_read(struct tt_arena *arena, struct tt_str stored, yyjson_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
 /* Rewrites the JSON object that fills `buf` from offset `start` to use the former names of renamed
@@ -61,7 +61,8 @@ struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored);
 /* Reports whether objects of the kind can contain a field or value that has been renamed. */
 bool tt_renames_affect(const struct tt_kind *kind);
 /* Returns the current name of the field `name` below `parent`, or `name` itself if it was not
- * renamed. `parent` is a dotted path of current names with "*" for each list index. */
+ * renamed or `kind` is CustomResourceDefinition. `parent` is a dotted path of current names with
+ * "*" for each list index. */
 struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
                                struct tt_str name);
 /* Adds one deprecation warning for each distinct former name of a renamed field or value in the

@@ -74,7 +74,8 @@ bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_va
  * turns lists and watches by metadata.name into a lookup. */
 bool tt_field_selector_exact(const struct tt_field_selector *selector, const char *path,
                              struct tt_str *ret_value);
-/* Reports whether the whole selector is the single term path=value, and sets *ret_value. */
+/* Reports whether the selector has exactly one term and that term is an equality on `path`. If so,
+ * sets *ret_value to its value, borrowed from the selector. */
 bool tt_field_selector_only(const struct tt_field_selector *selector, const char *path,
                             struct tt_str *ret_value);
 

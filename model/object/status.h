@@ -20,8 +20,8 @@ struct tt_status {
 /* Appends `status` to buf as the JSON of a Kubernetes Status: "Success" if http_code is below 400,
  * otherwise "Failure". Includes the code unless it is 200. */
 void tt_status_write(struct tt_buf *buf, const struct tt_status *status);
-/* Fills *ret_status, a Kubernetes Status, with the reason, HTTP code and message of `err`. The
- * message is allocated in the arena. */
+/* Sets *ret_status, a Kubernetes Status, to the reason, HTTP code and message of `err`, and clears
+ * its other fields. The message is allocated in the arena and shortened to TT_MESSAGE_SIZE. */
 void tt_status_from_err(struct tt_status *ret_status, const struct tt_err *err,
                         struct tt_arena *arena);
 

@@ -15,13 +15,15 @@
  * equivalent which Go accepts, such as 3.0 in an integer field. An object that is being deleted is
  * repaired instead of rejected, so that this check never blocks a deletion. */
 int tt_object_check_storable(const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Replaces each value that tt_object_check_storable would reject with null, which decodes as unset,
- * but keeps nesting that the parser accepts. Returns whether it changed anything. */
+/* Replaces with null, which decodes as unset, each value that has the wrong type, does not fit in a
+ * float64, or is nested beyond the parser's limit (TT_JSON_DEPTH_MAX). Also rewrites values to the
+ * form that Go accepts, such as 3.0 in an integer field. Returns whether it changed anything. */
 bool tt_object_repair(const struct tt_object *object);
 /* Completes a sentence about a value that tt_value_is_storable rejects. */
 #define TT_NOT_STORABLE "is nested too deeply or has a number beyond the range of a 64-bit float"
-/* Reports whether `val`, which may be NULL, can be stored in an untyped field that has `depth`
- * containers around it, such as 2 for status.output. */
+/* Reports whether every number in `val` fits in a float64 and its nesting stays within
+ * TT_JSON_STORED_DEPTH_MAX when it is stored inside `depth` containers, such as 2 for
+ * status.output. Checks no types. Returns true for NULL. */
 bool tt_value_is_storable(yyjson_mut_val *val, unsigned depth);
 
 #endif

@@ -25,9 +25,10 @@ struct tt_field_warning {
 #define TT_WARN_NO_LIMIT  "not supported yet: this limit is not enforced"
 #define TT_WARN_NO_RWOP   "not supported yet: treated as ReadWriteOnce"
 
-/* Adds to ret_issues a warning for each unsupported field in an object of a built-in kind,
- * including its pod spec or pod template, and for violations of warn_level, the Pod Security level
- * that its namespace warns about. Does nothing for a custom resource. */
+/* Adds to ret_issues the warnings about an object of a built-in kind, including its pod spec or pod
+ * template: unsupported fields, suspicious resource quantities such as fractional bytes, the kind's
+ * own warnings, and violations of warn_level, the Pod Security level that its namespace warns
+ * about. Does nothing for a custom resource. */
 void tt_object_warnings(const struct tt_object *object, enum tt_pod_security warn_level,
                         struct tt_issues *ret_issues);
 

@@ -51,8 +51,9 @@ void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_
  * replace as a whole because it is an atomic list or map. Returns "" if there is none. */
 struct tt_str kinds_fields_atomic(struct kinds_place at, yyjson_mut_val *val);
 /* Removes from the object `live` the fields that are in the FieldsV1 set dropped_kept[0] but not in
- * the set dropped_kept[1], which may be NULL. A list item, or a struct below the top level, is
- * removed whole, including fields that the set does not name. */
+ * the set dropped_kept[1]. Either set may be NULL. A list item, or a struct below the top level, is
+ * removed whole, including fields that the set does not name. Maps and non-atomic lists are pruned
+ * by entry, and removed if they become empty and are not in dropped_kept[1]. */
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2]);
 

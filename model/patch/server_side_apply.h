@@ -41,12 +41,14 @@ bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b);
 
 /* Performs a server-side apply: merges the decoded `config` into `object`, a copy of the stored
  * object, removes the fields that only this manager owned and config now omits, and updates
- * managedFields. Removes from config the fields that manager->subresource cannot write. Returns
- * TT_ECONFLICT and fills ret_conflicts if other managers own changed fields and manager->force is
- * not set; `object` is then already modified. The manager "kubectl" takes over the fields of a
- * client-side apply without conflict, and updates its annotation. Returns TT_EINVALID beyond
- * TT_MANAGED_APPLIERS_MAX managers. Returns TT_EBADREQUEST if config has managedFields, or a list
- * key is missing or duplicated. */
+ * managedFields. The first apply assigns the existing fields to "before-first-apply" or
+ * "kubectl-client-side-apply". Removes from config the fields that manager->subresource cannot
+ * write. Returns TT_ECONFLICT and fills ret_conflicts if other managers own changed fields and
+ * manager->force is not set; `object` is then already modified. The manager "kubectl" takes over
+ * the fields of a client-side apply without conflict, and updates its annotation; a manager named
+ * in the label app.kubernetes.io/managed-by takes over those of "before-first-apply". Returns
+ * TT_EINVALID beyond TT_MANAGED_APPLIERS_MAX managers, and TT_EBADREQUEST if config has
+ * managedFields or a list key is missing or duplicated. */
 int tt_managed_apply(struct tt_object *object, struct tt_object *config,
                      const struct tt_manager *manager, struct tt_issues *ret_conflicts,
                      struct tt_err *err) TT_MUST_USE;

@@ -21,8 +21,9 @@ void tt_openapi_index(struct tt_buf *buf, const struct tt_kinds *kinds);
 /* Appends the OpenAPI v3 document of the group version at `path`, such as "api/v1" or
  * "apis/apps/v1". Returns false for an unknown group version. */
 bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str path);
-/* Writes the OpenAPI v2 document with the definitions of all kinds, for clients that do not support
- * v3. Returns false if it exceeds TT_OPENAPI_SIZE_MAX. */
+/* Appends the OpenAPI v2 document with the definitions of all kinds and no paths, for clients that
+ * do not support v3. Returns false if it exceeds TT_OPENAPI_SIZE_MAX; `buf` may then hold part of
+ * it. The caller checks `buf` for overflow. */
 bool tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds);
 /* Writes to `out` a NUL-terminated hex hash that changes whenever the OpenAPI v3 document at
  * `path`, such as "apis/apps/v1", does. Returns false for an unknown group version. */

@@ -47,8 +47,9 @@ int tt_table_row(struct tt_buf *buf, struct tt_arena *arena, const struct tt_tab
                  const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 void tt_table_end(struct tt_buf *buf);
 
-/* Appends the stored object in `row` to buf as PartialObjectMetadata JSON, for table rows and
- * metadata-only reads. */
+/* Appends the stored object in `row` to buf as PartialObjectMetadata JSON, with row->revision as
+ * its resourceVersion. Unlike tt_table_row, includes a Secret's annotations, which may repeat its
+ * values. Ignores row->first. */
 int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
                              const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 

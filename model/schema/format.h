@@ -20,8 +20,9 @@ const char *format_path_segment(struct tt_str text);
  * and a name of at most 63 characters; otherwise a static error message. */
 const char *format_qualified_name(struct tt_str text);
 const char *format_label_value(struct tt_str text);
-/* Returns NULL if `text` is a valid key in the data of a ConfigMap or Secret; otherwise a static
- * error message. */
+/* Returns NULL if `text` is a valid key in the data of a ConfigMap or Secret: 1 to 253 letters,
+ * digits, '-', '_' or '.', not "." and not starting with "..". Otherwise returns a static error
+ * message. */
 const char *format_config_key(struct tt_str text);
 /* Returns NULL if `text` is valid for the named format or the format is unknown; otherwise a static
  * error message. */

@@ -42,8 +42,8 @@ uint64_t tt_registry_revision(const struct tt_registry *registry);
 /* Returns a new reference to the current immutable snapshot of all kinds. The caller releases it
  * with tt_kinds_unref. */
 struct tt_kinds *tt_registry_get(struct tt_registry *registry);
-/* Returns the generation of the registry's current snapshot, a counter that increases whenever the
- * kinds change. Takes no lock. */
+/* Returns the generation of the registry's current snapshot, a counter that increases whenever a
+ * CRD is added, removed or written, even if the kinds stay the same. Takes no lock. */
 uint64_t tt_registry_generation(const struct tt_registry *registry);
 struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds);
 void tt_kinds_unref(struct tt_kinds *kinds); /* accepts NULL */

@@ -55,12 +55,13 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
                        const struct tt_field_path *parent);
 
 /* Validates the ephemeral containers of `pod` against the stored pod `old`, and adds a cause for
- * each error. New ones need unique names and may only use the fields allowed for debugging;
- * existing ones may not be changed or removed. */
+ * each error. New ones need unique names, may only use the fields allowed for debugging and must
+ * not exceed the pod's container limit; existing ones may not be changed or removed. */
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
-/* Adds a warning to `issues` for each memory or ephemeral-storage limit or request in a container's
- * `resources` that is not a whole number of bytes, such as "100m". `path` is the field path of
- * `resources`. */
+/* Adds a TT_ISSUE_INVALID issue for each memory or ephemeral-storage limit or request in a
+ * container's `resources` that is not a whole number of bytes, such as "100m". Pass a list of
+ * warnings as `issues`: in a list of causes, the issue is an error. Ignores amounts that are not
+ * valid quantity strings. `path` is the field path of `resources`. */
 void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                         const struct tt_field_path *path);
 

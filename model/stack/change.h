@@ -74,8 +74,9 @@ struct tt_stack_world {
     struct tt_planned_state *planned_state;
 };
 /* Compares a Stack resource's desired object with the stored one, and stores the required change
- * (create, update, replace, ...) in *ret_change. An invalid value or an existing object that may
- * not be adopted is not an error: the change is TT_STACK_REJECTED, with the reason in `why`. */
+ * (create, update, replace, ...) in *ret_change. An invalid update, a bad reference or an existing
+ * object that may not be adopted is not an error: the change is TT_STACK_REJECTED, with the reason
+ * in `why`. Does not validate a CREATE, or an UPDATE that has unknown values. */
 int tt_stack_change_find(const struct tt_stack_world *world,
                          const struct tt_stack_resource *resource,
                          struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;

@@ -31,27 +31,32 @@ struct tt_source {
     struct tt_str path;                       /* within the object or value */
     const char *why;                          /* static; INVALID, DISABLED, MISSING */
 };
-/* Finds the target of `operand`, evaluating its selector if it has one. Reads no object. Adds
- * the cost to interp->work; the caller checks the limit. */
+/* Stores the target of the reference `operand` in *ret_source, evaluating its selector (KEY in
+ * NAME[KEY]) if it has one. A bad reference gives TT_SOURCE_INVALID with the reason in `why`. Reads
+ * no object. Adds the cost to interp->work; the caller checks the limit. */
 void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand *operand,
                     struct tt_source *ret_source);
 /* Returns source->path with renamed fields under their current names. May use `buf`. */
 struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf);
-/* Returns a static message if using the source in a field could leak a secret, otherwise NULL. That
- * includes the spec of a Stack, even for a secret field. `is_secret_field` is true for the data of
- * a Secret and for a sensitive parameter of a nested Stack. */
+/* Returns a static message if using the source in a field could leak a secret, otherwise NULL.
+ * Sensitive values and attributes, and objects of encrypted kinds except for their metadata,
+ * require `is_secret_field`, which is true for the data of a Secret and for a sensitive parameter
+ * of a nested Stack. A Stack's status is always allowed, and its spec never. */
 const char *tt_source_leak(const struct tt_source *source, bool is_secret_field);
-/* Reads the source's object into *ret_root, which is NULL if there is none yet. Includes its
- * sensitive attributes if `is_secret_field` is set. */
+/* Reads the source's object with interp->find into *ret_root, which is NULL if the object does not
+ * exist or there is no callback. If `is_secret_field` is set, interp->reveal, if any, adds the
+ * sensitive attributes. Does not check for leaks; see tt_source_leak. */
 int tt_source_read(const struct tt_interpolate *interp, const struct tt_source *source,
                    bool is_secret_field, yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Returns the value at `path` below `root` like tt_path_value, but also an explicit null, or the
  * unknown value that the path leads into. Adds the cost of the search to *work, which may be NULL;
  * the caller checks the limit. */
 yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path, size_t *work);
-/* Returns the bytes of a parsed value, including its strings. */
+/* Returns the memory size in bytes of a parsed value, including nested values and strings, or 0 for
+ * NULL. This is not the length of its JSON text. */
 size_t tt_value_size(yyjson_val *val);
-/* Adds `size` to *work, which may be NULL. Returns TT_EINVALID above TT_STACK_READ_SIZE_MAX. */
+/* Adds `size` to the cost counter *work, and returns TT_EINVALID if the total then exceeds
+ * TT_STACK_READ_SIZE_MAX. A size of 0 only checks the limit. Returns TT_OK if `work` is NULL. */
 int tt_work_charge(size_t *work, size_t size, struct tt_err *err) TT_MUST_USE;
 
 /* The result of an expression. */

@@ -32,16 +32,20 @@ struct tt_expansion {
     struct tt_issues *issues; /* borrowed */
     size_t *work;             /* borrowed; as in struct tt_interpolate */
 };
-/* Sets the graph's locals and templates from `spec` and `list`, its resources. Stores the number of
- * resources after expansion in *ret_count. */
+/* Evaluates spec.locals, and the forEach and when of each item of `list` (spec.resources), into the
+ * graph's locals and templates. Stores the number of resources after expansion in *ret_count, but
+ * does not create them. Stops at the first issue and returns TT_EINVALID. */
 int tt_expand(const struct tt_expansion *expansion, yyjson_val *spec, yyjson_val *list,
               uint32_t *ret_count, struct tt_err *err) TT_MUST_USE;
-/* Sets resource->base_name, and *ret_ns to the namespace that its object specifies, if any. Returns
- * false after adding an issue. */
+/* Evaluates metadata.name of the resource's object into resource->base_name, and metadata.namespace
+ * into *ret_ns, which is empty if the field is absent. The name defaults to the resource's name,
+ * followed by "-KEY" for an instance. Returns false after adding an issue. */
 bool tt_expand_identity(const struct tt_expansion *expansion, struct tt_stack_resource *resource,
                         struct tt_str *ret_ns);
-/* Completes *source, whose arena and work are set, for the nested Stack `resource` of `outer`. The
- * spec has the parameters that `outer` passes; those computed from objects are unknown. */
+/* Sets the kinds, ns and spec of *source, so that tt_graph_read can read the nested Stack
+ * `resource` of `outer`. The caller sets source->arena and source->work first. The spec has the
+ * parameters that `outer` passes; those computed from objects are unknown. Returns TT_EINVALID if a
+ * parameter fails to evaluate, or if spec.parameters as a whole is unknown. */
 int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resource *resource,
                      struct tt_graph_source *source, struct tt_err *err) TT_MUST_USE;
 
@@ -51,13 +55,17 @@ const char *tt_instance_name(struct tt_arena *arena, struct tt_str name,
                              const struct tt_stack_item *each);
 /* Reports whether an item of spec.resources has forEach or when. */
 bool tt_is_template(yyjson_val *entry);
-/* Reports whether the set of objects that an item of spec.resources stands for, including those of
- * a nested Stack, may change with the parameters or locals. */
+/* Reports whether the set of objects that an item of spec.resources stands for may change with the
+ * parameters or locals: the item has forEach or when, its object's name or namespace contains "${",
+ * or it is a nested Stack with an expression in spec.parameters. */
 bool tt_may_vary(yyjson_val *entry);
-/* Return the template, forEach item or local with this name or key, or NULL if there is none. */
+/* Returns the graph's template (an item of spec.resources with forEach or when) with this name, or
+ * NULL if there is none. */
 struct tt_stack_template *tt_template_find(const struct tt_graph *graph, struct tt_str name);
+/* Returns the template's forEach item with this key, even if its `when` is false, or NULL. */
 const struct tt_stack_item *tt_template_item(const struct tt_stack_template *template,
                                              struct tt_str key);
+/* Returns the graph's local (a member of spec.locals) with this name, or NULL. */
 struct tt_stack_local *tt_local_find(const struct tt_graph *graph, struct tt_str name);
 /* Appends the key of `each`, unless that is NULL, to the messages of the issues from `first` on. */
 void tt_issues_name_instance(struct tt_issues *issues, size_t first,

@@ -18,12 +18,14 @@
 /* Appends to `id` the ID of the row for the Stack's object `ref`. */
 void tt_expired_id(const struct tt_stack_id *stack, const struct tt_object_ref *ref,
                    struct tt_buf *id);
-/* Returns the row for the Stack's object `ref`, or NULL if it has not expired. */
+/* Returns the row that holds the final state of the Stack's expired object `ref`, or NULL if there
+ * is no such row. */
 const struct tt_item *tt_expired_get(const struct tt_version *version,
                                      const struct tt_stack_id *stack,
                                      const struct tt_object_ref *ref);
-/* Sets *ret_stack to the Stack that manages `object`, whose identity is `ref`. Its name is empty if
- * there is none. The result borrows from `object`. */
+/* Sets *ret_stack to the Stack that manages `object`, whose identity is `ref`: the Stack that its
+ * annotation names, provided that Stack's inventory lists `ref`. Otherwise the name is empty. The
+ * result borrows from `object`. */
 int tt_expired_find_stack(struct tt_version *version, const struct tt_object_ref *ref,
                           yyjson_val *object, struct tt_stack_id *ret_stack,
                           struct tt_err *err) TT_MUST_USE;

@@ -30,9 +30,13 @@ struct tt_expression {
     bool catches_errors; /* calls try or can */
     bool absorbs_errors; /* uses &&, ||, all or exists */
 };
-/* Reports whether `text` is one reference with a literal path, which needs no evaluation. */
+/* Reports whether `text`, the text between the braces, is exactly one reference with a literal
+ * path, such as "db.status.host", which needs no CEL evaluation. Returns false for a bare name, a
+ * quoted key, an optional member (.?NAME) or surrounding spaces. */
 bool tt_expression_is_plain(struct tt_str text);
-/* Parses `text`, the text between the braces. Returns TT_EINVALID if it exceeds a limit. */
+/* Splits `text`, the text between the braces, into its references and the CEL program around them.
+ * Does not check the syntax or that the targets exist. Returns TT_EINVALID if the text exceeds a
+ * limit, such as TT_EXPRESSION_SIZE_MAX or TT_OPERANDS_MAX, or the arena is full. */
 int tt_expression_parse(struct tt_arena *arena, struct tt_str text,
                         struct tt_expression *ret_expression, struct tt_err *err) TT_MUST_USE;
 /* Calls `each` for every reference in `text`, including those in selectors. The reference is valid

@@ -85,8 +85,9 @@ void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *
                         struct tt_buf *json);
 /* Returns the owning Stack from the object's annotation, as "<namespace>/<name>", or "". */
 struct tt_str tt_stack_mark(yyjson_val *object);
-/* Sets the Stack annotation of `manifest` to `mark`, unless `mark` is empty or the manifest sets
- * the annotation itself. Returns false if the document is full. */
+/* Sets the annotation that names the owning Stack of `manifest` to `mark` ("<namespace>/<name>"),
+ * unless `mark` is empty or the manifest sets the annotation itself. Returns false only if the
+ * document is full. */
 bool tt_keep_stack_mark(yyjson_mut_doc *doc, yyjson_mut_val *manifest, struct tt_str mark);
 /* Reports whether a nested Stack has the TT_STACK_ROLLBACK annotation, which means that its parent
  * is rolling back. */

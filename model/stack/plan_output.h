@@ -49,12 +49,14 @@ struct tt_plan_line {
     const char *more_hash;      /* hash of the unlisted fields; may be NULL */
     yyjson_mut_val *needs;      /* may be NULL */
 };
-/* Counts the line's action, calls the source's visit callback, if any, and appends the line to the
- * plan's list of changes. An unchanged object is listed only if source->is_full is set. */
+/* Counts the line's action, calls the source's visit callback, if any, appends the line to the
+ * plan's list of changes and records its change in cost (plan_cost.h). An unchanged object is
+ * listed only if source->is_full is set. */
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err) TT_MUST_USE;
 /* Adds one resource's change to the plan, as tt_plan_output_add does, with a field diff for a
- * create, update or replace. */
+ * create, update or replace. TT_STACK_DELETING is reported as a create without a diff. The diff
+ * hides secret values; that of a Stack omits its resources' objects unless it is suspended. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
                               const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Assembles the plan document, {"summary": counts by action, "changes": [...]}, with "cost" and

@@ -30,15 +30,17 @@ enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment)
 /* Returns the offset after the CEL string literal whose opening quote is at `at`, or text.len if it
  * is unterminated. */
 size_t tt_skip_literal(struct tt_str text, size_t at);
-/* Returns the offset of the first `close` that is outside string literals and matches no `open`, or
- * -1. */
+/* Returns the offset of the `close` character that ends a bracketed text, or -1. `text` must start
+ * after the opening bracket. Skips CEL string literals and nested pairs of `open` and `close`. */
 ptrdiff_t tt_find_closing(struct tt_str text, char open, char close);
 /* Returns NAME for the instance NAME[KEY], and any other resource name unchanged. */
 struct tt_str tt_name_without_key(struct tt_str name);
-/* Reports whether the reference has the form KIND/NAME:PATH. */
+/* Reports whether the reference is to an external object (KIND/NAME:PATH). Tests only that a '/'
+ * precedes any '.' or '['; tt_reference_parse checks the rest. */
 bool tt_reference_is_external(struct tt_str text);
-/* Reports whether `text` is exactly one ${...} reference, in which case the referenced value keeps
- * its type. *ret_reference receives the text between the braces. */
+/* Reports whether `text` is exactly one ${...}, in which case the value keeps its type.
+ * *ret_reference receives the text between the braces, which is not checked and may be any
+ * expression. */
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);
 
 enum tt_reference_kind { TT_REFERENCE_RESOURCE, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };

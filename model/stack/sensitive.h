@@ -11,7 +11,8 @@
 
 #include "model/stack/change.h"
 
-/* Reports whether `path`, in an object of `kind`, is a sensitive attribute or inside one. */
+/* Reports whether `path` is at or below a status field whose schema has the format "password".
+ * Returns false unless `kind` is in the group terraform.tutti.dev. */
 bool tt_path_is_sensitive(const struct tt_kind *kind, struct tt_str path);
 /* Replaces *root, the stored or planned object of the Stack's resource `ref`, with a copy whose
  * status.attributes includes the sensitive attributes. Leaves it unchanged if it has none, or if

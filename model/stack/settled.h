@@ -17,8 +17,8 @@
 
 /* ---- for the Stack controller ---- */
 
-/* Appends to `id` the ID of the store record that holds the revision at which the Stack was last
- * fully reconciled. */
+/* Appends "<namespace>.<stack>" to `id`: the ID, within TT_SETTLED_TABLE, of the row that holds the
+ * revision at which the Stack was last fully reconciled. */
 void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id);
 /* Reports whether the Stack's row in TT_SETTLED_TABLE should be rewritten, and if so appends the
  * new row to `json` for the caller to store. That is when at least 32 of its objects, and at least
@@ -38,7 +38,8 @@ struct tt_settled {
 /* Initializes `settled`, which lets a plan skip unchanged resources, with the revision at which the
  * Stack was last fully reconciled and the resources edited since. `change` is the change to the
  * Stack object itself, and `graph` its planned graph. Nothing can be skipped (revision 0) unless
- * `change` is UNCHANGED or a trimmed UPDATE and the Stack has a valid row. */
+ * the Stack has a valid row and `change` is UNCHANGED or an UPDATE that omits the unchanged
+ * resources (is_trimmed). */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_stack_change *change, const struct tt_graph *graph);
 /* Reports whether a plan can skip the resource because its spec, its stored object, its
@@ -48,8 +49,9 @@ void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
  * each resource's change to tt_settled_record. */
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_stack_resource *resource, struct tt_stack_change *ret_change);
-/* Records whether the resource of a planned `change` is unchanged, so that tt_settled_find can
- * decide whether to skip its dependents. */
+/* Records whether tt_settled_find may skip the dependents of the resource of a planned `change`:
+ * only if the change is UNCHANGED, the resource is not a nested Stack, and neither its spec nor its
+ * stored object has changed since settled->revision. */
 void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
                        const struct tt_stack_change *change);
 

@@ -12,9 +12,10 @@
 bool tt_unknown_within(yyjson_mut_val *val);
 /* Removes the unknown members and items from `val`, at any depth. */
 void tt_unknown_remove(yyjson_mut_val *val);
-/* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
- * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
- * recursion. */
+/* Copies `val` into `doc`, replacing each unknown value with the value at the same key or index of
+ * the old version `was`, or omitting it if there is none. Returns NULL if `val` itself is omitted.
+ * If an allocation fails, sets *ret_is_full, which the caller must initialize to false; the result
+ * is then NULL or incomplete. */
 yyjson_mut_val *tt_unknown_restore(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
                                    bool *ret_is_full);
 

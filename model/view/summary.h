@@ -18,7 +18,9 @@ struct tt_summary_query {
     bool (*may_decide)(void *ctx, yyjson_val *approval);
     void *ctx;
 };
-/* Appends the Summary document for the namespace or namespaces of `query` to `out`. */
+/* Appends the Summary document for the namespace or namespaces of `query` to `out`. Omits Events,
+ * Leases and kinds that cannot be watched or have no objects, and cluster-scoped objects if
+ * query->ns is set. */
 void tt_summary_write(const struct tt_view_reader *reader, const struct tt_summary_query *query,
                       struct tt_buf *out);
 

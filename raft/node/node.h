@@ -175,7 +175,7 @@ void tt_node_tick(struct tt_node *node);
  * all peers known to it were replaced. Call it after tt_node_start. */
 void tt_node_introduce(struct tt_node *node, uint64_t index, const struct tt_member *members,
                        size_t count);
-/* Reports whether a committed or newer configuration has member `id` with certificate `name`. */
+/* Reports whether the newest committed or a newer configuration has member `id` named `name`. */
 bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name);
 /* Handles a frame from an authenticated peer; the caller keeps its reference. The frame must be
  * immutable, because the node may add references to it. Frames that are undecodable or not
@@ -187,8 +187,8 @@ void tt_node_peer_reachable(struct tt_node *node, uint64_t peer_id);
  * If the peer is the leader and this server is a voter, schedules an election ahead of the normal
  * timeout. */
 void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
-/* Handles an authenticated member's report that the configuration committed at `index` excludes
- * this server. Ignores the report if a newer known configuration includes it. */
+/* Records that the configuration committed at `index` excludes this server: calls io.removed and
+ * rejects new reads and writes. Ignored if a committed one at least as new includes the server. */
 void tt_node_report_removed(struct tt_node *node, uint64_t index);
 /* Records the free disk space, which limits writes when low (rule 8). Call it periodically. */
 void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes);
@@ -213,8 +213,8 @@ void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot 
  * failed read, aborts the transfer and, for the newest snapshot, triggers a new snapshot. */
 void tt_node_snapshot_chunk(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
                             struct tt_bytes *chunk);
-/* Reports to the node that a received snapshot chunk, ending at `offset`, has been written to disk
- * (tt_node_snapshots.stage). `code` is 0 or a TT_E* code. */
+/* Reports the result of writing a received snapshot chunk that ends at `offset` (snapshots.stage).
+ * `code` is 0, TT_EBUSY to retry the chunk later, or another error, which aborts the transfer. */
 void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offset, int code);
 void tt_node_snapshot_installed(struct tt_node *node, uint64_t index, int code);
 

@@ -10,9 +10,10 @@
 
 /* ---- node.c ---- */
 
-/* Reports whether the node is running or installing a snapshot. */
+/* Reports whether libraft may receive events: the node is running or installing a snapshot. */
 bool node_alive(const struct tt_node *node);
-/* Reports whether the node is running, installing a snapshot or in NODE_ELECTING. */
+/* Reports whether the node has started and has neither faulted nor stopped. Unlike node_alive,
+ * includes NODE_ELECTING, in which a sole voter persists its own vote before libraft starts. */
 bool node_live(const struct tt_node *node);
 uint64_t node_now(struct tt_node *node);
 void node_fault(struct tt_node *node, const struct tt_err *err);
@@ -84,8 +85,8 @@ void node_config_fini(struct tt_node *node);
  * introduced one (node_members.c), or NULL if it is in none of them. */
 const struct tt_member *node_member(const struct tt_node *node, uint64_t id);
 /* Reports whether member `id` may send `message` to this server. A spare may send only Forward,
- * Change, ReadIndex and MemberInfo, only a voter may send a vote result, and a non-member
- * nothing. */
+ * Change, ReadIndex and MemberInfo, and a non-member nothing. A vote result is allowed only from a
+ * voter of the newest configuration in the local log. */
 bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
 /* Passes the members of the committed configuration, and of any newer logged or introduced one, to
  * io.peers_changed, and creates their peer state. */
@@ -137,7 +138,8 @@ bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
 void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Detects a rolled-back disk by comparing the term, vote and log position in `message` with earlier
  * reports, and records the sender's values if the check passes. Returns false if the message must
- * be dropped: either the sender has regressed, or this server has, which also faults the node. */
+ * be dropped: either the sender has regressed (not checked for snapshot chunks), or this server
+ * has, which also faults the node. */
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message);
 /* ---- node_announce.c ---- */
 

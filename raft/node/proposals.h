@@ -70,8 +70,9 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 struct peer_attachment *attachment);
 void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply *reply);
 /* Appends the queued commands that can proceed to the log, or forwards them to the leader. Fails
- * those that are invalid, lack disk space or are bound to another term. Also fails overdue ones:
- * with TT_EUNAVAILABLE if still queued, otherwise with TT_ETIMEOUT. */
+ * those that are invalid or lack disk space, and with TT_ENOTLEADER those bound to a term that this
+ * server does not lead; they are never forwarded. Also fails overdue ones: with TT_EUNAVAILABLE if
+ * still queued, otherwise with TT_ETIMEOUT. */
 void proposals_turn(struct tt_node *node);
 /* Returns the batch of commands that this server appended as the log entry at (index, term), or
  * NULL if there is none. Call it before applying each entry, and pass a batch to

@@ -39,8 +39,8 @@ int tt_datadir_open(const struct tt_disk *disk, const char *dir, bool lock, stru
                     struct tt_err *err) TT_MUST_USE;
 /* Releases the lock and frees the struct. Accepts NULL. */
 void tt_datadir_free(struct tt_datadir *datadir);
-/* Reports whether the `member` subdirectory exists. Returns false if the listing fails. */
 TT_DEFINE_AUTO(tt_datadir)
+/* Reports whether the `member` subdirectory exists. Returns false if the listing fails. */
 bool tt_datadir_has_member(const struct tt_datadir *datadir);
 /* A new member and the initial entries of its log (none for a joining server). */
 struct tt_datadir_bootstrap {
@@ -64,13 +64,14 @@ const char *tt_datadir_member_dir(const struct tt_datadir *datadir);
 const char *tt_datadir_log_dir(const struct tt_datadir *datadir);
 /* Returns the borrowed path of the snapshot directory. */
 const char *tt_datadir_snapshot_dir(const struct tt_datadir *datadir);
-/* Moves the `member` subdirectory, which holds the Raft state, into quarantine so that it is no
- * longer used, and writes `reason` to a file in it. If `ret_path` is not NULL, it receives the new
- * path, which the caller frees with tt_free. No log or snapshot file may be open. */
+/* Renames DIR/member to the first unused DIR/quarantine-N and writes up to 4096 bytes of `reason`
+ * to a file in it. The rename may have happened even on failure. On success, *ret_path (unless
+ * NULL) receives the new path, which the caller frees with tt_free. No log or snapshot file may be
+ * open. */
 int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char **ret_path,
                           struct tt_err *err) TT_MUST_USE;
 /* Stores the bytes that an unprivileged process can allocate on the data directory's file system in
- * *ret_bytes. The node uses it to maintain its disk reserve (rule 8). */
+ * *ret_bytes. */
 int tt_datadir_free_space(const struct tt_datadir *datadir, uint64_t *ret_bytes,
                           struct tt_err *err) TT_MUST_USE;
 

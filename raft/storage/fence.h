@@ -23,8 +23,8 @@ bool tt_cluster_id_supersedes(struct tt_str newer, struct tt_str older);
  * member's cluster. Always fails: returns the error of tt_fence_check, or the disk's. */
 int tt_fence_member(const struct tt_disk *disk, const char *dir, const char *successor,
                     struct tt_err *err) TT_MUST_USE;
-/* Returns TT_ECONFLICT, with the remedy, if the member in `dir` is fenced, and the disk's error if
- * that cannot be determined. */
+/* Returns TT_OK if the member directory `dir` has no `fenced` file, TT_ECONFLICT with recovery
+ * instructions if it has one, and the read error if that file cannot be read. */
 int tt_fence_check(const struct tt_disk *disk, const char *dir, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -114,10 +114,10 @@ struct tt_snapshot_name {
 int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
                           struct tt_snapshot_name ret[TT_SNAPSHOT_LIST_MAX], size_t *ret_count,
                           struct tt_err *err) TT_MUST_USE;
-/* Removes up to 64 leftovers of interrupted writes and removals, and complete snapshots that are
- * newer than `recorded` or have its index with another term. Older snapshots stay. `recorded` is
- * the snapshot that the log refers to, with index 0 for none. Call it at startup, before any writer
- * or receiver. */
+/* Removes up to 64 leftovers of interrupted writes and removals. Also removes the complete
+ * snapshots that are newer than `recorded` or have its index with another term; older ones stay.
+ * `recorded` is the snapshot that the log refers to, and index 0 (none) removes all snapshots. Call
+ * it at startup, before any writer or receiver. */
 int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
                            const struct tt_snapshot_name *recorded, struct tt_err *err) TT_MUST_USE;
 struct tt_snapshot_retention {

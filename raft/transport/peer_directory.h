@@ -20,9 +20,9 @@
 enum { TT_PEER_DIRECTORY_ENTRIES_MAX = 256 };
 
 struct tt_peer_directory;
-/* Loads the record of which data directory each peer uses from the member directory `dir`. The
- * record is empty if the file is missing or has another cluster ID (member IDs restart after a
- * recovery). */
+/* Loads the peers' recorded incarnations from the member directory `dir` into *ret_peers, which the
+ * caller frees. The result is empty if the file is missing or has another cluster ID (member IDs
+ * restart after a recovery). `cluster_id` must be shorter than 40 bytes. */
 int tt_peer_directory_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                            struct tt_peer_directory **ret_peers, struct tt_err *err) TT_MUST_USE;
 void tt_peer_directory_free(struct tt_peer_directory *peers);

@@ -102,9 +102,10 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
                      struct tt_err *err) TT_MUST_USE;
 uint16_t tt_transport_port(const struct tt_transport *transport);
 int tt_transport_start(struct tt_transport *transport, struct tt_err *err) TT_MUST_USE;
-/* Replaces the peer table with a copy of `members` (at most 2 * TT_MEMBERS_MAX), skipping this
- * server and members without an address. Closes the connections of members that left or whose name
- * or address changed. Only peers in the table are admitted. Takes effect asynchronously. */
+/* Asynchronously replaces the peer table with a copy of `members` (at most 2 * TT_MEMBERS_MAX),
+ * skipping this server and members without a valid address, and dials new peers. Closes all
+ * connections of members that left or were renamed, and the outgoing ones of members whose address
+ * changed. Only peers in the table are admitted. */
 void tt_transport_set_peers(struct tt_transport *transport, const struct tt_member *members,
                             size_t count);
 /* Gives the transport a copy of the newest committed membership, from log index `index`,

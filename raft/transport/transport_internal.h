@@ -145,8 +145,9 @@ void tt_transport_link_dial_now(struct link *link);
 void tt_transport_link_reset(struct link *link);
 void tt_transport_frame_free(struct out_frame *frame);
 
-/* Starts the TLS handshake on the incoming connection `fd` from the address `remote`. `transport`
- * is the struct tt_transport. Aborts another unauthenticated connection if there are too many. */
+/* Starts the TLS handshake on the incoming connection `fd` from the address `remote`; a failure is
+ * only logged. `transport` is the struct tt_transport. Aborts another connection if more than
+ * UNAUTH_MAX have no accepted hello. */
 void tt_transport_accept(void *transport, int fd, const char *remote);
 void tt_transport_inbound_abort(struct inbound *inbound);
 void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial, uint64_t size);

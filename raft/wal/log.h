@@ -76,9 +76,9 @@ struct tt_wal;
 int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_entry *entries,
                      size_t count, struct tt_err *err) TT_MUST_USE;
 /* Opens the log and verifies all of it. On success it has also erased a torn last write, persisted
- * the watermark and removed temporary files and obsolete segments. On TT_ECORRUPT (ret->verdict is
- * then TT_WAL_CORRUPT, with a reason) or an I/O error, *ret_log is unchanged. *ret is filled if the
- * result is 0 or TT_ECORRUPT. */
+ * the watermark (the position that the next recovery must reach) and removed temporary files and
+ * obsolete segments. *ret_log is set only on success. *ret is valid if the result is 0 or
+ * TT_ECORRUPT, for which it holds TT_WAL_CORRUPT and a reason. */
 int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
                 struct tt_wal_recovered *ret, struct tt_err *err) TT_MUST_USE;
 /* Frees the log without syncing it, as in a crash. Accepts NULL. */
@@ -101,13 +101,14 @@ int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_fo
  * TT_EBADREQUEST unless that is a retained entry after the newest snapshot. */
 int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a local snapshot, whose file is already durable, to the next write batch.
- * Entries below `keep_from` (at most snapshot->index + 1) may then be dropped. Returns
- * TT_EBADREQUEST if the snapshot is older than the previous one or ahead of the log, or if
- * `keep_from` is 0. */
+ * Entries below `keep_from` immediately become unreadable. Returns TT_EBADREQUEST if
+ * snapshot->index is 0, below the previous snapshot's or above the last entry's, or unless
+ * `keep_from` is between 1 and snapshot->index + 1. */
 int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                           uint64_t keep_from, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a leader's snapshot, whose file is already durable, to the next write batch. All
- * entries are dropped, and the log continues at snapshot->index + 1. */
+ * entries are dropped, and the log continues at snapshot->index + 1. Returns TT_EBADREQUEST if
+ * snapshot->index is 0 or below the previous snapshot's. */
 int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                          struct tt_err *err) TT_MUST_USE;
 /* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next
@@ -158,9 +159,9 @@ struct tt_wal_prepare {
 bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job);
 int tt_wal_prepare_run(const struct tt_wal_prepare *job, struct tt_err *err) TT_MUST_USE;
 void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int result);
-/* Returns the percentage of disk time that preallocation may use. It is minimal while there is
- * plenty of space, so that a new server's first writes do not wait for it. It reaches 100 once half
- * of the last prepared segment, or three quarters of the one before, is used. */
+/* Returns the percentage of disk time (1 to 100) that preallocation may use. It rises linearly from
+ * 1 to 100 as the current segment goes from a quarter to half full, or from half to three quarters
+ * full if a spare segment is ready. */
 unsigned tt_wal_prepare_share(const struct tt_wal *log);
 /* Reports whether the staged batch needs a segment that is still being preallocated. If so, the
  * caller must wait for the job and call tt_wal_prepare_done before tt_wal_write. */
@@ -191,14 +192,14 @@ void tt_wal_plan_fini(struct tt_wal_plan *plan);
 int tt_wal_read(const struct tt_wal_plan *plan, struct tt_wal_entry *entries,
                 struct tt_err *err) TT_MUST_USE;
 
-/* Returns the Raft term, including records that are not written yet, as do tt_wal_voted_for,
- * tt_wal_first_index and tt_wal_last_index for their values. Call them on the log's thread. */
+/* Returns the Raft term of the newest hard state, even if that is only staged. tt_wal_voted_for,
+ * tt_wal_first_index and tt_wal_last_index also include staged records. */
 uint64_t tt_wal_term(const struct tt_wal *log);
 uint64_t tt_wal_voted_for(const struct tt_wal *log);
 uint64_t tt_wal_first_index(const struct tt_wal *log);
 uint64_t tt_wal_last_index(const struct tt_wal *log);
-/* Stores the term and type of entry `index` in *ret_term and *ret_type. Returns false if the log
- * does not hold that entry. */
+/* Stores the term and type of entry `index`, which may be only staged, in *ret_term and *ret_type,
+ * without I/O. Returns false if the entry is compacted or beyond the end of the log. */
 bool tt_wal_entry_info(const struct tt_wal *log, uint64_t index, uint64_t *ret_term,
                        uint8_t *ret_type);
 /* Returns the bytes written since the last snapshot, which determine when the next one is due. */

@@ -57,8 +57,8 @@ int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err) TT
 /* Marks the log as failed, so that later operations return TT_EIO. Adds the operation `what` to
  * `err` and returns the error code `r`, which must not be 0. */
 int log_dead(struct tt_wal *wal, int r, struct tt_err *err, const char *what) TT_MUST_USE;
-/* Records that everything written so far is durable and, unless a batch is staged, updates the
- * oldest segment that is still needed. */
+/* Records in memory that everything written so far is durable; the caller must have synced it.
+ * Unless a batch is staged, also updates wal->needed, the oldest segment that must be kept. */
 void log_synced(struct tt_wal *wal);
 int log_mark_write(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 

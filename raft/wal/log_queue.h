@@ -68,9 +68,10 @@ struct tt_wal_queue {
  * sync and call again with the same request. Do not pass READ (tt_wal_req_read) or STOP
  * (tt_wal_stop). */
 bool tt_wal_req_stage(struct tt_wal *log, struct tt_wal_req *req);
-/* Reads the log entries that a READ request specifies into req->read_entries, and sets
- * req->read_count and req->result, without calling req->done. Reads at most TT_WAL_READ_COUNT_MAX
- * entries. Blocks on the disk, and must run on the thread that owns `log`. */
+/* Reads synced entries from req->first_index into req->read_entries: as many as fit in
+ * req->size_max, at least one and at most TT_WAL_READ_COUNT_MAX. Sets req->read_count and
+ * req->result (TT_ENOTFOUND if the first entry is compacted or not synced), without calling
+ * req->done. Blocks on the disk, and must run on the thread that owns `log`. */
 void tt_wal_req_read(struct tt_wal *log, struct tt_wal_req *req);
 
 #endif

@@ -29,9 +29,9 @@ struct tt_wal_thread;
 int tt_wal_thread_start(const struct tt_wal_thread_config *config, struct tt_wal_thread **ret,
                         struct tt_err *err) TT_MUST_USE;
 struct tt_wal_queue tt_wal_thread_queue(struct tt_wal_thread *thread);
-/* Finishes the submitted requests and the pool jobs, then joins and frees the thread. For a clean
- * stop, submit TT_WAL_OP_STOP first; otherwise the log is left as after a crash. Call it while
- * `reply` is still drained or after it is closed. The pool must outlive it. */
+/* Blocks until the submitted requests and pool jobs finish, then frees the thread and its log.
+ * Accepts NULL. For a clean stop, submit TT_WAL_OP_STOP first; otherwise the log is left as after a
+ * crash. Call it while `reply` is still drained or after it is closed. The pool must outlive it. */
 void tt_wal_thread_free(struct tt_wal_thread *thread);
 
 #endif

@@ -58,12 +58,14 @@ struct hpa_pass {
     struct tt_object object; /* holds the new status */
 };
 
-/* Lists the target's pods, or a ServerPool's members that are not Leaving or Failed, into
- * run->memory. Without a usable pod selector, lists nothing and clears has_selector. */
+/* Adds replicas to run->memory without clearing it: the pods that match the target's selector and
+ * are not terminating, Failed or Succeeded, or a ServerPool's members that are not Leaving or
+ * Failed. If a workload has no usable pod selector, adds nothing and clears has_selector. */
 int hpa_list_replicas(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
 
-/* Sets run->can_wake and run->has_connections from the Activators of the namespace. Does nothing
- * unless minReplicas is 0 and the target is of a built-in kind. */
+/* Sets run->can_wake if an Activator in the namespace lists the target in spec.targets, and
+ * run->has_connections if the spec.phase of such an Activator is not Idle. Does nothing unless
+ * minReplicas is 0 and the target is of a built-in kind. */
 int hpa_read_activators(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
 
 /* The combined proposal of all metrics. Strings are in the pass's arena or static. */

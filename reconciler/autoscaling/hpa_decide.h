@@ -50,10 +50,16 @@ struct hpa_proposal {
     int64_t utilization; /* percent, for HPA_UTILIZATION */
     bool is_partial;     /* a sample is HPA_SAMPLE_SILENT */
 };
-/* Returns the proposal of a metric that has one sample per replica. */
+/* Returns the replica count that brings the average of `samples`, one per replica, to the target,
+ * or `current` if it is within the tolerance. Unknown samples count as idle in a scale-up; in a
+ * scale-down, missing and silent ones count as fully used. Sets `problem` if no sample is known or,
+ * for HPA_UTILIZATION, the known ones request nothing. */
 struct hpa_proposal hpa_propose_per_replica(const struct hpa_target *target, int64_t current,
                                             const struct hpa_sample *samples, size_t count);
-/* Returns the proposal of an Object or External metric. */
+/* Returns the replica count for an Object or External metric whose total is `value`: the ratio of
+ * `value` to the target, rounded up, and for HPA_VALUE first multiplied by counts->ready unless
+ * counts->current is 0. Keeps the count within the tolerance, and for a positive HPA_VALUE if none
+ * of the replicas is ready. Sets `problem` if `value` is negative or above HPA_VALUE_MAX. */
 struct hpa_proposal hpa_propose_total(const struct hpa_target *target,
                                       const struct hpa_counts *counts, int64_t value);
 
@@ -83,8 +89,10 @@ struct hpa_decision {
     struct hpa_reason able, limited; /* of the conditions AbleToScale and ScalingLimited */
     bool is_limited;
 };
-/* Records `proposed` and returns the count that the stabilization windows, the scaling policies and
- * the range in `spec` allow. `current` must be within that range. */
+/* Records the recommendation `proposed`, preceded by `current` if `history` has none, and returns
+ * the count that the stabilization windows, scaling policies, minReplicas and maxReplicas in `spec`
+ * allow. `current` must be within that range. The caller records the resulting change with
+ * hpa_history_change. */
 struct hpa_decision hpa_decide(yyjson_val *spec, struct hpa_history *history, int64_t current,
                                int64_t proposed, uint64_t now_ms);
 

@@ -23,9 +23,10 @@ struct series_list {
  * Returns TT_ETOOLARGE beyond SOURCE_SERIES_MAX series or if the arena is full. */
 int series_add(struct series_list *list, struct tt_str labels, double value,
                struct tt_err *err) TT_MUST_USE;
-/* Appends the samples of the metric `family` in the text format, or a body that is just a number.
- * Sets their label "pod" unless `pod` is empty. Returns TT_ENOTFOUND if there is no sample, and
- * TT_EPROTO at the first malformed one; earlier samples stay in the list. */
+/* Appends the samples named exactly `family` in the text format, or a body that is just a number.
+ * Unless `pod` is empty, sets their label "pod" and renames an existing one to "exported_pod".
+ * Returns TT_ENOTFOUND if there is no such sample, TT_EPROTO at the first malformed one, and
+ * TT_ETOOLARGE if the list is full; earlier samples stay in the list. */
 int series_parse_text(struct series_list *list, struct tt_str body, struct tt_str family,
                       struct tt_str pod, struct tt_err *err) TT_MUST_USE;
 /* Appends the vector or scalar that a Prometheus query returned. Returns TT_ENOTFOUND for an empty

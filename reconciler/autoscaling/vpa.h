@@ -75,27 +75,34 @@ void vpa_report(struct vpa_pass *vpa, bool is_failing, const char *reason, const
  * or the arena is full. */
 void vpa_set(struct vpa_pass *vpa, const char *dotted, yyjson_mut_val *value);
 void vpa_set_time(struct vpa_pass *vpa, const char *dotted);
-/* Returns the wall time in a field of the stored VPA, at most the current time, or 0. */
+/* Returns the timestamp at the path `dotted` of the stored VPA in Unix milliseconds, capped at the
+ * pass's time. Returns 0 if it is missing or invalid. */
 uint64_t vpa_time(const struct vpa_pass *vpa, const char *dotted);
 /* Builds a resource list of the amounts that are not 0. Returns NULL if the arena is full. */
 yyjson_mut_val *vpa_amounts(struct vpa_pass *vpa, const int64_t amounts[TT_RESOURCES]);
 /* Limits an amount to the container's `least` and `most`. */
 int64_t vpa_clamp(const struct vpa_container *container, enum tt_resource resource, int64_t amount);
 
-/* Reads the containers, pods, metrics, HPAs and LimitRanges of a workload (vpa_observe.c). */
+/* Fills vpa->containers from the target's pod template, HPAs and LimitRanges, and vpa->pods and the
+ * live usage from its pods. In the Canary and Applied phases, sets vpa->regression if a container
+ * with decreased requests was OOM-killed, was throttled, crashed or failed a probe. */
 int vpa_observe(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
 /* Returns the container with this name, or NULL. */
 struct vpa_container *vpa_container(struct vpa_pass *vpa, struct tt_str name);
 /* Returns the requests and limits that `spec`, a container of a pod, would have after a resize to
  * the requests in `list`. Returns its current size if `vpa` does not know the container. */
 struct tt_size vpa_size(struct vpa_pass *vpa, yyjson_val *spec, enum vpa_list list);
-/* Expires the floors (minimum requests) after eight days, raises them after OOM kills, and rolls
- * back after a regression (vpa_rollout.c). */
+/* Clears the floors (minimum requests) eight days after the last raise, and raises a memory floor
+ * to 120 % of the limit at which the container was OOM-killed. If vpa->regression is set, enters
+ * RolledBack and makes the previous values of decreased requests the floors. Resizes no pod. */
 void vpa_protect(struct vpa_pass *vpa);
 /* Finds the Node of a Server and reads its usage as one container (vpa_server.c). If no Node has
  * the Server's name and address, reports NoMetrics, adds no container and returns TT_OK. */
 int vpa_observe_server(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
-/* Recommends an instance type for the estimate and, if allowed, applies it or rolls it back. */
+/* Writes the cheapest instance type that fits the estimate to status.recommendation. If
+ * vpa->may_act and the provider can resize, sets it in the status of the Server once that is
+ * stopped; a smaller type needs minHistorySeconds of usage. Restores the previous type after a
+ * failed start, or at the next stop if a smaller machine was more than 90 % used. */
 int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
 /* Adds a container, whose entry in the template is `spec`, with its policy and stored lists.
  * Ignores containers beyond TT_METRICS_CONTAINERS_MAX. */
@@ -103,9 +110,12 @@ void vpa_add_container(struct vpa_pass *vpa, struct tt_str name, yyjson_val *spe
 /* Replaces status.rollout with a new phase that starts now, and requeues the key. `pod` names the
  * canary; it and `message` may be empty. */
 void vpa_enter(struct vpa_pass *vpa, enum vpa_phase phase, struct tt_str pod, const char *message);
-/* Starts or advances a rollout. */
+/* Performs one step of a rollout, resizing at most one pod: evaluates the canary, resizes the next
+ * pod to the applied or restored requests, or else starts a rollout if the requests should change.
+ * The caller checks vpa->may_act first and calls vpa_write_lists afterwards. */
 int vpa_roll_out(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
-/* Writes the rollout's requests and the floors to the status. */
+/* Writes the containers' lists to vpa->object: status.floors and, unless the phase is VPA_NONE,
+ * status.rollout.requests and status.rollout.previous. Removes the field of an empty list. */
 void vpa_write_lists(struct vpa_pass *vpa);
 
 #endif

@@ -41,13 +41,15 @@ struct tt_controller *tt_endpoint_controller_new(void);
  * which pods reach the servers. Borrows `cluster`, the source of the server addresses, until the
  * controller is freed. */
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
-/* Creates the controller that assigns external addresses to Services of type LoadBalancer. */
+/* Creates the controller that assigns external addresses to Services of type LoadBalancer without a
+ * loadBalancerClass: an address of their namespace's AddressPool, or else the nodes' addresses. */
 struct tt_controller *tt_service_balancer_controller_new(void);
 /* Creates the controller that resolves Ingresses to VirtualHosts and sets their addresses. */
 struct tt_controller *tt_ingress_controller_new(void);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
-/* Creates the controller that wakes a workload when a client connects to its Service. */
+/* Creates the controller that writes an Activator for each Service whose workloads start on demand,
+ * and keeps them running with ScalingBounds while nodes report client connections. */
 struct tt_controller *tt_activator_controller_new(void);
 /* Creates the controller that assigns a free /24 of `all` to each Node without a spec.podCIDR, or
  * records a warning Event if none is free. `all` is the cluster's pod CIDR and must be /8 to

@@ -29,12 +29,14 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
 /* Creates the controller that computes the usage of each ResourceQuota. */
 struct tt_controller *tt_quota_controller_new(void);
-/* Creates the controller that fills the Secrets of the type kubernetes.io/service-account-token. */
+/* Creates the controller that writes a non-expiring token, the CA bundle and the namespace to each
+ * Secret of the type kubernetes.io/service-account-token, and deletes the Secret when its
+ * ServiceAccount is deleted. */
 struct tt_controller *tt_token_controller_new(void);
 /* Creates the controller that rewrites stored objects which clients cannot decode. */
 struct tt_controller *tt_repair_controller_new(void);
-/* Creates the controller that stores and expires the hourly usage summaries. Borrows `metrics`,
- * which may be NULL. */
+/* Creates the controller that copies the hourly resource usage summaries from `metrics` to the
+ * store and deletes expired ones. Borrows `metrics`; if it is NULL, the controller only deletes. */
 struct tt_controller *tt_usage_controller_new(struct tt_metric_store *metrics);
 /* The CA bundle that verifies the servers' certificates. */
 enum { TT_CA_BUNDLE_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */

@@ -23,8 +23,10 @@ struct arbitration {
     int64_t start_s;   /* a new measurement of the start time; 0: none */
 };
 
-/* Passes the bounds of a Stack on to its resources, in dependency order. Sets `phase`, and start_s
- * to the time that the Stack's slowest chain of resources needs to start. */
+/* Writes and prunes the ScalingBounds that the Stack rec->target owns on its resources, so that
+ * they stop after their dependents and start after their dependencies. Does not stop a resource
+ * that the author of the Stack's deciding bound may not stop. Sets rec->phase, and raises
+ * rec->start_s to the seconds that the slowest chain of resources needs to start. */
 int arbiter_stack(struct arbitration *rec, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -21,11 +21,14 @@ struct bound_slot {
     struct tt_view view;            /* item is NULL if the bound does not exist */
     struct tt_scaling_bound stored; /* unbounded if it does not exist */
 };
-/* Reads the bound of `owner` on the object `target`. */
+/* Reads into *ret_slot the ScalingBound that `owner` keeps on the object of this kind with the name
+ * `target`. A missing bound yields TT_OK and a slot that bounds_put can create it from. */
 int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
                const struct tt_scaling_kind *kind, struct tt_str target,
                struct bound_slot *ret_slot, struct tt_err *err) TT_MUST_USE;
-/* Reads the bound of `owner` on an instance of a Schedule. */
+/* Reads into *ret_slot the ScalingBound that `owner` keeps on `target`, such as an AWS instance or
+ * a provider's resource that a Schedule selects. A missing bound yields TT_OK, with
+ * ret_slot->view.item NULL. */
 int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
                         const struct tt_instance_ref *target, struct bound_slot *ret_slot,
                         struct tt_err *err) TT_MUST_USE;
@@ -34,13 +37,17 @@ int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
  * lose the source Safety. A rejected creation yields TT_OK, a warning Event and a requeue. */
 int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                const struct tt_scaling_bound *bound, struct tt_err *err) TT_MUST_USE;
-/* Deletes the bounds of `owner` except those in `names`, which it sorts. */
+/* Adds the deletion of each ScalingBound that `owner` controls and whose name (bound_slot.name) is
+ * not in `names`. Sorts `names` in place. */
 int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,
                  size_t count, struct tt_err *err) TT_MUST_USE;
 
-/* Reads a stored ScalingBound, with its name and its owner. */
+/* Returns the spec of the ScalingBound in `view`, with `name` set and, if it has a controller,
+ * `owner` set to "KIND/NAME". The result borrows from the view and the pass's arena. */
 struct tt_scaling_bound bounds_read(struct tt_pass *pass, const struct tt_view *view);
-/* Builds a list of ResolvedBounds. Returns NULL if the arena is full. */
+/* Builds a JSON array in `doc` with one ResolvedBound (name, owner, source, reason, until,
+ * overruled, min, max) per bound, in the given order. Does not resolve conflicts between them.
+ * Returns NULL if the arena is full. */
 yyjson_mut_val *bounds_build_resolved(struct tt_pass *pass, yyjson_mut_doc *doc,
                                       const struct tt_scaling_bound *bounds, size_t count);
 
@@ -49,8 +56,8 @@ yyjson_mut_val *bounds_build_resolved(struct tt_pass *pass, yyjson_mut_doc *doc,
 struct tt_str bounds_text(struct tt_pass *pass, const char *fmt, ...) TT_PRINTF(2, 3);
 /* Returns a wall time as RFC 3339 text, or "" for 0. */
 struct tt_str bounds_time(struct tt_pass *pass, uint64_t ms);
-/* Adds the bound's limits to the JSON object `value`, which may be NULL. Returns `value`, or NULL
- * if the arena is full. */
+/* Sets `max` in the JSON object `value` unless the bound has no maximum, and `min` unless it is 0
+ * and the bound has a maximum. Returns `value`, or NULL if it is NULL or the arena is full. */
 yyjson_mut_val *bounds_with_limits(yyjson_mut_doc *doc, yyjson_mut_val *value,
                                    const struct tt_scaling_bound *bound);
 /* Requeues the pass no later than the wall time `at_ms`, unless that has passed. The delay is

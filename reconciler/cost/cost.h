@@ -10,14 +10,18 @@
 
 extern const struct tt_domain tt_cost_domain;
 
-/* Creates the controller that resolves ScalingBounds into status.scaling. */
+/* Creates the controller that resolves the ScalingBounds on each target object into its
+ * status.scaling, and deletes expired bounds. */
 struct tt_controller *tt_arbiter_controller_new(void);
-/* Creates the controller of Schedules. */
+/* Creates the controller that stops and starts the targets of each Schedule according to its time
+ * windows, through ScalingBounds. */
 struct tt_controller *tt_schedule_controller_new(void);
-/* Creates the controller of the savings ledger. */
+/* Creates the controller that records in the savings ledger when each billable object runs, at
+ * which rate, and why it is stopped. It opens no account without a PriceBook. */
 struct tt_controller *tt_ledger_controller_new(void);
 struct tt_controller *tt_budget_controller_new(void);
-/* Creates the controller of IdlePolicies. */
+/* Creates the controller that reports the unused objects and AWS resources that each IdlePolicy
+ * selects and, if the policy says so, stops them and deletes them after an Approval. */
 struct tt_controller *tt_idle_controller_new(void);
 
 #endif

@@ -46,7 +46,8 @@ struct idle_candidate {
     const char *stop_block, *delete_block; /* why that step is impossible; NULL: it is not */
 };
 
-/* Returns the stored finding with this uid, or NULL. */
+/* Returns the entry of the policy's stored status.findings for the resource with this uid, or
+ * NULL. */
 yyjson_val *idle_finding(const struct idle_pass *idle, struct tt_str uid);
 enum idle_step idle_step_of(yyjson_val *finding);
 /* Decides the candidate's step, and appends its finding to idle->findings if it has one. Records an
@@ -54,15 +55,20 @@ enum idle_step idle_step_of(yyjson_val *finding);
  * idle->is_truncated. */
 int idle_record(struct idle_pass *idle, const struct idle_candidate *candidate,
                 struct tt_err *err) TT_MUST_USE;
-/* Calls idle_record for each selected object and AWS resource. Skips the kinds that the policy's
- * identity may not list. Without a current AWS scan, keeps the stored findings of AWS resources. */
+/* Calls idle_record for the scanned AWS resources and for up to IDLE_CANDIDATES_MAX selected
+ * objects per kind. Skips objects that are in use, being deleted, labelled cost.tutti.dev/keep or
+ * controlled by anything but a Stack, and kinds that the policy's identity may not list. Without a
+ * current AWS scan, keeps the stored findings of AWS resources. */
 int idle_find(struct idle_pass *idle, struct tt_err *err) TT_MUST_USE;
-/* Reads the Approval of a finding. A view without an item means that there is none, or that it does
- * not belong to the policy's current spec. */
+/* Reads the Approval that a finding, which may be NULL, names. ret_view->item is NULL if there is
+ * none, the policy does not own it, it is for another generation of the policy, or its assignees
+ * differ from a non-empty spec.approvers. */
 int idle_approval(struct idle_pass *idle, yyjson_val *finding, struct tt_view *ret_view,
                   struct tt_err *err) TT_MUST_USE;
-/* Creates and deletes the ScalingBounds and Approvals of the stored findings, and deletes the
- * objects whose deletion was approved. */
+/* Carries out the stored findings: creates a ScalingBound with max 0 for each workload or Server
+ * past the step Reported and an Approval for each finding that awaits one, and deletes the objects
+ * in the step Deleting. Deletes the policy's obsolete bounds and Approvals. Does not stop or delete
+ * AWS resources that no object represents. */
 int idle_act(struct idle_pass *idle, struct tt_err *err) TT_MUST_USE;
 
 #endif

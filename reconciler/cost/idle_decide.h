@@ -22,10 +22,10 @@ struct idle_limits {
     uint64_t cpu_nanocores; /* of the 95th percentile of a replica */
     uint64_t bytes_per_s;   /* received plus sent, averaged over an hour */
 };
-/* Classifies a workload by its last limits->hours hourly summaries, which are sorted by hour:
- * IDLE_ACTIVE if one exceeds a limit, IDLE_UNUSED if none does and all are complete, and otherwise
- * IDLE_UNKNOWN. The result is also IDLE_UNKNOWN unless the newest summary is of one of the two
- * hours before `now_hour`, the current hour. */
+/* Classifies a workload by its summaries (sorted by hour) of the limits->hours hours up to the
+ * newest: IDLE_ACTIVE if one reaches the CPU limit or exceeds the network limit, else IDLE_UNUSED
+ * if every hour has network data and 30 minutes of samples, else IDLE_UNKNOWN. Always returns
+ * IDLE_UNKNOWN unless the newest is of one of the two hours before the current one, `now_hour`. */
 enum idle_activity idle_classify(const struct tt_usage_hour *hours, size_t count, uint64_t now_hour,
                                  const struct idle_limits *limits);
 
@@ -48,9 +48,10 @@ struct idle_state {
     bool may_stop, may_delete;
     enum idle_decision decision;
 };
-/* Returns the step that the finding must be in now, which is at most one step further. Unknown
- * activity keeps the step, and an active resource yields IDLE_NONE. The finding moves back if its
- * stop or deletion is no longer configured, or its deletion is no longer possible or approved. */
+/* Returns the step that a finding (the record of an idle resource) must be in now, at most one step
+ * further. Unknown activity keeps the step. Returns IDLE_NONE if the resource is active, or is a
+ * compute resource past IDLE_REPORTED whose stop_after_ms is now 0. A pending deletion moves back
+ * if it is no longer configured, allowed or approved. */
 enum idle_step idle_decide(const struct idle_state *state);
 
 #endif

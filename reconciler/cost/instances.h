@@ -20,11 +20,15 @@ struct instances_input {
     bool is_open;         /* a window is open */
     uint64_t change_ms;   /* when it next closes or opens; 0: not within a year */
 };
-/* Starts and stops the instances, and sets status.instances in `object`, the edited Schedule. */
+/* Decides whether each selected instance should run, and sets status.instances and the condition
+ * InstancesReady in `object`, the edited Schedule, which the caller writes. For `aws` targets,
+ * requests the effects that list, start and stop instances. For `providerField` targets, only
+ * publishes the value in the status; the resource's own controller applies it. */
 int instances_sync(const struct instances_input *input, struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
-/* Records the AWS instances in the Schedule's stored status in the ledger, and closes the accounts
- * of those that `object` no longer lists. Call it last, because it may fill the pass. */
+/* Records the AWS instances in the Schedule's stored status in the savings ledger, and closes the
+ * accounts of those that `object` no longer lists. Skips an account that another Schedule owns.
+ * Call it last, because it may fill the pass (TT_EBUSY). */
 int instances_record(const struct instances_input *input, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 
@@ -44,8 +48,8 @@ struct instance_decision {
     size_t count;
 };
 void instances_add_bound(struct instance_decision *decision, struct tt_scaling_bound bound);
-/* Adds the ScalingBounds of `target` to `decision`, resolves it, and returns whether the instance
- * should run. */
+/* Adds the bounds in `all` that name `target` to `decision` and resolves them, strongest first
+ * (tt_scaling_resolve). Returns whether the instance should run: true unless the maximum is 0. */
 bool instances_resolve(const struct instance_bounds *all, const struct tt_instance_ref *target,
                        struct instance_decision *decision);
 

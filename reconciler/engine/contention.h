@@ -15,10 +15,10 @@
 struct contention_writes;
 
 struct tt_contention_table *contention_table_new(void); /* free it with tt_free */
-/* Compares the writes of the pass with its key's earlier ones, and adds an Event for each contested
- * object. Returns how many milliseconds the pass must wait, or 0. In the latter case, the caller
- * frees *ret_writes with tt_free. Neither an essential pass nor a key that serves all namespaces
- * waits. */
+/* Compares the pass's writes with its key's earlier ones, and adds an Event for each contested
+ * (repeatedly reverted) object. Returns 0 if the pass may commit; the caller passes *ret_writes to
+ * contention_record and frees it with tt_free. Otherwise returns the milliseconds after which to
+ * reconcile again instead. An essential pass or a key that serves all namespaces never waits. */
 uint64_t contention_review(struct tt_pass *pass, struct contention_writes **ret_writes);
 /* Records committed writes, of which the first has revision_first. Returns the time until which one
  * of their objects counts as contested, or 0. */
@@ -30,9 +30,10 @@ struct tt_contested {
     struct tt_str conflict; /* a message in the pass's arena; "": the object is not contested */
     uint64_t wait_ms;       /* until the pass may restore the object again */
 };
-/* Returns whether another writer keeps reverting this key's writes to the object `ref`. A
- * controller that manages several objects in one pass can skip this one while it must wait, so that
- * the engine does not delay the whole pass. That controller must requeue the key itself. */
+/* Checks whether another writer keeps reverting this key's writes to the object `ref`; the result's
+ * `conflict` is empty if not. A controller that manages several objects in one pass can skip this
+ * one while wait_ms is not 0, so that the engine does not delay the whole pass. That controller
+ * must requeue the key itself. */
 struct tt_contested tt_pass_contested(struct tt_pass *pass, const struct tt_object_ref *ref);
 
 #endif

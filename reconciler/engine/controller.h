@@ -142,8 +142,9 @@ void tt_controller_free(struct tt_controller *controller); /* accepts NULL */
 
 /* ---- The dispatch, called by the engine and by test harnesses ---- */
 
-/* Reports whether the controller keeps a cache built from store changes. Such a controller must not
- * run while the engine is still listing all objects. */
+/* Reports whether the controller keeps a cache built from store changes: it has a `reset` callback,
+ * adopts objects or has a TT_ENQUEUE_ALL or TT_ENQUEUE_ALL_IN_NAMESPACE watch. Such a controller
+ * must not run while the engine is still listing all objects. */
 bool tt_controller_has_cache(const struct tt_controller *controller);
 /* Empties the controller's indexes of primary and owned objects, then calls its `reset`, if any. */
 void tt_controller_reset(struct tt_controller *controller);
@@ -151,10 +152,10 @@ void tt_controller_reset(struct tt_controller *controller);
  * its declaration selects. */
 void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
                            const struct tt_object_ref *ref, struct tt_observer *observer);
-/* Runs the controller's reconcile function for `key`. For reconcile_object, first loads the object
- * and returns TT_OK without the call if the key is malformed or, by default, if the object is
- * missing or being deleted. If the controller's finalizer is missing, only adds that, once no
- * effect in finalizer_awaits is open. */
+/* Sets pass->ns from `key` and runs the controller's reconcile function. For reconcile_object,
+ * first loads the object and returns TT_OK without the call if the key is malformed or, by default,
+ * if the object is missing or being deleted. If an object that is not being deleted lacks the
+ * controller's finalizer, only adds that, once no effect in finalizer_awaits is open. */
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err) TT_MUST_USE;
 

@@ -22,19 +22,21 @@ struct tt_identity {
     struct tt_admission admission;  /* authorizes as the identity */
     bool is_restricted;             /* the caller must authorize its actions with `admission` */
 };
-/* Finds the identity that `object`, a stored object in the namespace `ns`, acts as. Returns
- * TT_EFORBIDDEN if that is a deleted ServiceAccount or a revoked user. *rbac is the controller's
- * RBAC index, initially NULL, which this function replaces when it is needed and stale. */
+/* Finds the identity that `object`, a stored object in the namespace `ns`, acts as: its
+ * spec.serviceAccountName, else that of the Stack that still specifies it, else its author. Returns
+ * TT_EFORBIDDEN for a missing ServiceAccount, a revoked user or too deeply nested Stacks. Does not
+ * set pass->deputy. *rbac is the controller's RBAC index, initially NULL, which this function
+ * replaces when it is needed and stale. */
 int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
                      yyjson_val *object, struct tt_identity *ret_identity,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns the condition message for an object that is paused because of `cause`, and schedules the
- * next attempt. */
+/* Returns the condition message for an object that is paused because `identity` is not authorized
+ * (`cause`), and requeues the key after TT_PAUSED_POLL_MS. The caller sets the condition. */
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
                             const struct tt_err *cause);
 
-/* Filters watched changes: returns true if one may revoke a permission, as an update or deletion of
- * a role or a binding may. */
+/* Filters watched changes: returns true for every update or deletion of an object in the RBAC group
+ * (a role or a binding), because it may revoke a permission. */
 bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
 /* Filters watched changes: returns true for the deletion of a ServiceAccount. */

@@ -31,20 +31,22 @@ struct tt_engine;
  * empty key. A key that is already due earlier or is backing off keeps its time. */
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms);
 /* Adds `key` to the observing controller's work queue, to be reconciled at the Unix time wall_ms,
- * or immediately if that time has passed. */
+ * or immediately if that time has passed. Do not use it in `poll` or `observe_effect`, whose
+ * observer has no wall clock. */
 void tt_observe_add_at(struct tt_observer *observer, struct tt_str key, uint64_t wall_ms);
 /* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled now. */
 void tt_observe_object(struct tt_observer *observer, struct tt_str ns, struct tt_str name);
 /* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled at the Unix
- * time wall_ms. */
+ * time wall_ms. Do not use it in `poll` or `observe_effect`, whose observer has no wall clock. */
 void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct tt_str name,
                           uint64_t wall_ms);
-/* Reports whether the JSON text of a stored object contains `word` anywhere as a substring, as a
- * cheap test before parsing. Returns false if item is NULL or cannot be decrypted. */
+/* Reports whether the JSON text of `item`, the old or new object of the observed change, contains
+ * `word` anywhere as a substring, as a cheap test before parsing. Returns false if item is NULL or
+ * cannot be decrypted. */
 bool tt_observe_contains(struct tt_observer *observer, const struct tt_item *item,
                          const char *word);
-/* Returns which of at most 32 members the object's metadata has: bit i is set for names[i]. Scans
- * only the metadata. Returns 0 if item is NULL or cannot be decrypted. */
+/* Returns which of at most 32 members the metadata of `item`, the old or new object of the observed
+ * change, has: bit i is set for names[i]. Returns 0 if item is NULL or cannot be decrypted. */
 unsigned tt_observe_metadata(struct tt_observer *observer, const struct tt_item *item,
                              const struct tt_str names[], size_t count);
 /* Reports whether the stored `metadata` text of two versions of an object is identical byte for
@@ -57,14 +59,15 @@ bool tt_observe_same_metadata(struct tt_observer *observer, const struct tt_item
  * decrypted. */
 bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *a,
                             const struct tt_item *b);
-/* Returns the string at part.name (such as metadata.uid) without parsing the object; use it only
- * for values without escapes. Returns "" if the value is absent or item is NULL or cannot be
- * decrypted. The result is valid until observe returns. */
+/* Returns the string at part.name (such as metadata.uid) of `item`, the old or new object of the
+ * observed change, without parsing it; use it only for values without escapes. Returns "" if the
+ * value is absent or item is NULL or cannot be decrypted. The result is valid until the observe
+ * callback returns. */
 struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item *item,
                               struct tt_str part, struct tt_str name);
-/* Returns spec.nodeName of a stored pod, or "" if it has none. `before` is the pod's previous
- * version or NULL; it only speeds up the lookup. The result is valid until the controller's observe
- * callback returns. */
+/* Returns spec.nodeName of `pod`, the old or new object of the observed change, or "" if it has
+ * none or is NULL. `before` is the pod's previous version or NULL; it only speeds up the lookup.
+ * The result is valid until the controller's observe callback returns. */
 struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item *pod,
                               const struct tt_item *before);
 /* Parses `item`, the old or new object of the change being observed, into *ret_view; all

@@ -72,12 +72,17 @@ static inline uint64_t now_ms(const struct tt_engine *engine)
  * version newer than the observed one, or a controller's index would lack objects of that
  * version. */
 void engine_set_seen(struct tt_engine *engine, struct tt_version *version);
-/* Starts a new listing at the first row; engine_list_step continues it. */
+/* Starts a new listing of all rows in the newest version; engine_list_step continues it. Resets the
+ * controllers' caches, drops queued fan-outs, reloads the Quarantines and the pause state, and
+ * enqueues each always_key. Keys that are already queued remain. */
 void engine_resync(struct tt_engine *engine);
-/* Lists the next chunk of objects and then of effects. Effects are listed because an object would
- * otherwise wait forever for one whose change was not observed. */
+/* Observes the next 256 rows of the listing (objects, then effects) as if they had been created,
+ * and clears is_listing at the end. Effects are listed because an object would otherwise wait
+ * forever for one whose change was not observed. */
 void engine_list_step(struct tt_engine *engine);
-/* Observes the changes up to the newest version, or starts a listing if one is due. */
+/* Observes the changes up to the newest version, then calls each controller's `poll`. Starts a
+ * listing instead if a queue overflowed, the history was compacted, or a Quarantine or the pause
+ * after a restore was created or deleted. Does nothing unless this server leads. */
 void engine_follow(struct tt_engine *engine);
 /* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
  * when it is set or the host resumes. Most delays end at a wall time, and an early pass is

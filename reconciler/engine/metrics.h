@@ -30,7 +30,9 @@ struct effect_times {
 struct effect_tally {
     uint64_t queued_count, queued_since_ms, running_count, running_since_ms, slow_count;
 };
-/* Records that a call starts at now_ms. */
+/* Records in `times` that a call starts at now_ms and counts as slow after 30 seconds or half of
+ * timeout_ms, whichever is first (never in the long-polling classes "check" and "*-watch"). If
+ * `metrics` shows no running call, publishes this one immediately. */
 void effect_metrics_start(struct effect_metrics *metrics, struct effect_times *times,
                           uint64_t now_ms, uint64_t timeout_ms);
 void effect_tally_add(struct effect_tally *tally, const struct effect_times *times,

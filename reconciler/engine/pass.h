@@ -130,9 +130,9 @@ int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_vie
  * A pass can thus read any number of objects in constant memory. */
 int tt_pass_peek(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
-/* Calls each(ctx, view) in key order for the objects under a list prefix (prefix->ns may be empty).
- * A non-zero result ends the scan and is returned. The view is temporary: to keep more than its
- * item, call tt_pass_view. */
+/* Calls each(ctx, view) in key order for the objects of prefix's resource in prefix->ns (empty: all
+ * namespaces). A non-zero result ends the scan and is returned. The view is temporary (to keep it,
+ * call tt_pass_view on its item), and its root is NULL if the object cannot be decrypted. */
 int tt_pass_each(struct tt_pass *pass, const struct tt_object_ref *prefix,
                  int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err), void *ctx,
                  struct tt_err *err) TT_MUST_USE;
@@ -161,9 +161,9 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object to the pass, taking `part` (the main part or the status) from the
- * edited copy `object`. Skips admission. Adds no write if the copy equals the stored object.
- * Deletes the object instead if the update completes its deletion, such as by removing its last
- * finalizer. */
+ * edited copy `object`. Skips admission and validation, but maintains metadata.generation. Adds no
+ * write if the copy equals the stored object. Deletes the object instead if the update completes
+ * its deletion, such as by removing its last finalizer. */
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object, except its status, from the edited copy `object`, if it has
@@ -186,21 +186,24 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
  * admission and keeps the generation. Use it to change spec and status in one step. */
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Checks that no other object needs the object `ref`, and returns TT_ECONFLICT otherwise. Makes the
- * commit conditional on what the check read. Checks neither permissions nor deletion protection. */
+/* Runs admission's check_unused callbacks for deleting `ref`: returns TT_ECONFLICT if an alias
+ * references the StateMachineVersion, and authorizes the removal of a ScalingBound. Checks no
+ * other permission, nor deletion protection. Makes the commit conditional on what it read. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* Adds the deletion of an existing object, like a DELETE request with background propagation:
+/* Adds the deletion of an existing object with background propagation and without admission:
  * removes it or marks it for deletion (model/object/deletion.h). A negative grace_seconds selects
- * its default. An object that cannot be decrypted is removed regardless of its finalizers. A
- * protected object is not deleted: the result is TT_OK, with a warning Event and a requeue. */
+ * its default. A protected object is not deleted: the result is TT_OK, with a warning Event and a
+ * requeue. An object that cannot be decrypted is removed regardless of finalizers and
+ * protection. */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
 /* Adds the removal of an existing object to the pass, regardless of finalizers and grace period.
  * The caller must have decided that this is safe. */
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view,
                    struct tt_err *err) TT_MUST_USE;
-/* Reads the internal (non-API) store record t/<table>/<id>; *ret_item is NULL if it is absent. */
+/* Reads the internal (non-API) store record t/<table>/<id> from the snapshot; *ret_item is NULL if
+ * it is absent. Does not see the pass's own writes or make the commit conditional on the record. */
 int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                 const struct tt_item **ret_item, struct tt_err *err) TT_MUST_USE;
 /* Adds a write that creates or replaces the internal (non-API) store record t/<table>/<id> with the
@@ -230,8 +233,9 @@ bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 bool tt_pass_is_full(const struct tt_pass *pass);
 /* Returns the possibly generated name in the latest write, which must exist and be of an object. */
 struct tt_str tt_pass_written_name(const struct tt_pass *pass);
-/* Encodes the pass's transaction as one Command for the Raft log and stores it in *ret_command.
- * `actor` is the identity recorded for audit. */
+/* Encodes the pass's transaction and audit events as one Command for the Raft log and stores it in
+ * *ret_command. `actor` is the identity recorded for audit. Returns TT_EFORBIDDEN or TT_ENOSPACE if
+ * the writes exceed the store's limits (pass_capacity.h). */
 int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
                    struct tt_err *err) TT_MUST_USE;
 

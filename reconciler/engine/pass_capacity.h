@@ -15,22 +15,25 @@
 #include "reconciler/engine/pass.h"
 #include "store/store.h"
 
-/* Checks the pass's last write, which admission has accepted, and discards it if it does not fit.
- * Returns TT_EFORBIDDEN then. */
+/* Checks that the pass's last write, which admission has accepted, fits within the store's limits
+ * together with the writes checked before it. If not, discards it and returns TT_EFORBIDDEN. A
+ * write that adds no bytes always fits. */
 int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err) TT_MUST_USE;
 /* Checks the `count` puts and deletes of the pass's transaction against the store's limits, and
- * charges its internal rows to pass->ns. Sets *ret_verb to the transaction's verb. Returns
- * TT_EFORBIDDEN or TT_ENOSPACE if it does not fit; an essential transaction always fits. */
+ * charges its internal rows to pass->ns. Sets *ret_verb to TT_TXN_VERB_ESSENTIAL or "reconcile".
+ * Returns TT_EFORBIDDEN (the namespace's share) or TT_ENOSPACE (the store) if it does not fit. An
+ * essential transaction, or a pass with an empty pass->ns, always fits. */
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err) TT_MUST_USE;
-/* Replaces the pass's Events with a warning about the first existing object that it would have
- * written. */
+/* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
+ * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
 /* Reports whether the namespace uses more than 75% of its share, or the store is more than 75% full
  * and the namespace uses more than the store's limit divided by 2 * `parts`. */
 bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts);
-/* Reports whether the namespace `ns` has room to start a call. A result is never rejected, and can
- * be far larger than the intent that was checked. Any thread may call this function. */
+/* Reports whether the store and the namespace `ns` are below their limits plus one reserve
+ * (TT_WRITE_PROGRESS). Call it before starting an effect's external call, because the result is
+ * stored regardless of the limits. Any thread may call this function. */
 bool tt_effect_has_room(struct tt_store *store, struct tt_str ns);
 
 #endif

@@ -9,15 +9,19 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Makes *text, a stored object, readable as `kind`, as tt_convert_stored does. */
+/* Replaces *text, a stored object, with its conversion to the API version `kind`, in `arena`.
+ * Leaves it unchanged if that needs no webhook. Marks the pass as pending and returns TT_EBUSY if
+ * the webhook must be called first. */
 int tt_pass_convert(struct tt_pass *pass, const struct tt_kind *kind, struct tt_arena *arena,
                     struct tt_str *text, struct tt_err *err) TT_MUST_USE;
-/* Like tt_pass_edit, but converts a custom resource with a conversion webhook to `kind`. Without
- * that, tt_pass_edit returns such an object in any version that needs no webhook. */
+/* Sets *ret_object to a mutable copy of the object, as tt_pass_edit does. If `kind` has a
+ * conversion webhook, first converts the object to that API version, whereas tt_pass_edit returns
+ * it in any version that needs no webhook. */
 int tt_pass_edit_as(struct tt_pass *pass, const struct tt_view *view, const struct tt_kind *kind,
                     struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
-/* Computes the other API versions of an object that replaces `stored` (NULL for a create), if its
- * kind uses a conversion webhook. */
+/* Sets object->versions to the other API versions of an object that replaces `stored` (NULL for a
+ * create), if its kind uses a conversion webhook. If the webhook must be called first, returns
+ * TT_OK but marks the pass as pending, which discards its writes. */
 int pass_convert_written(struct tt_pass *pass, const struct tt_item *stored,
                          struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Returns the kind as which an existing object can be read without a conversion, or NULL. */

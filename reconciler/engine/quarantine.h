@@ -35,7 +35,8 @@ struct tt_crash {
 /* Adds the creation of the Quarantine for `crash` to the pass, unless it exists. */
 int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash,
                          struct tt_err *err) TT_MUST_USE;
-/* Creates the controller that reports each Quarantine and deletes it when its object changes. */
+/* Creates the controller that reports each Quarantine in a warning Event. It deletes the Quarantine
+ * when the quarantined object is created, deleted or recreated, or its generation changes. */
 struct tt_controller *tt_quarantine_controller_new(void);
 
 /* The Quarantines of one controller. A zeroed struct is empty. */

@@ -53,17 +53,18 @@ struct delivery {
     bool is_saturated;                     /* this pass can start no more attempts */
 };
 
-/* Authorizes the Subscription, sets pass->deputy, compiles its filter and finds its target. If it
- * is not authorized or its Topic or target is missing, sets delivery->blocked, requeues the key and
- * returns TT_OK. */
+/* Authorizes the Subscription's identity, sets pass->deputy, compiles its filter and finds its
+ * target. Sets delivery->blocked, requeues the key and returns TT_OK if authorization fails, the
+ * Topic, the target or a usable Secret is missing, or `egress_hosts` does not allow the URL. */
 int delivery_resolve(struct delivery *delivery, struct tt_rbac **rbac, const char *egress_hosts,
                      struct tt_err *err) TT_MUST_USE;
-/* Adds the creation of an Execution of the target StateMachine to the pass, with the event of
- * `candidate`, which must be open, as its input. */
+/* Adds the creation of an Execution of the target StateMachine to the pass. Its input is
+ * candidate->envelope, so call tt_candidate_open first. Returns TT_EBUSY if the pass is full. */
 int delivery_start_execution(struct delivery *delivery, const struct tt_candidate *candidate,
                              struct tt_err *err) TT_MUST_USE;
-/* Records the results of requests, reads new events and starts the attempts that are due. Adds
- * their writes to the pass, except for the progress. */
+/* Records the results of requests, reads new events and starts the attempts that are due, within a
+ * time limit. Adds their writes to the pass; the caller stores subscriber->progress. If
+ * delivery->blocked is set, only records results. Call delivery_resolve first. */
 int delivery_run(struct delivery *delivery, struct tt_err *err) TT_MUST_USE;
 /* Returns the duration at the path `field` of the Subscription in milliseconds, or 1000 if it is
  * missing or invalid. */

@@ -13,7 +13,8 @@ extern const struct tt_domain tt_events_domain;
 
 struct tt_controller *tt_object_source_controller_new(void);
 struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env *env);
-/* Creates the same controller with a borrowed `clock` for the time limit of its passes. */
+/* Creates the controller that delivers the events of Subscriptions, with a borrowed `clock` for the
+ * time limit of its passes. */
 struct tt_controller *tt_subscription_controller_new_with_clock(const struct tt_domain_env *env,
                                                                 const struct tt_clock *clock);
 struct tt_controller *tt_workflow_schedule_controller_new(void);

@@ -24,7 +24,8 @@ struct object_batch {
  * an encrypted kind has only the identity. */
 int object_batch_add(struct object_batch *batch, const struct tt_change *change,
                      struct tt_err *err) TT_MUST_USE;
-/* Adds the event which reports that the changes after `from`, up to `to`, are unknown. */
+/* Adds a "gap" event to batch->records, which reports that the changes after the store revision
+ * `from`, up to the revision `to`, are unknown. */
 int object_batch_add_gap(struct object_batch *batch, uint64_t from, uint64_t to,
                          struct tt_err *err) TT_MUST_USE;
 

@@ -37,23 +37,26 @@ struct sender_owner {
 struct sender;
 struct sender_request;
 struct sender *sender_new(const struct tt_domain_env *env);
-/* Starts the sender on `loop`, or stops it and cancels its requests if that is NULL. It fires
- * `wake` whenever a request ends. */
+/* Starts the sender on `loop`; it then fires `wake` whenever a request ends. If `loop` is NULL,
+ * stops the sender and cancels its requests to URLs, but not those to Services. */
 void sender_attach(struct sender *sender, struct tt_loop *loop, struct tt_poke *wake);
 /* Frees the sender after its loop has ended. */
 void sender_free(struct sender *sender);
-/* Starts sending the event of `candidate`, which must be open. `owner` is borrowed until
- * sender_release. Returns NULL if the sender is stopped or the namespace has no room for another
- * request. A request that cannot be started is returned with the outcome SENDER_RETRY. */
+/* Starts sending the event of `candidate`, which tt_candidate_open has prepared. `owner` is
+ * borrowed until sender_release. Returns NULL if the sender is stopped or the namespace has no room
+ * for another request. A request that cannot be started is returned with the outcome
+ * SENDER_RETRY. */
 struct sender_request *sender_start(struct sender *sender, const struct sender_endpoint *endpoint,
                                     const struct tt_candidate *candidate,
                                     struct sender_owner *owner);
 /* Removes and returns an owner with a request that has ended, or returns NULL. */
 struct sender_owner *sender_take_ended(struct sender *sender);
-/* Removes `owner` from the sender's list, if it is in it. */
+/* Removes `owner` from the list that sender_take_ended reads, if it is in it. Does not release its
+ * requests, so one that ends later adds it again. */
 void sender_forget(struct sender_owner *owner);
 const struct sender_outcome *sender_outcome(const struct sender_request *request);
-/* Gives up a request, which is cancelled if it is running. Accepts NULL. */
+/* Releases a request, which the caller must not use afterwards. Cancels a running request to a URL;
+ * one to a Service runs to its end, and its outcome is discarded. Accepts NULL. */
 void sender_release(struct sender_request *request);
 
 #endif

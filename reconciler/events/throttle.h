@@ -30,8 +30,9 @@ void throttle_fini(struct throttle *throttle);
 /* Returns the tokens for the delivery of an event of `size` bytes that has made `hops` hops. The
  * result is 0 if `hops` is not positive. */
 uint64_t throttle_cost(int64_t hops, size_t size, bool starts_workflow);
-/* Spends `cost` tokens, at or after throttle->turn_ms. If they are not available, returns false and
- * reserves a turn with the tokens for up to `backlog` such events. */
+/* Spends `cost` tokens and returns true if they are available. Otherwise reserves tokens for up to
+ * `backlog` events of that cost, sets throttle->turn_ms to the time at which they may be spent, and
+ * returns false. Do not call it before throttle->turn_ms. */
 bool throttle_spend(struct throttle *throttle, uint64_t cost, uint64_t backlog, uint64_t now_ms);
 
 #endif

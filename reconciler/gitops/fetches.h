@@ -56,15 +56,17 @@ struct gitops_fetches {
 void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_env *env);
 /* Frees the remaining memory after the loop has ended. */
 void gitops_fetches_fini(struct gitops_fetches *fetches);
-/* Starts on `loop`, or stops if that is NULL, in which case all owners must have released their
- * fetches. Fires `wake` whenever it sets needs_pass. */
+/* Attaches the scheduler to `loop`; it then fires `wake` whenever it sets a fetch's needs_pass. If
+ * `loop` is NULL, stops the scheduler, in which case all owners must have released their
+ * fetches. */
 void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
                            struct tt_poke *wake);
 void gitops_fetches_write_metrics(const struct gitops_fetches *fetches, struct tt_buf *buf);
 /* Reserves a slot for the owner, or queues the owner if none is available to its namespace. Returns
  * whether it holds a slot whose fetch has not started yet. */
 bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner);
-/* Starts a reserved fetch, which may be done on return. Sets request->done and request->ctx. */
+/* Starts a reserved fetch, and overwrites request->done and request->ctx. If it cannot start, the
+ * fetch is FETCH_DONE with the result FETCH_FAILED on return. */
 void gitops_fetch_start(struct gitops_fetch *fetch, struct tt_git_request *request);
 /* Completes a reserved fetch with an error instead of starting it. */
 void gitops_fetch_fail(struct gitops_fetch *fetch, const char *message);

@@ -14,9 +14,11 @@
 extern const struct tt_domain tt_gitops_domain;
 
 struct tt_controller *tt_git_repository_controller_new(const struct tt_domain_env *env);
-/* Returns the fetches of that controller (reconciler/gitops/fetches.h). */
+/* Returns the fetch scheduler (reconciler/gitops/fetches.h) of `controller`, which must come from
+ * tt_git_repository_controller_new. */
 struct gitops_fetches *tt_gitops_get_fetches(struct tt_controller *controller);
-/* Appends the metrics of that controller in the Prometheus text format. */
+/* Appends the fetch metrics of `controller`, which must come from tt_git_repository_controller_new,
+ * in the Prometheus text format. */
 void tt_gitops_write_metrics(const struct tt_controller *controller, struct tt_buf *buf);
 
 #endif

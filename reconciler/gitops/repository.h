@@ -87,7 +87,9 @@ int gitops_read_stacks(struct sync *sync, struct tt_err *err) TT_MUST_USE;
 struct gitops_stack gitops_stack_at(const struct repository *repository, size_t part);
 /* Reports whether the Stack acts as the GitRepository's ServiceAccount. */
 bool gitops_has_author(const struct sync *sync, const struct gitops_stack *stack);
-/* Renders the fetched manifests into repository->rollout and finds the Stacks that differ. */
+/* Renders the fetched manifests into repository->rollout, which must exist, and sets needs_write
+ * for each Stack whose spec or author differs. Returns TT_EINVALID for invalid manifests, and
+ * TT_ECONFLICT if a needed Stack is being deleted or does not belong to the GitRepository. */
 int gitops_compare(struct sync *sync, struct tt_err *err) TT_MUST_USE;
 /* Adds the write of the Stack of `part` to the pass, on behalf of the ServiceAccount. */
 int gitops_write_stack(struct sync *sync, size_t part, struct tt_err *err) TT_MUST_USE;
@@ -99,8 +101,9 @@ int gitops_identity(struct sync *sync, struct tt_identity *ret, struct tt_err *e
 
 /* ---- namespaces.c ---- */
 
-/* Reports whether the cluster satisfies each Namespace manifest of repository->rollout. Otherwise
- * appends the reason to `why`. */
+/* Reports whether each Namespace manifest of repository->rollout names a namespace that exists, is
+ * not terminating and has the manifest's labels and annotations. The ServiceAccount needs the get
+ * permission for any namespace but its own. Appends the first problem to `why`. */
 bool gitops_check_namespaces(struct sync *sync, struct tt_buf *why) TT_MUST_USE;
 
 /* ---- plan.c ---- */
@@ -118,8 +121,9 @@ enum gitops_decision {
     GITOPS_REJECTED,
 };
 /* Records the plan in the status if it has changes, and determines whether it may be applied.
- * Creates, replaces or deletes its Approval as needed. May append the reason for waiting or for a
- * rejection to `why`. */
+ * Changes need an Approval if spec.requireApproval is set, if rollout->loses_data is, or if they
+ * may delete objects after the Git history was rewritten. Creates, replaces or deletes the Approval
+ * as needed. Appends the reason for GITOPS_PENDING or GITOPS_REJECTED to `why`. */
 int gitops_check_approval(struct sync *sync, enum gitops_decision *ret_decision, struct tt_buf *why,
                           struct tt_err *err) TT_MUST_USE;
 /* Deletes the Approval that the edited status names, if any, and removes its name. */
@@ -129,9 +133,11 @@ uint64_t gitops_approval_revision(const struct sync *sync);
 
 /* ---- status.c ---- */
 
-/* Returns the URL and ref of the spec as one string, in the pass's arena. */
+/* Returns the URL and ref of the spec as "URL#REF" in the pass's arena. REF is refs/heads/NAME,
+ * refs/tags/NAME, a commit hash or HEAD. */
 struct tt_str gitops_source(const struct sync *sync);
-/* Returns the ref of the spec. */
+/* Returns the branch, tag or commit in the GitRepository's spec.ref, or the default branch ("HEAD")
+ * if it names none. */
 struct tt_git_ref gitops_ref(const struct tt_view *view);
 /* Adds the write of the status, if it has changed. A `reason`, which must be static, and `message`
  * override the Ready condition that follows from the repository's state. Without a `reason`, keeps

@@ -11,7 +11,7 @@
 #include "reconciler/engine/drift.h"
 
 /* Returns the FirewallRule's ID, "NAME/HASH", by which Servers report enforced rules; it is in the
- * pass's arena. HASH covers the spec except the drift policy. */
+ * pass's arena. HASH covers the spec except driftPolicy and deletionPolicy. */
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule);
 /* Parses the FirewallRule's spec.servers into a label selector in the pass's arena. Selectors are
  * large, so call this once per rule and pass, not once per Server. An invalid selector is an error,

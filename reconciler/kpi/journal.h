@@ -25,9 +25,11 @@ struct kpi_journal {
 /* Initializes the journal. Returns false if the Namespace does not exist. */
 bool kpi_journal_init(struct kpi_journal *journal, struct tt_pass *pass, struct tt_str ns);
 void kpi_journal_fini(struct kpi_journal *journal);
-/* Returns the time closest to `wall_ms` that is on one of the journal's days and not after now. */
+/* Returns the Unix time `wall_ms`, clamped to the last KPI_JOURNAL_DAYS UTC days, including today,
+ * and to no later than the pass's current time. */
 uint64_t kpi_journal_clamp(const struct kpi_journal *journal, uint64_t wall_ms);
-/* Returns the day of the clamped `wall_ms`, for the caller to change. */
+/* Returns the KPIs of the day that contains `wall_ms` after kpi_journal_clamp, loading them on
+ * first use; never NULL. The caller changes them in place, and kpi_journal_write stores them. */
 struct tt_kpi_day *kpi_journal_day(struct kpi_journal *journal, uint64_t wall_ms);
 /* Adds the writes of the changed days, and deletes the oldest days beyond TT_KPI_DAYS_MAX. */
 int kpi_journal_write(struct kpi_journal *journal, struct tt_err *err) TT_MUST_USE;

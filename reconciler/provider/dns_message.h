@@ -42,8 +42,9 @@ void dns_message_free(struct dns_message *message);
 int dns_query(const struct dns_record_set *set, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err) TT_MUST_USE;
 /* Builds an update that replaces the set, or removes it if `set` has no values. The server applies
- * it only if it has exactly `expected`, whose values are a response's `rdata`; no values means that
- * no records of this name and type exist. Borrowing and freeing are as for dns_query. */
+ * it only if its records are exactly `expected`, whose values are a response's `rdata`; no values
+ * means that no records of this name and type exist. The message borrows `set` and `key`; the
+ * caller frees it with dns_message_free. */
 int dns_update(const struct dns_record_set *set, const struct dns_record_set *expected,
                const struct dns_key *key, struct dns_message *ret_message,
                struct tt_err *err) TT_MUST_USE;

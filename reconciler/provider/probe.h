@@ -20,8 +20,9 @@ struct tt_probe_request {
     void (*done)(void *ctx, const char *why);
     void *ctx; /* must stay valid until done */
 };
-/* Starts a health probe and returns without waiting. The probe frees itself after calling
- * request->done. If this function fails, `done` is not called and *ret_probe is NULL. */
+/* Starts a health probe and returns without waiting. It sets no timeout; use tt_probe_cancel. The
+ * probe frees itself after calling request->done. If this function fails, `done` is not called and
+ * *ret_probe is NULL. */
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err) TT_MUST_USE;
 /* Cancels a health probe whose `done` callback has not been called yet. `done` is still called,

@@ -69,9 +69,10 @@ struct tt_effector *tt_credentials_effector_new(const char *class, const struct 
  *   owned. The bucket is created only if owned is set.
  * - "look records", "write records", "remove records": as for class "dns", with hostedZoneId
  *   instead of server.
- * - "find waste": the unattached volumes and addresses and the instances that have `tags`. The
- *   result's `resources` have kind, id, state, sku and, from CloudWatch, activity.
- * - "stop waste", "delete waste": the one of them with `kind` and `id`, if it is still unused.
+ * - "find waste": the unattached volumes and addresses, instances and (with `rds`) databases with
+ *   `tags`. The result's `resources` have kind, id, state, sku and, from CloudWatch, activity.
+ * - "stop waste", "delete waste": the EC2 resource among them with `kind` and `id`. A stop does not
+ *   check its activity again; a deletion skips it if it is attached or running.
  * - "check source", "issue credential": as for class "credentials", with STS.
  * - "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);

@@ -14,9 +14,9 @@
  * more than DNS_VALUES_MAX values. */
 int record_set_read(struct tt_effect_call *call, const char *values, struct dns_record_set *ret,
                     struct tt_err *err) TT_MUST_USE;
-/* Reports whether the observed DNS records have the same values and TTL as the desired `set`.
- * Ignores the order of values, and the TTL if there are no records. Returns false if a desired
- * value is invalid. */
+/* Reports whether the observed DNS records have the same values and TTL as the desired `set`, whose
+ * values may be in any order. observed->values must be canonical and sorted. Ignores the TTL if
+ * there are no records. Returns false if a desired value is invalid. */
 bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
                         struct tt_arena *arena);
 /* Writes the result of a refresh: {"values": [...], "rdata": [...], "ttl": 300, "wanted": [...],

@@ -40,8 +40,10 @@ enum sandbox_rule {
 const char *sandbox_work_dir(void);
 /* Returns the kernel's Landlock ABI version, or 0 if Landlock is unavailable. */
 int sandbox_abi(void);
-/* Confines the calling process irreversibly to `dir` and the `count` rules. Returns TT_OK without
- * confining it if a profile or SANDBOX_BEST_EFFORT opts out. */
+/* Confines the calling process irreversibly to `dir` (writable), the system's files and the `count`
+ * rules. Returns TT_OK without confining it if a profile has "unconfined = true", or if Landlock is
+ * unavailable and a rule is SANDBOX_BEST_EFFORT. Otherwise returns TT_EFORBIDDEN if Landlock is
+ * unavailable. */
 int sandbox_enter(const char *dir, char *const *rules, size_t count,
                   struct tt_err *err) TT_MUST_USE;
 

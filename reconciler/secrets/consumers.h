@@ -21,8 +21,9 @@ int consumer_each_reference(yyjson_val *spec,
                             int (*each)(void *ctx, const struct consumer_reference *reference),
                             void *ctx);
 bool consumer_uses_secret(yyjson_val *spec, struct tt_str name);
-/* Runs `search`, whose prefix is ignored, over the Deployments, StatefulSets and DaemonSets of the
- * namespace `ns`. */
+/* Calls search.each for the Deployments, StatefulSets and DaemonSets of the namespace `ns` whose
+ * stored text contains search.needle (see tt_pass_search). Ignores search.prefix. Stops at the
+ * first non-zero result and returns it. */
 int consumer_search(struct tt_pass *pass, struct tt_str ns, struct tt_pass_search search,
                     struct tt_err *err) TT_MUST_USE;
 /* Sets an annotation in the metadata at the dotted path `metadata`. In a pod template, a new value

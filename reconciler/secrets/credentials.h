@@ -18,25 +18,30 @@
 struct tt_controller *tt_credential_source_controller_new(void);
 struct tt_controller *tt_credential_lease_controller_new(void);
 struct tt_controller *tt_credential_claim_controller_new(void);
-/* Creates the controller that restarts annotated workloads when a Secret or ConfigMap changes. */
+/* Creates the controller that starts a rolling update of a workload when the data of a Secret or
+ * ConfigMap that it uses changes, if its annotation secrets.tutti.dev/restart-on-change is
+ * "true". */
 struct tt_controller *tt_restart_controller_new(void);
 
 /* Reads the CredentialSource that a claim or lease names. ret_source->root is NULL if it does not
  * exist. */
 int credential_get_source(struct tt_pass *pass, const struct tt_view *request,
                           struct tt_view *ret_source, struct tt_err *err) TT_MUST_USE;
-/* Returns the reason why `source` cannot serve the claim or lease `request` and sets *ret_message,
- * or returns NULL if it can. */
+/* Checks that `source` exists, is not being deleted, is granted to the namespace of the claim or
+ * lease `request`, and allows its spec.dnsNames. Returns NULL if so. Otherwise returns a reason for
+ * a condition, such as "NotGranted", and sets *ret_message. */
 const char *credential_check_request(struct tt_pass *pass, const struct tt_view *source,
                                      const struct tt_view *request, struct tt_str *ret_message);
-/* Begins the effect `action` of `about` at `source`; reconciler/provider/provider.h describes the
- * actions and their `input`, which belongs to `doc`. */
+/* An operation on the CredentialSource `source` for the object `about`. Each `action` and its
+ * `input`, which belongs to `doc`, is described in reconciler/provider/provider.h. */
 struct credential_call {
     const struct tt_view *about, *source;
     const char *action;
     yyjson_mut_doc *doc;
     yyjson_mut_val *input;
 };
+/* Adds the start of the effect CREDENTIAL_EFFECT of call->about to the pass. The effect later runs
+ * call->action against the system of call->source, with a timeout of 30 seconds. */
 int credential_begin(struct tt_pass *pass, const struct credential_call *call,
                      struct tt_err *err) TT_MUST_USE;
 /* Returns the milliseconds until the failed effect `row` is retried: 0 if it has not failed, is due

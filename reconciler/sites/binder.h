@@ -27,7 +27,8 @@ struct placement_binding *binder_find(struct binder *binder, struct tt_str site,
  * `primary` and, if it has no `object`, takes `object` and `local` from that binding. Returns
  * TT_ETOOLARGE beyond PLACEMENT_BINDINGS_MAX. */
 int binder_add(struct binder *binder, const struct placement_binding *binding) TT_MUST_USE;
-/* Adds the items of the array `fields`, which may be NULL, to binding->local. */
+/* Appends the field paths in the array `fields`, which may be NULL, to binding->local, the fields
+ * that the site controls. Modifies neither array, but binding->local may then borrow `fields`. */
 int binder_add_local(struct binder *binder, struct placement_binding *binding,
                      yyjson_val *fields) TT_MUST_USE;
 /* Converts `r`, the result of a placement_input callback, to an error in binder->err. Returns TT_OK

@@ -12,8 +12,9 @@
 /* The plurals of the kinds in placement_input.companions, in that order. Ends with NULL. */
 extern const char *const placement_companions[];
 
-/* Binds the dependencies of each binding to the same site. On failure, sets *ret_placement to the
- * index of the Placement that failed. */
+/* Adds a binding to the same site for each dependency of each existing binding, even if the hub
+ * lacks the object. Omits built-in objects and those in the Placement's spec.skipDependencies.
+ * After a failure for one binding, *ret_placement is the index of its Placement. */
 int dependencies_bind(struct binder *binder, size_t *ret_placement) TT_MUST_USE;
 
 #endif

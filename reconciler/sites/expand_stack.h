@@ -23,8 +23,10 @@ struct expansion {
     yyjson_mut_val *stack;        /* the expanded manifest */
     const struct expanded *first; /* in dependency order; NULL: the Stack is empty */
 };
-/* Expands the manifest `stack`, and adds the cost of its expressions to *work. Fails if an object
- * is outside the Stack's namespace, or if a value is known only after apply. */
+/* Expands the manifest `stack`, including nested Stacks, and adds the cost of its expressions to
+ * *work. Fails if an object is outside the Stack's namespace or is specific to one cluster
+ * (tt_placed_is_local), if a value is known only after apply, or if Stacks are nested too
+ * deeply. */
 int expand_stack(const struct placement_input *input, yyjson_mut_val *stack, size_t *work,
                  struct expansion *ret_expansion, struct tt_err *err) TT_MUST_USE;
 

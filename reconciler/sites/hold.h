@@ -38,11 +38,13 @@ void hold_add(struct hold *hold, struct tt_str item);
 /* Adds the names of a Stack's resources to hold->checksum, with which a user confirms a mass
  * change. The rest of the Stack is omitted because it may be secret and the checksum is public. */
 void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
-/* Adds a binding's object to hold->checksum. The checksum is public, so it excludes
- * the content of Secrets and Stacks. Returns false if the object is too large. */
+/* Adds a binding's type, name and manifest, if it has one, to hold->checksum. The checksum is
+ * public, so it excludes the content of encrypted kinds, such as Secrets and Stacks, except a
+ * Stack's resource names. Returns false if the object is too large. */
 bool hold_add_object(struct hold *hold, const struct placement_binding *binding);
-/* Formats the checksum of a mass change in hold->code and sets hold->is_held, which blocks the
- * change, unless the code equals `confirmed`, the code that the user confirmed. */
+/* Formats hold->checksum in hold->code and sets hold->is_held, which blocks the change, unless the
+ * code equals `confirmed`, the code that the user confirmed. Does not check the size of the change;
+ * call it only if hold_is_mass is true. */
 void hold_evaluate(struct hold *hold, struct tt_str confirmed);
 
 #endif

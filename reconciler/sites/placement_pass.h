@@ -58,8 +58,10 @@ struct placement_pass {
 /* Returns the reference of a site's Delivery. Its namespace is empty if the arena is full. */
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name);
-/* Finds the Deliveries that are no longer desired, deletes those whose object the site has removed,
- * and adds the others to run->orphans. Then decides for each site whether its change is held. */
+/* Finds the Deliveries that are no longer desired. Deletes withdrawn ones whose object the site has
+ * removed, keeps those of paused Placements, withdraws failover substitutes whose original site is
+ * back, and adds those that remain to be withdrawn to run->orphans. Then decides for each site
+ * whether its change is held for confirmation (hold.h). */
 int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 /* Sets spec.remove in the Deliveries of run->orphans whose site is not held. */
 int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;

@@ -31,10 +31,12 @@ struct placement_rows {
  * exceeds its limit. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
-/* Records a read in the audit log if the object that the Placement delivers is a Secret. */
+/* Records in the audit log that the Placement's author (status.author.username) has read the Secret
+ * `name` in its namespace. Does nothing unless `resource` is "secrets". */
 void placement_audit_copy(struct tt_pass *pass, const struct tt_view *placement,
                           const char *resource, struct tt_str name);
-/* Reports whether two manifests exist and serialize identically, as equal manifests do. */
+/* Reports whether two manifests serialize to the same JSON text, so the order of members matters.
+ * Returns false if either is NULL or too large. */
 bool placement_is_same_text(yyjson_val *stored, yyjson_mut_val *desired);
 
 #endif

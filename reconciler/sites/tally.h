@@ -57,8 +57,9 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
  * delivery state, which must not be SETTLED_NOT. */
 void tally_add_known(struct tally *tally, struct tt_arena *arena,
                      const struct placement_binding *binding, enum settled_state state);
-/* Records a dependency for which there is nothing to deliver. The Placement is not ready if the
- * dependency is required and `is_missing` on the hub. */
+/* Records a dependency for which there is nothing to deliver. Sets tally->missing, which makes the
+ * Placement not ready, if the dependency is the first that is required and `is_missing` on the hub.
+ * Changes no totals. */
 void tally_add_absent(struct tally *tally, struct tt_arena *arena,
                       const struct placement_binding *binding, bool is_missing);
 /* Adds an object that cannot be delivered, because its Delivery name belongs to another object. */

@@ -25,10 +25,11 @@ struct unreachable_clock {
  * change, or 0 if only an event can change it. */
 bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
                             const struct unreachable_clock *clock, uint64_t *ret_again_ms);
-/* Computes a workload's state at a site, including whether the site has failed over, into
- * *ret_state. `delivery` is the workload's Delivery and may be NULL. A site that does not have the
- * workload counts as lost as soon as it is not Ready. Returns the milliseconds until the state may
- * change, or 0 if only an event can change it. */
+/* Computes a workload's state at a site into *ret_state. `delivery` is its Delivery and may be
+ * NULL. A site without the workload is lost as soon as it is not Ready. With spec.failover, a site
+ * is also lost once it is overdue or, without spec.waves, rejects the workload; after spec.moved it
+ * stays lost until it is Ready and up to date. Returns the milliseconds until the state may change,
+ * or 0 if only an event can change it. */
 uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
                               const struct unreachable_clock *clock,
                               struct placement_site_state *ret_state);

@@ -9,10 +9,10 @@
 
 #include "reconciler/terraform/resource.h"
 
-/* Creates or updates the Secret from the last run, if that succeeded, and deletes the one that the
- * object named before. Records the name in status.connectionSecret. Sets *ret_problem to the reason
- * if the Secret cannot be written, and otherwise to "". Does nothing if the object is being
- * deleted. A Secret that the object does not own is such a problem, not an error. */
+/* Creates or updates the Secret from the last run, deletes the one that the object named before,
+ * and records the name in status.connectionSecret. Does nothing unless that run succeeded and the
+ * object is not being deleted. If the Secret cannot be written, as when the object does not own it,
+ * sets *ret_problem (otherwise "") and returns TT_OK, unless the pass is full or pending. */
 int resource_write_secret(struct resource_pass *res, struct tt_str *ret_problem,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -25,7 +25,9 @@ struct tf_derivation {
  * needs a sensitive value, because a spec cannot store it. */
 int tf_derive_arguments(const struct tf_derivation *derivation, yyjson_mut_val **ret_derived,
                         struct tt_err *err) TT_MUST_USE;
-/* Corrects the guess after the provider has rejected it. Returns false if no correction is left. */
+/* Corrects the guess after the provider has rejected it: drops or restores one argument that the
+ * error diagnostics name, or else drops all computed arguments. Returns false if no correction is
+ * left; otherwise call tf_derive_arguments again. */
 bool tf_derive_after_errors(struct tf_derivation *derivation,
                             Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count);
 /* Corrects the guess so that the `planned` state equals the imported one, and sets *ret_is_changed

@@ -52,13 +52,14 @@ struct tt_str resource_import_secret(const struct resource_pass *res);
 /* Returns the encrypted Terraform state from `run`, the record of the last provider operation: from
  * its result or, if it has none, from its request. Returns "" if the resource does not exist. */
 struct tt_str resource_state(const struct tt_effect_row *run);
-/* Builds the JSON request for the Terraform effector from the object's desired state and
- * `provider`. The caller adds `do` (the operation) and the previous `state`. Returns NULL if the
- * arena is full. */
+/* Builds the JSON request for the Terraform effector from the object's spec and `provider`.
+ * res->scheduled overrides its argument if the spec has arguments. The caller adds `do` (the
+ * operation) and the previous `state`. Returns NULL if the arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
 
-/* Returns the Stack's request for a provider's plan if it has no response yet, otherwise NULL. Also
- * returns NULL if the request is malformed or the object is being deleted. */
+/* Returns the parsed annotation TT_PLAN_REQUEST, in which a Stack requests a provider's plan.
+ * Returns NULL if it is absent or malformed, the annotation TT_PLAN_RESPONSE has the same ID, or
+ * the object is being deleted. Requires res->pass. */
 yyjson_val *resource_plan_request(const struct resource_pass *res);
 /* Copies the ID (as `proposal`), arguments and mayReplace of `request`, a Stack's request for a
  * plan, into res->request. Returns false if the arena is full. */

@@ -31,12 +31,13 @@ struct resource_state {
     bool is_applied;               /* the current spec was fully applied before */
     enum tt_drift_policy drift;    /* policy for external changes since then */
 };
-/* Classifies the provider's pending change as a spec change or as drift, and returns the action
- * that follows under the drift policy. */
+/* Returns TT_DRIFT_ACTION_NONE if the last run failed or nothing is pending, and
+ * TT_DRIFT_ACTION_APPLY if the current spec was never fully applied. Otherwise the pending change
+ * is drift, and the result is the action that the policy state->drift names. */
 enum tt_drift_action resource_drift_action(const struct resource_state *state);
 
-/* Reports whether the pending update or replacement is withheld because earlier ones did not remove
- * the difference. */
+/* Reports whether the pending change is withheld because earlier applies did not remove the
+ * difference: is_repeating is set, and an update or, with may_replace, a replacement is pending. */
 bool resource_has_perpetual_diff(const struct resource_state *state);
 
 enum resource_action {

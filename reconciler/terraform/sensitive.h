@@ -23,9 +23,12 @@ struct tf_secrets {
     bool is_full;                            /* a value could not be recorded or searched for */
 };
 
-/* Records a secret value, and the forms in which providers commonly repeat it. */
+/* Records a copy of `value`, without surrounding whitespace, as a secret. If that has at least 4
+ * bytes, also records the URL-encoded, JSON-escaped and base64 forms. Sets secrets->is_full if the
+ * arena is full. */
 void tf_secrets_add(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str value);
-/* Records the sensitive attributes in `state`, which may be NULL. */
+/* Records, as TF_FROM_RESULT, every string in the attributes of `state` that `type` marks as
+ * sensitive. Ignores numbers and booleans. `state` may be NULL. */
 void tf_secrets_add_results(struct tf_secrets *secrets, const struct tf_type *type,
                             yyjson_mut_val *state);
 /* Returns the list of the values from spec.argumentSecrets that occur in `state` or are unsigned
@@ -44,9 +47,10 @@ struct tf_attributes {
     yyjson_mut_val *sensitive; /* the top-level attributes that have sensitive parts, complete */
 };
 /* Splits `state` into its visible and its sensitive attributes. Neither has the arguments that
- * `argument_secrets` lists, or any value that contains the value of a Secret. The Provider's
- * Secrets are searched for only if they have at least 16 bytes. Call tf_secrets_add_results first.
- * Returns false if the arena is full or secrets->is_full is set. */
+ * `argument_secrets` lists, or any value that contains the value of a Secret. A value that repeats
+ * a sensitive attribute is sensitive too. Those attributes and the Provider's Secrets are searched
+ * for only if they have at least 16 bytes. Call tf_secrets_add_results first. Returns false if the
+ * arena is full or secrets->is_full is set. */
 bool tf_secrets_split(struct tf_secrets *secrets, const struct tf_type *type, yyjson_mut_val *state,
                       yyjson_val *argument_secrets, struct tf_attributes *ret) TT_MUST_USE;
 /* Returns the name of a member of `arguments` that contains the value of a Secret, or "". Ignores

@@ -24,7 +24,9 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
  * and nested attributes. Unwraps a dynamic value from {type, value}. Collections and objects of
  * plain types are copied unchanged. Returns NULL if the arena is full. */
 yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value);
-/* Returns a copy of `value` as tf_redact does, but with the sensitive attributes. */
+/* Returns a copy of `value` that includes its sensitive attributes, without the null attributes of
+ * its blocks and nested attributes. Unwraps a dynamic value from {type, value}. Returns NULL if the
+ * arena is full. */
 yyjson_mut_val *tf_reveal(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value);
 
 #endif

@@ -17,10 +17,10 @@ int aws_task_account(struct tt_pass *pass, const struct tt_view *task, struct tt
                      struct tt_err *err) TT_MUST_USE;
 /* Reports whether `task`, an entry of step->tasks that is about to start, calls an AWS service. */
 bool aws_is_task(yyjson_mut_val *task);
-/* Records in `task`, for its Task's spec.awsAccounts, which of two accounts `identity` may use: the
- * one named after the service and, if that does not exist, the default one. Returns TT_EFORBIDDEN
- * if it may not use the first of them that exists, except for a function task. Does nothing unless
- * aws_is_task is true. */
+/* Records in `task`, an entry of step->tasks, the AWSAccounts for its Task's spec.awsAccounts: the
+ * one named after the service and, if that does not exist, the default one, each only if `identity`
+ * has the `use` permission on it. Returns TT_EFORBIDDEN if that is denied for the first account
+ * that exists, except for a Lambda function task. Does nothing unless aws_is_task is true. */
 int aws_grant_accounts(const struct execution_step *step, yyjson_mut_val *task,
                        struct tt_identity *identity, struct tt_err *err) TT_MUST_USE;
 /* Reports whether a Task calls AWS but lists no account that exists in its namespace. Returns false

@@ -10,9 +10,9 @@
 
 /* Reports whether `task`, an entry of step->tasks that is about to start, publishes events. */
 bool put_events_is_task(yyjson_mut_val *task);
-/* Copies the execution's hop count to `child`, an Execution in `doc` that may outlive it, so that
- * an event loop through the child still ends. Returns false if the arena is full. A nonzero count
- * replaces all annotations of `child`. */
+/* Copies the hop count of the event that started the execution or its root to `child`, an Execution
+ * in `doc` that may outlive it, so that an event loop through the child still ends. A nonzero count
+ * replaces all annotations of `child`. Returns false if the arena is full. */
 bool put_events_inherit_hops(const struct execution_step *step, yyjson_mut_doc *doc,
                              yyjson_mut_val *child) TT_MUST_USE;
 /* Records `identity` as the publisher in `task`, an entry of step->tasks, for the spec of its Task.

@@ -61,10 +61,13 @@ struct tt_str step_root_name(const struct tt_view *view);
 int step_expire(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 struct tt_observer;
-/* Enqueues the Execution that owns a changed Task, with a delay if the change is not urgent.
- * Ignores the deletion of a Task that has succeeded or failed. */
+/* Enqueues the Execution that owns a changed Task, and a previous owner. Uses a delay for a new
+ * Task without a status and for the claim of the execution's only Task. Ignores the deletion of a
+ * Task that has succeeded or failed. */
 void enqueue_task_owner(struct tt_observer *observer, const struct tt_change *change);
-/* Returns how long the pass for a change of `execution`, which is not idle, can wait. */
+/* Returns the delay of the pass for a change of `execution`, which is not idle: 1,000 ms if it is
+ * running and not being deleted, its spec is unchanged, and its only open task is a Task that has
+ * been created. Otherwise returns 0. */
 uint64_t enqueue_execution_delay_ms(struct tt_observer *observer, const struct tt_change *change,
                                     const struct tt_view *execution);
 
@@ -80,18 +83,21 @@ int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
  * Also stops, and sets step->is_unfinished, after 32 tasks with events or once step->limits.budget
  * is spent. */
 int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Records the claim of the execution's only open Task, whose pass may have been delayed, and none
- * of the Task's other events. Call it just before the execution is stopped. */
+/* Advances the execution with the start event of its only open Task, if a worker has claimed it and
+ * the delayed pass has not recorded that yet. Processes no other event, and does nothing unless
+ * there is exactly one open task. Call it just before the execution is stopped. */
 int tasks_record_claim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Creates the API objects that represent the execution's new tasks, and executes new object tasks.
- * Cancels the tasks marked for removal (executor_cancel) and removes them from step->tasks. Sets
- * step->is_unfinished if not all fit in the pass. */
+ * A task that task_authorize denies stays pending, without an error. Cancels the tasks marked for
+ * removal (executor_cancel) and removes them from step->tasks. Sets step->is_unfinished if not all
+ * fit in the pass. */
 int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
-/* Authorizes the start of `task`, an entry of step->tasks, for the state machine's identity, which
- * it stores in *ret_deputy if it was needed. Returns false and sets step->paused if the identity
- * lacks a permission. Any other error has the same effect. Also records a task's AWS accounts or
- * event publisher in `task`. */
+/* Checks that the state machine's identity may start `task`, an entry of step->tasks: write its
+ * object, create its child Execution, use its connection Secret or AWSAccount, or publish to its
+ * Topics. Records the accounts or the publisher in `task`. *ret_deputy is the identity, or NULL if
+ * none is needed. On a denial or any other error, sets step->paused, requeues the execution and
+ * returns false. */
 bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_deputy **ret_deputy);
 /* Sets the condition Paused of `object`, the edited copy of `view`, to `message`, or removes it if
@@ -101,11 +107,13 @@ bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struc
                          struct tt_str message, bool *ret_changed) TT_MUST_USE;
 /* Removes a condition from the status, if it is present. */
 void workflow_remove_condition(struct tt_object *object, const char *type);
-/* Sets step->unserved if `task`, the object that represents an open task, is a Task that has been
- * unclaimed for some seconds. Requeues the execution if it is too early to tell. */
+/* Sets step->unserved and step->unserved_reason if `task`, the object that represents an open task,
+ * is a Task that is unclaimed 4 s after its creation; before that, requeues the execution. Keeps an
+ * earlier result of this pass. Ignores a Task that only holds a child execution's token. */
 void unserved_examine(struct execution_step *step, const struct tt_view *task);
-/* Sets or removes the condition TaskUnserved according to step->unserved. Returns false if the
- * arena is full. A change sets step->has_stepped, and a new message records a warning Event. */
+/* Sets the condition TaskUnserved to step->unserved, or removes it if that is empty or the
+ * execution has ended. A change sets step->has_stepped, and a new message records a warning Event.
+ * Returns false if the arena is full. */
 bool unserved_report(struct execution_step *step) TT_MUST_USE;
 
 /* Appends the entries of a newly scheduled task to step->tasks. The field `make` of an entry holds
@@ -120,8 +128,8 @@ bool executor_keep_response(const struct execution_step *step, yyjson_mut_val *t
 /* Returns `val` as JSON text, allocated in the pass's arena. Returns "null" if `val` is NULL, the
  * text exceeds TT_OBJECT_SIZE_MAX or the arena is full. */
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
-/* Reports whether `task`, an entry of step->tasks, is an object task (object:create, object:apply
- * or object:delete). Such a task changes an API object directly; no Task object represents it. */
+/* Reports whether `task`, an entry of step->tasks, is an object task (object:create, object:apply,
+ * object:delete or object:run), which changes an API object directly and has no Task object. */
 bool executor_is_builtin(yyjson_mut_val *task);
 /* Builds the entry of step->tasks for a new object task, or returns NULL if the arena is full. */
 yyjson_mut_val *object_task_record(const struct execution_step *step,
@@ -133,8 +141,8 @@ struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_m
 int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
                         struct tt_err *err) TT_MUST_USE;
 /* Fills `signal` with the outcome of an executed object task; `view` is the object that it changed.
- * Returns false and requeues the execution while a .sync task waits for readiness or deletion.
- * Otherwise returns true, for a failed task too. */
+ * Returns false and requeues the execution while a .sync or object:run task waits for readiness,
+ * completion or deletion. Otherwise returns true, for a failed task too. */
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal);
 /* Deletes the object that an object:run task created, once the task has ended or is cancelled.

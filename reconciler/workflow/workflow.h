@@ -19,8 +19,8 @@ struct tt_executions_kept {
     uint64_t size; /* bytes of finished Execution objects */
 };
 /* Creates the controller that deletes finished Executions after spec.ttlSecondsAfterFinished, or
- * earlier if `max` is exceeded, though not in the first minute after they finish. It never deletes
- * an Execution that has no TTL. */
+ * earlier if `max` is exceeded or the store is filling, though not in the first minute after they
+ * finish. It never deletes an Execution that is protected or has no TTL. */
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
 /* Returns the default limits on retained workflow executions: as many small executions as fit in a
  * quarter of `memory` bytes (0: unknown), at most a million, and 1,280 bytes of objects each. */
@@ -40,7 +40,7 @@ struct tt_controller *tt_http_controller_new(void);
 /* Creates the controller that runs AWS service tasks. Its engine needs the effectors "aws-call" and
  * "aws-invoke". */
 struct tt_controller *tt_aws_task_controller_new(void);
-/* Creates the built-in worker for events:putEvents tasks. */
+/* Creates the controller that runs events:putEvents tasks by publishing their entries to Topics. */
 struct tt_controller *tt_put_events_controller_new(void);
 
 #endif

@@ -19,8 +19,8 @@ struct backup_s3 {
 /* Adds the backups in the folder to `catalog`. Stops without an error after 1,000 pages. */
 int backup_s3_list(const struct backup_s3 *s3, struct backup_catalog *catalog,
                    struct tt_err *err) TT_MUST_USE;
-/* Uploads the file at `path` as `name`, downloads it again and compares the two. Deletes the object
- * if that fails. */
+/* Uploads the file at `path` as `name` in the configured folder, downloads it again and compares
+ * the two. Tries to delete the object if the upload or the comparison fails. */
 int backup_s3_upload(const struct backup_s3 *s3, const char *path, const char *name,
                      struct tt_err *err) TT_MUST_USE;
 int backup_s3_delete(const struct backup_s3 *s3, const char *name, struct tt_err *err) TT_MUST_USE;

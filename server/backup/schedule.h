@@ -14,7 +14,9 @@ struct server_backups;
 struct tt_api;
 struct server_backups *server_backups_new(const struct server_options *options,
                                           struct tt_replica *replica, struct tt_mailbox *reply);
-/* Starts a backup if one is due. Call it about once a second, once the bootstrap objects exist. */
+/* Starts a backup if one is due and the leader confirms that this server's data is current, and
+ * processes the result of a finished one. Does nothing if backups are disabled or stopped. Call it
+ * about once a second, once the bootstrap objects exist. */
 void server_backups_tick(struct server_backups *backups, const struct tt_api *api);
 void server_backups_write_metrics(struct server_backups *backups, struct tt_buf *buf);
 /* Cancels a running backup and waits for it. Call it before the replica is freed. Accepts NULL. */

@@ -34,18 +34,23 @@ struct store_batch {
     uint64_t size; /* its contribution to the stream's size */
     struct tt_str records;
 };
-/* Finds the first batch of a stream that has a record at or after `offset`. */
+/* Stores in *ret_batch the first batch of the stream `name` that has a record at or after `offset`;
+ * it borrows from the tree and may begin before `offset`. Returns false if there is none. */
 bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_t offset,
                       struct store_batch *ret_batch);
 /* Removes the first record from *records and stores its ID and bytes in *ret_record. Returns false,
  * changing nothing, if *records is empty or the record is truncated. */
 bool store_record_take(struct tt_str *records, struct tt_stream_record *ret_record);
 
-/* Reports whether an append or a trim is well-formed and within the size limits of stream.h. */
+/* Reports whether an append or a trim is valid: its name is "GROUP:..." with a non-empty GROUP, no
+ * NUL and at most TT_STREAM_NAME_SIZE_MAX bytes, and `head` and `tail` are 0. The data must be an
+ * 8-byte offset for a trim, and otherwise one or more complete records of at most
+ * TT_STREAM_APPEND_SIZE_MAX bytes in total. */
 bool store_stream_op_is_valid(const struct tt_txn_op *op);
 /* Applies a valid append or trim. An append silently drops duplicate records (stream.h). */
 void store_stream_apply(struct tt_store *store, const struct tt_txn_op *op);
-/* Inserts an item of a snapshot. Returns false if it is malformed or its key exists. */
+/* Copies a batch, group or head entry from a snapshot into the store's stream tree, without
+ * updating other entries. Returns false if it is malformed or its key exists. */
 bool store_stream_restore(struct tt_store *store, struct tt_str key, const struct tt_value *value);
 
 /* A cache of the recent record IDs of each stream. It is derived from the tree on demand, so its
@@ -58,7 +63,8 @@ void store_dedup_free(struct store_dedup *dedup);
  * clock. */
 uint64_t store_dedup_filter(struct store_dedup *dedup, const struct store_tree *tree,
                             const struct tt_txn_op *op, uint64_t time_ms, struct tt_buf *kept);
-/* Returns the number of slots that the cache has allocated for a stream. */
+/* Returns the capacity, in record IDs, of the cache's hash table for the stream `name`, or 0 if the
+ * stream is not cached. */
 size_t store_dedup_slot_count(const struct store_dedup *dedup, struct tt_str name);
 /* Discards the cached IDs of a stream. The next append reloads them from the tree, so duplicates
  * are still detected. */

@@ -23,7 +23,8 @@ enum { ANNOUNCER_ADDRESSES_MAX = 1 << 16 };
  * its destructor. Does nothing if the address is present or the map is full. */
 void announcer_add(struct tt_map *addresses, uint32_t address);
 /* Replaces the addresses for which the node responds to ARP, and broadcasts the new ones (RFC 5227,
- * section 3). Takes ownership of `addresses`. */
+ * section 3). Each address is announced only on interfaces whose subnet contains it. Takes
+ * ownership of `addresses`, which announcer_add fills; it may be empty but not NULL. */
 void announcer_set(struct announcer *announcer, struct tt_map *addresses);
 /* Repeats the broadcasts of recently added addresses, in case a neighbour missed them. */
 void announcer_tick(struct announcer *announcer);

@@ -16,7 +16,8 @@ struct health_server {
     uv_poll_t poll;
     int fd;
 };
-/* Listens on services->gateway. Does nothing if the server is open. */
+/* Starts serving health checks on services->gateway, port TT_HEALTH_CHECK_PORT. Borrows `services`
+ * until health_server_close. Does nothing if the server is already open. */
 int health_server_open(struct health_server *server, struct tt_loop *loop,
                        const struct services *services, struct tt_err *err) TT_MUST_USE;
 void health_server_close(struct health_server *server);

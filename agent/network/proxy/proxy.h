@@ -22,10 +22,11 @@ void service_proxy_set_node(struct service_proxy *proxy, struct tt_str name, yyj
 /* Updates the announced addresses, opens the health check listener if a Service needs it, and
  * deletes stale UDP flows. Call it whenever the Services' rules have been committed. */
 void service_proxy_sync(struct service_proxy *proxy);
-/* Deletes the UDP flows of a pod's host ports, now or in the next sweep. Call it after their rules
- * have changed. */
+/* Deletes the tracked UDP flows to a pod's host ports. Call it after their rules have changed.
+ * Defers that while Services have unapplied changes, and for 250 ms after the previous deletion. */
 void service_proxy_sync_pod(struct service_proxy *proxy, const struct attachment *pod);
-/* Repeats announcements and failed steps, and checks which ports the node's processes use. */
+/* Repeats recent ARP announcements, then runs service_proxy_sync, which retries what failed, and
+ * services_probe_ports. Call it periodically. Does nothing before the first service_proxy_sync. */
 void service_proxy_tick(struct service_proxy *proxy);
 
 #endif

@@ -12,13 +12,17 @@ struct service_scripts {
     struct tt_buf add;    /* commands that add the section */
     struct tt_buf remove; /* commands that delete it */
 };
-/* Initializes `out` and writes the Service's section for `table`. Without `with_addresses`, omits
- * the external addresses, which may conflict with those of another Service. The section is empty if
- * the Service has no cluster IP or belongs to another proxy. */
+/* Initializes `out` with the commands that add and delete the Service's rules in `table`; the
+ * caller calls service_scripts_fini. Without `with_addresses`, omits the external addresses and the
+ * health check port. Both scripts are empty if the Service has no cluster IP or belongs to another
+ * proxy. */
 void service_rules_write(const struct services *services, const struct service *service,
                          const char *table, bool with_addresses, struct service_scripts *out);
 void service_scripts_fini(struct service_scripts *scripts);
-/* Returns what the rules do with a new connection to `port` that may use any node's endpoints. */
+/* Returns what the rules do with a new connection to `port`, ignoring Local traffic policies.
+ * SERVICES_HOLD applies to TCP only: in the mode SERVICES_HOLD_ALL, or SERVICES_HOLD_UNTIL_READY
+ * without a ready endpoint. Otherwise returns SERVICES_FORWARD if the port has a ready or
+ * terminating endpoint, and SERVICES_REFUSE if not. */
 enum services_route service_rules_route(const struct service *service, const struct port *port);
 
 #endif

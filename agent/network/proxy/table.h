@@ -96,12 +96,14 @@ struct endpoint_cursor {
 /* Returns the next ready or terminating endpoint, or NULL after the last. */
 const struct endpoint *endpoint_next(struct endpoint_cursor *cursor);
 
-/* Reads service->external and the ports' is_on_nodes from the Service `object`, which may be NULL.
- * Only authorized external IPs are kept. */
+/* Replaces service->external and sets the ports' is_on_nodes from the Service `object`, which may
+ * be NULL. Read service->ports first. Keeps only the external IPs that admission has listed in the
+ * TT_CLAIMS_ANNOTATION annotation. Skips loopback addresses, those in the Service CIDR and load
+ * balancer addresses with ipMode: Proxy. */
 void external_read(struct service *service, yyjson_val *object);
 void external_fini(struct external *external);
-/* Checks which of the Service's ports on the node's `address` a process of the node listens on.
- * Returns whether that has changed. */
+/* Updates is_taken for the Service's ports with is_on_nodes, by trying to bind each on the node's
+ * `address`. Returns true if any is_taken has changed. */
 bool external_probe(struct service *service, uint32_t address);
 
 #endif

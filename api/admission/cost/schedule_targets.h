@@ -41,12 +41,14 @@ struct tt_schedule_targets {
     const char *currency; /* borrowed from the prices; "": there are none */
 };
 /* Lists the objects in query->ns that the Schedule's selectors match, and those that selected
- * Stacks manage, directly or through nested Stacks. Omits the members of a ServerPool, which the
- * pool stops. */
+ * Stacks manage, directly or through nested Stacks. Considers only the kinds in tt_scaling_kinds,
+ * such as Deployments and Servers. Omits the members of a ServerPool, which the pool stops. */
 int tt_schedule_find_targets(const struct tt_schedule_query *query,
                              struct tt_schedule_targets *ret_targets,
                              struct tt_err *err) TT_MUST_USE;
-/* Builds the value of status.expectedSaving. Returns NULL if the arena is full. */
+/* Builds a Schedule's status.expectedSaving in `doc`: the percentage of a week in which `calendar`
+ * is closed, the monthly amount that stopping the priced `targets` then saves, a summary, and a
+ * list of the first 50 targets. Returns NULL if the arena is full. */
 yyjson_mut_val *tt_schedule_saving(yyjson_mut_doc *doc, const struct tt_calendar *calendar,
                                    const struct tt_schedule_targets *targets);
 

@@ -12,13 +12,17 @@
 /* Reports whether the content of this resource's objects requires authorization. */
 typedef bool delivered_has_rule_fn(struct tt_str group, struct tt_str plural);
 
-/* Authorizes the tasks in spec.definition of a StateMachine or Execution for admission->subject.
- * Rejects a task that creates or updates a resource for which `has_rule` returns true. */
+/* Checks that admission->subject may perform the tasks in spec.definition of a StateMachine or
+ * Execution: write objects, start executions, publish events, read connection Secrets and use
+ * AWSAccounts. An Execution also requires permission to create StateMachines. Rejects a task that
+ * creates or updates a resource for which `has_rule` returns true. Accepts a manifest without a
+ * definition. */
 int delivered_authorize_workflow(struct tt_admission *admission, yyjson_val *manifest,
                                  delivered_has_rule_fn *has_rule, struct tt_err *err) TT_MUST_USE;
 
-/* Checks that admission->subject may read what a MetricSource queries or, for any other kind, scale
- * the spec.scaleTargetRef of `manifest`. */
+/* Checks that admission->subject may read what a MetricSource queries: its tasks, executions, pod
+ * or Service proxies and Secrets. For any other kind, requires permission to update or patch the
+ * spec.scaleTargetRef of `manifest` or its scale subresource. */
 int delivered_authorize_autoscaling(struct tt_admission *admission, yyjson_val *manifest,
                                     struct tt_err *err) TT_MUST_USE;
 

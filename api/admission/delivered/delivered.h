@@ -11,7 +11,8 @@
 
 #include "api/admission/object.h"
 
-/* Reports whether tt_authorize_delivered inspects objects of this resource. */
+/* Reports whether objects of this resource can act with or refer to other permissions, as Stacks
+ * and StateMachines do, so that tt_authorize_delivered checks their content. */
 bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural);
 /* Checks that admission->subject, which must not be NULL, has the permissions that `manifest` uses
  * at a site, including those of the resources of a Stack, or may act as the ServiceAccount that it

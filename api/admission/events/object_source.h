@@ -8,8 +8,9 @@
 
 #include "api/admission/object.h"
 
-/* Checks that admission->subject, if any, may watch all objects of `kind` (in `ns`, unless the kind
- * is cluster-scoped) and publish to `topic`. */
+/* Checks that admission->subject may watch all objects of `kind` (in `ns`, unless the kind is
+ * cluster-scoped) and create topics/publish for the Topic `topic` in `ns`. Passes if the subject is
+ * NULL. */
 int tt_authorize_object_source(struct tt_admission *admission, struct tt_str ns,
                                const struct tt_kind *kind, struct tt_str topic,
                                struct tt_err *err) TT_MUST_USE;

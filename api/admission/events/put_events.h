@@ -8,8 +8,9 @@
 
 #include "api/admission/object.h"
 
-/* Checks that admission->subject, if any, may publish to the Topics that the `input` of a task
- * names. Checks only the first TT_PUT_ENTRIES_MAX entries, because a task with more fails. */
+/* Checks that admission->subject, if any, may create topics/publish in `ns` for the Topic that each
+ * of the task's input.Entries names in EventBusName ("default" if absent). Skips an invalid name,
+ * and entries beyond TT_PUT_ENTRIES_MAX, because a task with more fails. */
 int tt_authorize_put_events(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *input,
                             struct tt_err *err) TT_MUST_USE;
 

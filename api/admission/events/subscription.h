@@ -8,12 +8,14 @@
 
 #include "api/admission/object.h"
 
-/* Checks that admission->subject, if any, may read the Topic of a Subscription and use its
- * target. */
+/* Checks that admission->subject, if any, has the permission in `ns` that each field set in a
+ * Subscription's `spec` requires: get topics/events for spec.topic and, for the target, create
+ * topics/publish (Topic), create services/proxy (Service), get the Secret (HTTP), create executions
+ * (workflow) or create statemachines (Function). */
 int tt_authorize_subscription(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                               struct tt_err *err) TT_MUST_USE;
-/* Checks that admission->subject, if any, may publish to `topic`, or to all Topics in `ns` if that
- * is empty. */
+/* Checks that admission->subject, if any, may create topics/publish for `topic` in `ns`, or for all
+ * Topics in `ns` if `topic` is empty. */
 int tt_authorize_publish(struct tt_admission *admission, struct tt_str ns, struct tt_str topic,
                          struct tt_err *err) TT_MUST_USE;
 

@@ -8,8 +8,9 @@
 
 #include "api/admission/object.h"
 
-/* Checks that admission->subject, if any, may use the target of a WorkflowSchedule and, if
- * spec.overlap is Replace, patch all Executions in `ns`. */
+/* Checks that admission->subject, if any, has the permission that spec.target requires in a
+ * Subscription (tt_authorize_subscription), such as create executions for a workflow. If
+ * spec.overlap is Replace, the subject must also be allowed to patch all Executions in `ns`. */
 int tt_authorize_workflow_schedule(struct tt_admission *admission, struct tt_str ns,
                                    yyjson_val *spec, struct tt_err *err) TT_MUST_USE;
 

@@ -8,7 +8,9 @@
 
 #include "api/admission/object.h"
 
-/* Checks the pod against the bounds of every LimitRange in its namespace. */
+/* Checks the requests and limits of the pod and of its containers and init containers against min,
+ * max and maxLimitRequestRatio of every LimitRange in its namespace. Applies no defaults: a missing
+ * request violates a min, and a missing limit violates a max. */
 int admission_check_limits(struct tt_admission *admission, struct tt_object *pod,
                            struct tt_err *err) TT_MUST_USE;
 

@@ -13,16 +13,19 @@
 typedef int admission_spec_check(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                                  struct tt_err *err);
 
-/* Checks that admission->subject, which must not be NULL, may place on the sites in spec.siteNames
- * (all sites if it is empty), get the namespace's Secrets and, if Stacks are placed, its Stacks,
- * and make the changes in spec.overrides. Does not check access to the other selected objects. */
+/* Checks that admission->subject, which must not be NULL, has the verb `place` on the sites in
+ * spec.siteNames (all sites if it is empty), and may get all Secrets of the namespace and, if
+ * Stacks are placed, all its Stacks. spec.overrides requires permission to update the placed kinds,
+ * and to use the ServiceAccount, workflow definition or Stack resources (`check_spec`) that an
+ * override sets. Does not check read access to the other selected objects. */
 TT_MUST_USE int admission_placement_authorize(struct tt_admission *admission,
                                               const struct tt_object *placement,
                                               admission_spec_check *check_spec, struct tt_err *err);
 
-/* Authorizes an update, including the sites that `old` targets, or a creation if `old` is NULL, and
- * records the author in `placement`. Skips both if the write keeps the author
- * (admission_keeps_author); new owners are then authorized as a deletion. */
+/* Authorizes a creation (`old` is NULL) or update with admission_placement_authorize, as the
+ * Placement's ServiceAccount or else the writer, and records the author in `placement`. An update
+ * also requires `place` on the sites that `old` targets. If the spec is unchanged and not
+ * reauthorized (admission_keeps_author), only authorizes new owners, as a deletion. */
 TT_MUST_USE int admission_placement_write(struct tt_admission *admission,
                                           struct tt_object *placement, const struct tt_object *old,
                                           admission_spec_check *check_spec, struct tt_err *err);

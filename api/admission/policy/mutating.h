@@ -29,7 +29,8 @@ struct tt_mutating {
 int tt_mutating_round(struct tt_mutating *mutating, struct tt_err *err) TT_MUST_USE;
 /* Applies the mutating policies to `object` as if it were created or, if `old` is not NULL,
  * updated. Replaces object->root but leaves the former root intact, and adds the CEL steps to
- * *cost. Calls no webhook. Returns false if the policies reject or do not change the object. */
+ * *cost. Calls no webhook. Returns false if the policies do not change the object, or if they
+ * reject it, in which case object->root may be partly mutated. */
 bool tt_mutating_predict(const struct tt_admission *context, const struct tt_webhooks *webhooks,
                          struct tt_object *object, const struct tt_object *old, uint64_t *cost);
 

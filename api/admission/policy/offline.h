@@ -13,7 +13,9 @@
 #include "api/admission/object.h"
 
 struct tt_offline;
-/* `ns` is the namespace of objects that have none, and `subject` makes the requests. */
+/* Creates an evaluator with the built-in kinds and an empty store. `ns`, which is borrowed, is the
+ * namespace of objects that have none. Policies see `subject` as the requesting user, and `now_ms`
+ * (Unix time) as the current time. */
 int tt_offline_new(struct tt_str ns, const struct tt_subject *subject, uint64_t now_ms,
                    struct tt_offline **ret_offline, struct tt_err *err) TT_MUST_USE;
 void tt_offline_free(struct tt_offline *offline);
@@ -33,12 +35,12 @@ int tt_offline_add(struct tt_offline *offline, yyjson_mut_val *root, struct tt_i
  * to the array `results` in `doc`:
  *
  *   {"index": 0 (in `objects`), "apiVersion", "kind", "namespace", "name", "stack",
- *    "result": "pass" | "warn" | "fail" | "skip", "notes": ["text"], "object": {the mutated
- * object},
- *    "violations": [{"policy", "binding", "action": "Deny" | "Warn" | "Audit" | "Excepted",
- * "message"}]}
+ *    "result": "pass" | "warn" | "fail" | "skip", "notes": ["text"],
+ *    "object": {the mutated object}, "violations": [{"policy", "binding", "message",
+ *    "action": "Deny" | "Warn" | "Audit" | "Excepted"}]}
  *
- * Fails if no policy is bound, because every object would pass. */
+ * "skip" means that the object does not change the existing one. A "fail" result is not an error.
+ * Returns TT_EBADREQUEST if no policy is bound, because every object would pass. */
 int tt_offline_check(struct tt_offline *offline, yyjson_mut_val *objects, yyjson_mut_doc *doc,
                      yyjson_mut_val *results, struct tt_err *err) TT_MUST_USE;
 

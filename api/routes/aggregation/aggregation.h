@@ -19,14 +19,17 @@
 #define AGGREGATION_RESOURCES_PREFIX "t/apiservice-resources/"
 #define AGGREGATION_RESOURCES_END    "t/apiservice-resources0"
 
-/* Reads the address of the APIService's server, and how to verify it, into *ret_endpoint. */
+/* Reads the APIService's spec.service (default port 443), caBundle and insecureSkipTLSVerify into
+ * *ret_endpoint, which borrows from `api_service`. Does not resolve the Service. Returns
+ * TT_EUNAVAILABLE if caBundle cannot be decoded. */
 int aggregation_endpoint(struct tt_arena *arena, yyjson_val *api_service,
                          struct tt_webhook_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
-/* Reports whether an APIService exists for the group version and this server has no kind in it.
- * Does not check that the extension API server is available. */
+/* Reports whether an APIService that names a Service exists for the group version, and this server
+ * has no kind in it. Does not check that the extension API server is available. */
 bool aggregation_serves(const struct api_request *rq, struct tt_str group, struct tt_str version);
-/* Responds with the discovery or OpenAPI document at `prefix`/GROUP/VERSION of the extension API
- * server. The handler must return the result of this function. */
+/* Starts fetching the discovery or OpenAPI document at `prefix`/GROUP/VERSION from the extension
+ * API server, as system:kube-aggregator instead of the caller, and responds with it later. `group`
+ * and `version` must live as long as the request. The handler must return the result. */
 int aggregation_forward_document(struct api_request *rq, const char *prefix, struct tt_str group,
                                  struct tt_str version, struct tt_err *err) TT_MUST_USE;
 
@@ -38,7 +41,9 @@ enum aggregation_document {
 };
 /* Reports whether any APIService exists. */
 bool aggregation_is_used(const struct api_request *rq);
-/* Adds the aggregated APIs to the JSON document in `buf`. */
+/* Rewrites the JSON document in `buf` to include the group versions for which aggregation_serves is
+ * true, from stored state only. A version that is not Available is omitted from the OpenAPI index,
+ * and is Stale and has no resources in an APIGroupDiscoveryList. */
 int aggregation_extend(struct api_request *rq, enum aggregation_document document,
                        struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
 /* Converts an APIResourceList into a JSON array of APIResourceDiscovery. Copies only values of the

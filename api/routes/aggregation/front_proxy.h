@@ -23,13 +23,15 @@ struct front_proxy_credential {
     uint64_t ca_revision;    /* of FRONT_PROXY_CERT_ROW; 0: none issued */
     uint64_t issued_ms;      /* Unix time */
 };
-/* Issues a client certificate unless the credential has a recent one from the current CA. */
+/* Issues a new client certificate and key into `credential`, which must be zeroed before the first
+ * call, unless it has one from the current CA that is less than an hour old. */
 int front_proxy_refresh(struct front_proxy_credential *credential,
                         const struct tt_api_config *config, const struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 void front_proxy_fini(struct front_proxy_credential *credential);
 
-/* Generates a CA, and builds the puts of its certificate and of its key in the arena. */
+/* Generates a CA, and builds in the arena the transaction operations that store its certificate and
+ * its encrypted key. The caller commits them. config->sealer must not be NULL. */
 int front_proxy_new_ca(const struct tt_api_config *config, struct tt_arena *arena,
                        struct tt_txn_op ret_ops[2], struct tt_err *err) TT_MUST_USE;
 /* Returns the manifest of the ConfigMap for the CA `ca_pem`, or NULL if the arena is full. */

@@ -33,11 +33,12 @@ int audit_job_start(struct api_request *rq, struct audit_job *job, struct tt_err
 /* Reports whether the caller may use `verb` on `ref`, by the worker's RBAC index. Returns false for
  * servers, agents and sites. */
 bool audit_allows(struct api_request *rq, const char *verb, const struct tt_object_ref *ref);
-/* Returns TT_EFORBIDDEN unless the caller may read the records of `ns`, or of all namespaces if it
- * is "". */
+/* Returns TT_EFORBIDDEN unless the caller is a user who may list auditrecords.audit.tutti.dev in
+ * `ns`, or in all namespaces if it is "". */
 int audit_authorize(struct api_request *rq, struct tt_str ns, struct tt_err *err) TT_MUST_USE;
 
-/* The handlers (search.c, verify.c). */
+/* Handle GET /tutti/v1/audit and /tutti/v1/history (search.c), and /tutti/v1/audit/verify
+ * (verify.c): each authorizes the caller and starts a job that responds later. */
 int audit_search_from(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 int audit_verify_from(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 

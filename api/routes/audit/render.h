@@ -18,7 +18,7 @@ struct tt_object_ref audit_key_ref(struct tt_str key);
 /* Returns the kind of a group and plural in any version, or NULL. */
 const struct tt_kind *audit_kind(const struct tt_kinds *kinds, struct tt_str group,
                                  struct tt_str resource);
-/* Writes the record as an item of an array. */
+/* Writes the record in tutti's own JSON form, as an item of an array. Omits empty members. */
 void audit_write_record(struct tt_json_writer *w, const struct tt_audit_record *record);
 /* Writes the record as an audit.k8s.io/v1 Event, as an item of an array. */
 void audit_write_event(struct tt_json_writer *w, const struct tt_kinds *kinds,

@@ -9,9 +9,11 @@
 #include "api/admission/object.h"
 #include "api/serve/request.h"
 
-/* Sets status.certificate, or the condition Failed if the request is invalid, if the admitted
- * update from `old` to `object` approves a request for a built-in signer. Ignores other updates.
- * Issues no certificate in a dry run. Returns TT_EUNAVAILABLE if this server has no CA key. */
+/* Sets status.certificate, or the condition Failed if the request is invalid, if the update from
+ * `old` to `object` approves a request for a built-in signer. Ignores other updates. The approver
+ * must be allowed to impersonate the user and groups (kube-apiserver-client), or be a cluster
+ * administrator (kubelet-serving). Issues no certificate in a dry run. Returns TT_EUNAVAILABLE if
+ * this server has no CA key. */
 int api_csr_sign(struct api_request *rq, struct tt_admission *admission, struct tt_object *object,
                  const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 

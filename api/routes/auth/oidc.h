@@ -39,7 +39,9 @@ struct api_oidc_result {
 };
 typedef int (*api_oidc_done)(struct api_request *rq, struct tt_version *version,
                              const struct api_oidc_result *result, struct tt_err *err);
-/* Starts the step and suspends the request. Later calls `done` with an up-to-date version. */
+/* Starts the grant's step and suspends the request. If the step succeeds, later calls `done` with
+ * its result and an up-to-date store version. Returns TT_EBADREQUEST if the grant lacks a member
+ * that the step requires. The handler must return the result of this function. */
 int api_oidc_start(struct api_request *rq, const struct api_oidc_grant *grant, api_oidc_done done,
                    struct tt_err *err) TT_MUST_USE;
 

@@ -39,9 +39,10 @@ struct oidc_documents {
  * fetches fail, documents stay in use until they are an hour old. */
 int oidc_documents(struct oidc_wait *wait, yyjson_mut_val *issuer, bool wants_newer,
                    struct oidc_documents *ret, struct tt_err *err) TT_MUST_USE;
-/* Sends `form` to `url`, suspends the request and returns TT_EPENDING without setting `err`. If
- * `basic` is not empty, it is the value of the Authorization header. Returns TT_EFORBIDDEN if
- * --egress does not allow the URL. */
+/* Starts a POST of `form` to `url`, suspends the request and returns TT_EPENDING without setting
+ * `err`. Later stores the response or failure in `wait` and calls wait->resume. If `basic` is not
+ * empty, it is the value of the Authorization header. Returns TT_EFORBIDDEN if --egress does not
+ * allow the URL. */
 int oidc_post(struct oidc_wait *wait, yyjson_mut_val *issuer, struct tt_str url, struct tt_str form,
               struct tt_str basic, struct tt_err *err) TT_MUST_USE;
 /* Returns the JSON value in `text`, or NULL if it is malformed or has duplicate keys. */

@@ -15,9 +15,10 @@
 struct tt_pki_ca *api_signer(const struct api_request *rq);
 /* Sets `err` to report that api_signer returned NULL, and returns its code. */
 int api_no_signer(struct tt_err *err);
-/* Signs the CSR as of `version`, so that any later revocation applies to the certificate. A
- * server's certificate gets the hosts of tt_server_hosts. The caller must check api_signer
- * first. */
+/* Issues a certificate for the CSR with the identity `subject`, and sets *ret_pem to it. Records
+ * the revision of `version` in it, so that any later revocation applies. A server's certificate
+ * also gets the names and address of the "kubernetes" Service. Does not authorize the request. The
+ * caller must check that api_signer is not NULL. */
 int api_sign(struct api_request *rq, struct tt_version *version, struct tt_str csr,
              const struct tt_pki_subject *subject, struct tt_str *ret_pem,
              struct tt_err *err) TT_MUST_USE;

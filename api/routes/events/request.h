@@ -23,7 +23,8 @@ struct api_receipt {
     uint64_t epoch; /* api_receipt_epoch */
     uint64_t lane, end;
 };
-/* Returns a number that changes when a replay or a new object invalidates earlier receipts. */
+/* Returns the number that a valid receipt of the Subscription must carry. It changes when the
+ * Subscription is replayed or the event stream of one of its lanes is replaced. */
 uint64_t api_receipt_epoch(const struct tt_subscription *subscription,
                            const struct tt_progress *progress);
 void api_receipt_write(struct tt_buf *out, const struct api_receipt *receipt);

@@ -14,9 +14,9 @@ int api_relay_open(struct tt_api_worker *worker, void **ret_relay, struct tt_err
 void api_relay_tick(void *relay, struct tt_version *version);
 void api_relay_close(void *relay);
 
-/* Sets *ret_is_relayed to whether another server must handle the request, and if so relays it to
- * the leader and responds later. Returns TT_EUNAVAILABLE instead of relaying if no leader is known
- * or the caller is a server. */
+/* Sets *ret_is_relayed to false and does nothing else if this server is the leader. Otherwise sets
+ * it to true, relays the request (a GET or POST) to the leader and responds later. Returns
+ * TT_EUNAVAILABLE instead of relaying if no leader is known or the caller is a server. */
 int api_relay_to_leader(struct api_request *rq, bool *ret_is_relayed,
                         struct tt_err *err) TT_MUST_USE;
 /* Serves nodes/NAME/proxy: GET of /healthz, /logs/, /metrics/resource, /stats/summary and /pods,

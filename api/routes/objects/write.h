@@ -80,15 +80,16 @@ int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err 
 int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_object *ret_object,
                      struct tt_err *err) TT_MUST_USE;
 /* Decrypts and parses a stored item of the route's kind into *ret_object, including its
- * resourceVersion. Unlike api_write_load, it does not make the write conditional on the item. Both
- * return TT_EPENDING if a conversion webhook must be called first. */
+ * resourceVersion. Does not make the write conditional on the item. Returns TT_EPENDING if a
+ * conversion webhook must be called first. */
 int api_write_stored(struct api_request *rq, const struct tt_item *item,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Copies `text` into the request's arena. Returns "" if the arena is full. */
 struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
 /* Loads the stored object that the request names into *ret_old, without its resourceVersion. Sets
  * op->key and op->old_revision, and makes the write conditional on the object staying unchanged.
- * Returns TT_ENOTFOUND if it does not exist. Call it only from op->admit. */
+ * Returns TT_ENOTFOUND if it does not exist, or TT_EPENDING if a conversion webhook must be called
+ * first. Call it only from op->admit. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
                    struct tt_err *err) TT_MUST_USE;
 /* Encodes `object` as the JSON to be stored, into op->text and op->splice. Unless
@@ -132,7 +133,8 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
 /* Adds a warning to the response if the object has the TT_PLACED_BY annotation: a hub placed it in
  * this cluster and will revert the change or deletion. */
 void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
-/* Adds a warning to the response for each webhook URL whose host this server may not call. */
+/* Adds a warning to the response for each webhooks[].clientConfig.url of an admission webhook
+ * configuration that --egress does not allow. Does nothing for other kinds, such as a CRD. */
 void api_write_warn_egress(struct api_request *rq, const struct tt_object *object);
 /* Adds a warning to the response for each task of a state machine that nothing serves. */
 void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,

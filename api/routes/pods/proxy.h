@@ -21,7 +21,10 @@ struct api_proxy_call {
      * of the Kubernetes API reach the client. */
     bool is_api;
 };
-/* Starts the call with the request's method and body, and responds to the request later. */
+/* Starts the call with the request's method and body, and later streams the pod's response to the
+ * client. Of the client's headers, forwards only Accept, Content-Type and If-None-Match. Unless
+ * call->is_api is set, adds the proxy prefix to root-relative redirects and HTML links. Uses rq->op
+ * and rq->cleanup. Does not authorize the request. */
 int api_proxy_send(struct api_request *rq, const struct api_proxy_call *call,
                    struct tt_err *err) TT_MUST_USE;
 

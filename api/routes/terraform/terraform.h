@@ -16,7 +16,8 @@
 
 /* Handles a request that stores the body as the newest revision of a Terraform state, creating the
  * state if necessary and dropping its oldest revisions. Unchanged content is not stored again.
- * Responds with 423 if the state is locked with an ID other than that in ?ID=. */
+ * Responds with 423 if the state is locked with an ID other than that in ?ID=. An unlocked state
+ * can be written, but fails with TT_ENOSPACE if it grows beyond the limits of terraform_quota.h. */
 int terraform_handle_write(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Handles a request to lock a Terraform state with the ID in the body, creating the state if
  * necessary. Repeating the held lock's ID succeeds; another ID gets a 423 that describes the lock.

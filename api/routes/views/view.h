@@ -40,7 +40,8 @@ struct api_view_context {
 typedef int (*api_view_render)(struct api_view_context *view, struct tt_buf *out,
                                struct tt_err *err);
 
-/* Responds with the view, or starts a watch of it. Uses rq->op and rq->cleanup. */
+/* Responds with the document that `render` produces, or with ?watch=true streams it for at most an
+ * hour. May call `render` after returning. Uses rq->op and rq->cleanup. */
 int api_view_serve(struct api_request *rq, api_view_render render, struct tt_err *err) TT_MUST_USE;
 
 /* Reads the object that the request path names, with the caller's permissions. Returns TT_ENOTFOUND
@@ -53,15 +54,17 @@ void api_view_depend(struct api_view_context *view, struct tt_str key);
 /* Returns the value of a query parameter, decoded into view->arena, or "" if it is absent or the
  * query cannot be parsed. */
 struct tt_str api_view_parameter(struct api_view_context *view, const char *name);
-/* Checks a permission of the caller. Returns TT_EFORBIDDEN, with the usual message, without it. */
+/* Checks that the caller may perform `request`, as of view->version. Returns TT_EFORBIDDEN if
+ * not. */
 int api_view_authorize(struct api_view_context *view, const struct tt_auth_request *request,
                        struct tt_err *err) TT_MUST_USE;
 
 /* Returns TT_ETOOLARGE once the view has used its CPU time. The reader calls it; a view must call
  * it while it reads from view->version itself. */
 int api_view_check_time(struct api_view_context *view, struct tt_err *err) TT_MUST_USE;
-/* Limits the bytes and the CPU time that the view may use from now on, within those of the whole
- * rendering. Keeps one namespace from using what the others need. */
+/* Replaces the view's limits: from now on it may parse `work` bytes and use `time_ms` of CPU time,
+ * within the limits of the whole rendering. A later call can raise them again, so a view can give
+ * each namespace its own budget. */
 void api_view_limit(struct api_view_context *view, size_t work, uint64_t time_ms);
 
 /* ---- for view.c ---- */

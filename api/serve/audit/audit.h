@@ -42,15 +42,17 @@ int api_audit_commit(struct api_request *rq, const struct tt_audit_event *event,
 /* Queues a record of `event`, which commits within about a second, or later if there is no leader.
  * Equal events are counted in one record. For denials; the request does not wait. */
 void api_audit_count(struct api_request *rq, const struct tt_audit_event *event);
-/* Calls api_audit_count for the request's failed validations with the action Audit that no record
- * has yet, and reports whether there were any. `http_status` is 0 for a session. */
+/* Queues a record, as api_audit_count does, for the request's failed admission policy validations
+ * with the action Audit that no record has yet. Returns whether there were any. `http_status` is
+ * that of the response, or 0 for a session. */
 bool api_audit_count_validations(struct api_request *rq, int http_status);
 bool api_audit_is_enabled(struct tt_api_worker *worker);
 
 /* ---- for the core ---- */
 
-/* Calls `handle`. First commits a record, asynchronously, for a backup, a session, and a get, list,
- * watch or JSON Patch of a kind that is encrypted at rest. */
+/* Calls `handle`. First commits a record, asynchronously, for a backup; exec, attach or
+ * port-forward; a user's proxy request other than a GET to a pod, Service or node; and a list,
+ * watch, JSON Patch or get (if the object exists) of a kind that is encrypted at rest. */
 int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err *err) TT_MUST_USE;
 /* Sends a complete response to the client or the dialect. */
 typedef void (*api_sender)(struct api_request *rq, int http_status, const char *content_type,
@@ -61,14 +63,18 @@ struct api_response {
     const struct tt_http_part *parts;
     size_t part_count;
 };
-/* Passes the response to `send`. A successful response first waits for its records to commit,
- * including one that this function adds if the response discloses a secret. Also counts failed
- * validations and administrative requests that have no record. */
+/* Passes the response to `send`. A success (status below 300) first waits for the records of
+ * api_audit_before_response to commit; if they cannot, the request fails and `send` is not called.
+ * Unless rq->is_recorded, adds such a record for a success that returns a kind encrypted at rest, a
+ * "content" subresource or a new token. Queues records without waiting (api_audit_count) for the
+ * failed Audit policy validations of a success and, at any status, for an unrecorded request other
+ * than GET to an administrator-only or certificate route. */
 int api_audit_respond(struct api_request *rq, const struct api_response *response, api_sender send,
                       struct tt_err *err) TT_MUST_USE;
-/* Counts a request that fails with `http_status`, if it is a denial (401, 403), a rejected write
- * (400, 422) or an administrative request (except 429). If the request has validation results,
- * counts those instead. */
+/* Queues a record, as api_audit_count does, of a request that fails with `http_status`, if it is a
+ * denial (401, 403), a rejected write (400, 422), or a request other than GET to an
+ * administrator-only or certificate route (except 429). If the request has unrecorded failures of
+ * policy validations with the action Audit, records those instead. */
 void api_audit_failure(struct api_request *rq, int http_status);
 
 #endif

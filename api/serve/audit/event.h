@@ -14,8 +14,8 @@
 struct tt_audit_event api_audit_event(struct api_request *rq, const struct tt_audit_event *given);
 
 enum { API_AUDIT_COUNTED_TEXT_SIZE_MAX = 512 }; /* bytes of each string of a counted event */
-/* Returns the authenticated caller of a request with impersonation headers. Sets *ret_is_granted to
- * whether they were allowed to impersonate. */
+/* Returns the authenticated caller, not the impersonated user, of a request with impersonation
+ * headers. Sets *ret_is_granted to whether the impersonation was allowed. */
 const struct tt_subject *api_claims_caller(const struct api_claims *claims, bool *ret_is_granted);
 
 struct api_audit_counter;

@@ -32,19 +32,22 @@ struct api_session {
 /* Reports whether the exchange arrived on the console listener. */
 bool api_is_console(const struct tt_api_worker *worker, const struct tt_http_exchange *ex);
 /* Authenticates a request on the console listener by its session, and sets rq->subject and
- * rq->session. `version` is as for api_identify. A request for a static file is always anonymous,
- * and one below /auth/ is anonymous if it has no valid session. */
+ * rq->session. If `version` is NULL, uses the newest local one; TT_ENOTFOUND then means that the
+ * caller must retry with an up-to-date one. A request for a static file is always anonymous, and
+ * one below /auth/ is anonymous if it has no valid session. */
 int api_console_identify(struct api_request *rq, struct tt_version *version,
                          struct tt_err *err) TT_MUST_USE;
-/* Authenticates the connection of a request whose large body has not arrived yet. */
+/* Marks the connection as authenticated if the request, whose large body has not arrived yet, has a
+ * valid session in the newest local store version. Otherwise does nothing and reports no error. */
 void api_console_announce(struct api_request *rq);
 /* Checks that a stored session is still valid in `version`. Returns TT_ENOTFOUND if its row is
  * missing, and TT_EUNAUTHORIZED if it has expired, its user or certificate was revoked, or its
  * OIDCIssuer was deleted. */
 int api_console_confirm(struct api_request *rq, struct tt_version *version,
                         const struct api_session *session, struct tt_err *err) TT_MUST_USE;
-/* Reads the session of `secret`, a credential or ticket, into *ret_session and checks it with
- * api_console_confirm. */
+/* Reads the session of `secret`, a credential or ticket, into *ret_session. Returns TT_ENOTFOUND if
+ * its row is missing, and TT_EUNAUTHORIZED if `secret` is malformed, or the session has expired,
+ * predates a restore of the cluster or fails api_console_confirm. */
 int api_console_find(struct api_request *rq, struct tt_version *version, struct tt_str secret,
                      struct api_session *ret_session, struct tt_err *err) TT_MUST_USE;
 /* Builds the operation that stores `session` under `secret`. Returns TT_EUNAUTHORIZED if the user

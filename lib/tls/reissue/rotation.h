@@ -17,7 +17,8 @@
 
 /* Reports whether `ca` is the first certificate of `bundle`. */
 bool tt_pki_ca_is_first(const struct tt_pki_ca *ca, struct tt_str bundle);
-/* Reports whether `ca` signed the certificate. */
+/* Reports whether the key of `ca` signed the first certificate of `cert_pem`. Checks only the
+ * signature, not the validity period. */
 bool tt_pki_ca_issued(const struct tt_pki_ca *ca, struct tt_str cert_pem);
 /* Reports whether `bundle` contains every CA of `other`. */
 bool tt_pki_bundle_contains(struct tt_str bundle, struct tt_str other);
@@ -25,13 +26,15 @@ bool tt_pki_bundle_contains(struct tt_str bundle, struct tt_str other);
  * initialised *ret_pem empty if the path length constraint of `ca` forbids that. */
 int tt_pki_cross_sign(const struct tt_pki_ca *ca, struct tt_str bundle, struct tt_buf *ret_pem,
                       struct tt_err *err) TT_MUST_USE;
-/* Returns the certificate and the trusted CAs that `context` has loaded, in PEM. */
+/* Initialises the buffers with the leaf certificate and the trusted CAs that `context` has loaded,
+ * in PEM. The CAs need not be in the order of their file. The context must have a certificate. */
 int tt_tls_context_loaded(struct tt_tls_context *context, struct tt_buf *ret_cert,
                           struct tt_buf *ret_bundle, struct tt_err *err) TT_MUST_USE;
-/* Reports whether a CA of `bundle` signed the certificate. */
+/* Reports whether the key of a certificate in `bundle` signed the first certificate of `cert_pem`.
+ * Checks only the signature, not the validity period. */
 bool tt_pki_bundle_issued(struct tt_str bundle, struct tt_str cert_pem);
-/* Adds the cross-certificate next to `ca_path` to the chain, if it certifies the issuer of the
- * context's certificate. Ignores a missing or malformed file. */
+/* Adds the certificate in the file "<ca_path>.cross" to the chain of `ctx`, if its key signed the
+ * certificate of `ctx`. Ignores a NULL `ca_path` and a missing or malformed file. */
 void tls_add_cross_certificate(SSL_CTX *ctx, const char *ca_path);
 
 #endif

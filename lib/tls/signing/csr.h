@@ -19,9 +19,10 @@ struct tt_csr_names {
  * with a SAN other than a DNS name or an IP address. */
 int tt_csr_read(struct tt_str csr_pem, struct tt_csr_names *ret_names,
                 struct tt_err *err) TT_MUST_USE;
-/* Issues a certificate for `subject` on the request's key at the Unix time `wall_ms`, and
- * initialises `ret_cert_pem`. Copies nothing else from the request. With the role TT_IDENTITY_NONE,
- * the result is a TLS server certificate for subject->hosts, which has no identity in a cluster. */
+/* Verifies the request's key and signature, then issues a certificate for `subject` on that key at
+ * the Unix time `wall_ms`. Copies nothing else from the request. Initialises `ret_cert_pem`, even
+ * on failure. With the role TT_IDENTITY_NONE, the result is a TLS server certificate for
+ * subject->hosts, which has no identity in a cluster. */
 int tt_csr_issue(const struct tt_pki_ca *ca, struct tt_str csr_pem,
                  const struct tt_pki_subject *subject, uint64_t wall_ms,
                  struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;

@@ -16,8 +16,10 @@ struct tt_oidc_identity {
     const struct tt_str *groups;
     size_t group_count;
 };
-/* Checks `claims` against the rules of the OIDCIssuer `issuer`, and evaluates its mappings. Also
- * fails if spec.username contains "email" and the claim email_verified is present but not true. */
+/* Checks `claims` against spec.claimValidationRules of the OIDCIssuer `issuer`, then evaluates
+ * spec.username (default: claims.sub) and spec.groups into *ret_identity. Fails if a rule is not
+ * true, a name is not a non-empty string, or spec.username contains "email" and the claim
+ * email_verified is present but not true. Does not verify the token itself. */
 int tt_oidc_map_claims(struct tt_arena *arena, yyjson_mut_val *issuer, yyjson_mut_val *claims,
                        struct tt_oidc_identity *ret_identity, struct tt_err *err) TT_MUST_USE;
 

@@ -20,6 +20,7 @@ struct tt_size {
 
 /* Returns "cpu" or "memory". */
 const char *tt_resource_name(enum tt_resource resource);
+/* Converts a quantity to millicores or bytes, rounded up and limited to TT_AMOUNT_MAX. */
 int64_t tt_amount_parse(enum tt_resource resource, struct tt_str quantity);
 /* Returns the amount of a resource in a resource list, such as `requests`. */
 int64_t tt_amount_of(enum tt_resource resource, yyjson_val *list);
@@ -29,7 +30,8 @@ struct tt_str tt_amount_format(enum tt_resource resource, int64_t amount,
 /* Returns the size in the `resources` of a container or of a container status. A missing request
  * defaults to the limit. */
 struct tt_size tt_size_of(yyjson_val *container);
-/* Works like tt_size_of, but a missing request is 0. */
+/* Returns the size in the `resources` of a mutable container. Unlike in tt_size_of, a missing
+ * request is 0 and does not default to the limit. */
 struct tt_size tt_size_of_mut(yyjson_mut_val *container);
 /* Reports whether the request or the limit of a resource differs. */
 bool tt_size_differs(const struct tt_size *a, const struct tt_size *b, enum tt_resource resource);
@@ -41,7 +43,10 @@ bool tt_size_needs_restart(yyjson_val *container, const struct tt_size *a, const
 const char *tt_pod_qos_class(yyjson_mut_val *pod);
 /* Reports whether any container of two versions of a pod differs in its resources. */
 bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old);
-/* Validates the resize of the stored pod `old` to `pod`, and adds a cause for each error. */
+/* Adds a cause for each forbidden change from the stored pod `old` to `pod`: changing the QoS
+ * class, a resource other than CPU and memory, or the size of a non-sidecar init container;
+ * removing a request or limit; or a resize that needs a restart without restartPolicy Always. Does
+ * not compare fields outside the containers' `resources`. */
 void tt_pod_validate_resize(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
 
 #endif

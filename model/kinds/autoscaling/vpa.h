@@ -20,16 +20,17 @@ yyjson_val *tt_vpa_policy(yyjson_val *vpa, struct tt_str container);
 /* Reports whether a container policy, which may be NULL, controls the resource: its mode is not
  * Off, and controlledResources is absent or lists the resource. */
 bool tt_vpa_controls(yyjson_val *policy, enum tt_resource resource);
-/* Reports whether the pod with this metadata belongs to the VPA's target. Ownership decides rather
- * than labels, because selectors may overlap. */
+/* Reports whether the controller owner in a pod's `metadata` is the VPA's spec.targetRef or,
+ * judging by its name, a ReplicaSet or Job of that Deployment or CronJob. Does not compare
+ * namespaces. Ownership decides rather than labels, because selectors may overlap. */
 bool tt_vpa_owns(yyjson_val *vpa, yyjson_val *metadata);
-/* Returns `base` with the requests, of which 0 means unchanged. Limits keep their ratio to the
- * requests or, with RequestsOnly, cap them. Resources that `policy` does not control are
- * unchanged. */
+/* Returns `base` with its requests replaced by `requests`, in which 0 means unchanged. Limits scale
+ * in proportion or, if the container policy has controlledValues RequestsOnly, stay unchanged and
+ * cap the requests. Resources that `policy` does not control are unchanged. */
 struct tt_size tt_vpa_size(yyjson_val *policy, const struct tt_size *base,
                            const int64_t requests[TT_RESOURCES]);
-/* Writes the non-zero amounts of `size` that differ to a container. Returns false if the arena is
- * full. */
+/* Sets the CPU and memory requests and limits of a container to `size`. Skips amounts that are 0 or
+ * that the container already has, so it removes nothing. Returns false if the arena is full. */
 bool tt_vpa_set_size(yyjson_mut_doc *doc, yyjson_mut_val *container,
                      const struct tt_size *size) TT_MUST_USE;
 

@@ -31,9 +31,9 @@ bool kinds_default_requests(yyjson_mut_doc *doc, yyjson_mut_val *resources);
 /* Sets enableServiceLinks in a pod's `spec` to true if it is absent. Returns false if the arena is
  * full. */
 bool kinds_default_service_links(yyjson_mut_doc *doc, yyjson_mut_val *spec);
-/* Converts a pod template to the normal form in place, and adds the requests and enableServiceLinks
- * that its pods get by default. Templates that are then equal produce the same pods. Returns false
- * if the arena is full. */
+/* Fills in a pod template's schema defaults and removes its empty members, in place. Also adds the
+ * requests and enableServiceLinks that its pods get by default. Templates that are then equal
+ * produce the same pods. Returns false if the arena is full. */
 bool tt_pod_template_complete(const struct tt_kinds *kinds, yyjson_mut_doc *doc,
                               yyjson_mut_val *template) TT_MUST_USE;
 /* Reports whether two objects of `kind` are equal or, for Kubernetes' own types, become equal with

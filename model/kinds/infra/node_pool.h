@@ -20,12 +20,13 @@ enum { TT_POOL_AUTOSCALED_LOCATIONS_MAX = 16 };
 /* Returns the value of an object's annotation, or "". */
 struct tt_str tt_node_annotation(yyjson_val *node, const char *name);
 
-/* Returns how long the drain of one of the pool's nodes may take. */
+/* Returns the pool's spec.nodeDrainTimeoutSeconds (default: 900) in milliseconds. */
 uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool);
 
-/* Returns the size of a pool before its ScalingBounds apply: spec.replicas, or more if the node
- * autoscaler requests it, up to maxReplicas. Until the autoscaler has decided, the pool keeps its
- * serving members. */
+/* Returns the desired size of a pool before its ScalingBounds apply: the autoscaler's
+ * status.nodeAutoscaling.replicas (status.serving if that is unset), at most
+ * spec.nodeAutoscaling.maxReplicas and at least spec.replicas. Returns spec.replicas if the pool
+ * has no node autoscaling. */
 int64_t tt_pool_size(yyjson_val *pool);
 
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of

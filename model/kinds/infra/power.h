@@ -8,13 +8,15 @@
 
 #include "model/object/ready.h"
 
-/* Reports whether the machine of the Server `root` should be stopped, according to spec.powerState
- * and its ScalingBounds. For a member of a ServerPool, only spec.powerState counts. */
+/* Reports whether the desired state of the Server `root` is stopped. spec.powerState decides,
+ * unless the ScalingBounds in status.scaling force the Server to stop or to run. For a member of a
+ * ServerPool, only spec.powerState counts. */
 bool tt_server_should_stop(yyjson_val *root);
-/* Reports whether the Server `root` is stopped, as opposed to stopping, starting or down. */
+/* Reports whether the observed status.powerState of the Server `root` is "Stopped". */
 bool tt_server_is_stopped(yyjson_val *root);
-/* Implements tt_object_is_ready for Servers. A Server that is stopped on request is in its desired
- * state, so nothing waits for it. */
+/* Implements tt_object_is_ready for Servers. Requires the Ready condition, except that a Server
+ * that should be stopped and is stopped needs only a current status.observedGeneration. Writes the
+ * reason to `missing` if it is not ready, and "" otherwise. */
 bool infra_server_is_ready(yyjson_val *root, char missing[TT_MISSING_SIZE]);
 /* Implements tt_object_is_ready for ServerPools. Requires the Ready condition and, if the pool has
  * status.scaling, that status.serving has reached the effective replicas. A change of bounds does

@@ -17,15 +17,19 @@ struct tt_provider_source {
     char ns[TT_PROVIDER_PART_SIZE];
     char type[TT_PROVIDER_PART_SIZE];
 };
-/* Parses "[HOST/]NAMESPACE/TYPE". With `is_pattern`, the namespace and the type may be "*". */
+/* Parses "[HOST/]NAMESPACE/TYPE"; HOST defaults to registry.terraform.io. With `is_pattern`, the
+ * namespace and the type may be "*". */
 bool tt_provider_source_parse(struct tt_str text, bool is_pattern, struct tt_provider_source *ret);
-/* Reports whether one of the comma-separated `patterns` matches `source`. */
+/* Reports whether one of the comma-separated `patterns` matches `source`. A pattern is
+ * "[HOST/]NAMESPACE/TYPE", in which NAMESPACE and TYPE may be "*". Without HOST, it matches only
+ * registry.terraform.io. Ignores invalid patterns. */
 bool tt_provider_source_matches(const struct tt_provider_source *source, struct tt_str patterns);
 
 /* Reports whether `constraints`, such as ">= 1.2, < 2.0", is valid. "" is. */
 bool tt_provider_constraints_valid(struct tt_str constraints);
-/* Reports whether `version` is a complete version, which is safe in paths and URLs, and satisfies
- * `constraints`. A prerelease satisfies only constraints that select it exactly. */
+/* Reports whether `version` has the form X.Y.Z[-PRERELEASE], which is safe in paths and URLs, and
+ * satisfies all `constraints`, which may be "". A prerelease matches only if a constraint selects
+ * it exactly. */
 bool tt_provider_version_matches(struct tt_str version, struct tt_str constraints);
 /* Compares two valid versions. Returns a negative, zero or positive value. Prerelease suffixes are
  * compared as text, so beta10 precedes beta2. */

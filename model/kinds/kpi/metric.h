@@ -31,7 +31,9 @@ struct tt_kpi_metric_info {
 extern const struct tt_kpi_metric_info tt_kpi_metrics[TT_KPI_METRIC_COUNT];
 
 bool tt_kpi_metric_parse(struct tt_str name, enum tt_kpi_metric *ret_metric);
-/* Parses a target such as "3/week", "30m" or "99.9%" into a value in `unit`. */
+/* Parses a target into a value in `unit`: a positive "N/day", "N/week" or "N/month" (30 days) for
+ * TT_KPI_PER_DAY, a positive duration such as "30m" for TT_KPI_SECONDS, and "0%" to "100%" (stored
+ * as 0 to 100) for TT_KPI_PERCENT. Returns false for any other text. */
 bool tt_kpi_target_parse(enum tt_kpi_unit unit, struct tt_str text, double *ret_value);
 /* Reads the metric and the target of a KPI object. */
 bool tt_kpi_spec_read(yyjson_val *kpi, enum tt_kpi_metric *ret_metric, double *ret_target);

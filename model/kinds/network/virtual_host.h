@@ -16,9 +16,10 @@
 
 enum { TT_VIRTUAL_HOST_NAME_SIZE = 254, TT_VIRTUAL_HOST_PATH_MAX = 512 };
 
-/* Writes the name of the VirtualHost for `host`, which is a DNS name, "*.DOMAIN" or "*". Returns
- * false if `host` is none of these, ends with the reserved "wildcard.invalid", or yields a name
- * that is too long. Different hosts have different names. */
+/* Writes the object name of the VirtualHost for `host`: a DNS name is unchanged, "*.DOMAIN" becomes
+ * "DOMAIN.wildcard.invalid", and "*" becomes "wildcard.invalid". Returns false if `host` is none of
+ * these, ends with the reserved "wildcard.invalid", or yields a name that is too long. Different
+ * hosts have different names. */
 bool tt_virtual_host_name(struct tt_str host, char out[TT_VIRTUAL_HOST_NAME_SIZE]);
 /* Reports whether `path` is empty, or is absolute, has at most TT_VIRTUAL_HOST_PATH_MAX bytes and
  * contains only the path characters of RFC 3986. */

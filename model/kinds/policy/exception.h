@@ -22,7 +22,9 @@ struct tt_exception_query {
 /* Returns the Unix time in milliseconds at which the PolicyException ends, or 0 if spec.expiresAt
  * is missing or invalid. Such an exception counts as expired. */
 uint64_t tt_exception_expiry_ms(yyjson_val *exception);
-/* Reports whether the PolicyException names the policy, selects the object and has not expired. */
+/* Reports whether the PolicyException lists the policy in spec.policies, has not expired, and
+ * selects the object: namespaces, kinds, names and matchLabels of spec.selector must all match. An
+ * empty field matches every object, as does "*" in namespaces. A missing selector matches none. */
 bool tt_exception_covers(yyjson_val *exception, const struct tt_exception_query *query);
 
 #endif

@@ -12,7 +12,9 @@
 
 enum { TT_PLAN_VARIABLE_PLAN, TT_PLAN_VARIABLE_STACK, TT_PLAN_VARIABLE_COUNT };
 
-/* Compiles `text`, which must yield TT_CEL_BOOL or TT_CEL_STRING as `expected` specifies. */
+/* Compiles `text` with the variables `plan` and `stack`. `expected` is TT_CEL_BOOL or
+ * TT_CEL_STRING. Accepts any expression that may have that type, so the caller must still check the
+ * type of the result. */
 int tt_plan_expression_compile(struct tt_arena *arena, struct tt_str text,
                                enum tt_cel_type expected, struct tt_cel **ret_cel,
                                struct tt_err *err) TT_MUST_USE;

@@ -17,9 +17,12 @@
 #define TT_LEASE_FINALIZER TT_SECRETS_GROUP "/revoke"
 enum { TT_STS_TTL_S_MIN = 900 }; /* AWS's minimum */
 
-/* Reports whether the CredentialSource `source` allows claims from the namespace `ns`. */
+/* Reports whether the CredentialSource `source` allows claims from the namespace `ns`: its
+ * spec.namespaces lists `ns` or "*". An empty list allows none. */
 bool tt_credential_source_grants(yyjson_val *source, struct tt_str ns);
-/* Reports whether the pki source `source` may issue a certificate for `name` to namespace `ns`. */
+/* Reports whether the DNS name `name` matches an entry of the CredentialSource's
+ * spec.pki.allowedNames. In an entry, the first "{namespace}" stands for `ns`, and a leading "*."
+ * matches subdomains at any depth. Does not check spec.namespaces. */
 bool tt_credential_source_allows_name(yyjson_val *source, struct tt_str ns, struct tt_str name);
 /* Converts a Go duration to whole seconds. Returns 0 if it is missing, invalid or negative. */
 int64_t tt_credential_seconds(struct tt_str duration);

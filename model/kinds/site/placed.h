@@ -56,16 +56,18 @@ void tt_placed_type(struct tt_str group, struct tt_str plural, char ret_type[TT_
 void tt_delivery_name(struct tt_str ns, const char *type, struct tt_str name,
                       char ret_name[TT_PLACED_NAME_SIZE]);
 /* Reports whether an item of a Placement's spec.kinds names the kind. The item is KIND.GROUP, or
- * KIND alone for the groups of Kubernetes and tutti. */
+ * KIND alone if the group has no dot or ends with ".k8s.io" or ".tutti.dev". */
 bool tt_placement_names_kind(struct tt_str item, struct tt_str group, struct tt_str kind);
 /* Reports whether the Placement's spec.kinds lists the kind. An empty list means Deployment. */
 bool tt_placement_lists_kind(yyjson_val *placement, struct tt_str group, struct tt_str kind);
 /* Reports whether a Placement may select the object, regardless of its labels. That requires a
  * listed kind, and excludes the Stack that manages the Placement and tt_placed_is_local objects. */
 bool tt_placement_may_select(yyjson_val *placement, yyjson_val *object);
-/* Reports whether the Placement may select the object, and its selector is valid and matches. */
+/* Reports whether tt_placement_may_select holds and spec.selector matches the object's labels. A
+ * missing or invalid selector matches nothing. Does not compare namespaces. */
 bool tt_placement_selects(struct tt_arena *arena, yyjson_val *placement, yyjson_val *object);
-/* Reports whether every cluster creates its own object of this kind and name. */
+/* Reports whether the object is one that every cluster creates itself: the ServiceAccount "default"
+ * or the ConfigMap "kube-root-ca.crt". */
 bool tt_placed_is_builtin(struct tt_str kind, struct tt_str name);
 /* Reports whether the object is meaningful only in its own cluster: it is tt_placed_is_builtin, an
  * Event, a token or access key Secret, a Pod, ReplicaSet, Job or EndpointSlice that has a
@@ -74,10 +76,10 @@ bool tt_placed_is_local(yyjson_val *object);
 /* Returns the key of an object in a Placement's status.observedObjects, or NULL if the arena is
  * full. */
 const char *tt_placement_observed_key(struct tt_arena *arena, yyjson_val *object);
-/* Reports whether a site may own `field` of a placed object of this kind. The hub authorizes the
- * spec of a Stack or StateMachine as a whole, so a site must not combine parts of two specs: only
- * fields that affect neither the object's identity nor its actions can be site-local. For other
- * kinds, every field below spec can. */
+/* Reports whether a site may keep its own value for the dotted `field`, such as "spec.replicas", of
+ * a placed object of this kind. Any field below spec qualifies, except in a Stack or StateMachine.
+ * The hub authorizes their specs as a whole, so only a fixed list of fields that affect neither
+ * identity nor actions qualifies, such as a Stack's spec.suspend. */
 bool tt_placed_may_be_local(struct tt_str kind, struct tt_str field);
 
 #endif

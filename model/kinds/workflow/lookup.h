@@ -10,12 +10,12 @@
 
 #define TT_WORKFLOW_GROUP "workflow.tutti.dev"
 
-/* Reports whether `name` can be the metadata.name of an object. */
+/* Reports whether `name` is a DNS subdomain (RFC 1123), and so can be a metadata.name. */
 bool tt_workflow_is_object_name(struct tt_str name);
-/* Returns the name under which the Step Functions API stores the object `name` of the resource
- * `plural`: "MyFlow" for a state machine, activity or execution, "MyFlow:3" for a version,
- * "MyFlow:Prod" for an alias, and "Send_Mail" for a function. Returns `name` for other
- * resources. */
+/* Converts a Step Functions or Lambda name to the metadata.name of its object in the resource
+ * `plural`. `name` has the form "MyFlow" for a state machine, activity or execution, "MyFlow:3" for
+ * a version, "MyFlow:Prod" for an alias, and "Send_Mail" for a function. Returns `name` for other
+ * resources or if it cannot be converted. Does not check that the object exists. */
 struct tt_str tt_workflow_stored_name(struct tt_arena *arena, struct tt_str plural,
                                       struct tt_str name);
 

@@ -13,8 +13,8 @@
 /* The name of the AWSAccount for all services that have none of their own. */
 #define TT_DEFAULT_AWS_ACCOUNT "default"
 
-/* Returns "create", "apply", "delete" or "run" for that object task, with or without ".sync".
- * Returns "" for any other Resource. */
+/* Returns ACTION for a task Resource "object:ACTION" or "object:ACTION.sync", where ACTION is
+ * "create", "apply", "delete" or "run". Returns "" for any other Resource. */
 struct tt_str tt_object_task_action(struct tt_str resource);
 /* Returns the name of the Secret for a ConnectionArn, which is "arn:...:connection/NAME/..." or the
  * name itself. */

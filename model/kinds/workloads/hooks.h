@@ -36,8 +36,11 @@ bool kinds_job_is_ready(yyjson_val *job, char missing[TT_MISSING_SIZE]);
 yyjson_val *kinds_job_failure(yyjson_val *job);
 
 struct cell;
-/* Append the Reference and Targets cells of a HorizontalPodAutoscaler. */
+/* Appends the Reference table cell of a HorizontalPodAutoscaler: its spec.scaleTargetRef, as
+ * "KIND/NAME". */
 void kinds_autoscaler_reference(struct cell *cell);
+/* Appends the Targets table cell of a HorizontalPodAutoscaler: the current and target values of its
+ * first metrics, such as "cpu: 40%/80%", and the number of further metrics. */
 void kinds_autoscaler_targets(struct cell *cell);
 
 #endif

@@ -9,8 +9,9 @@
 #include "model/kinds/policy/exception.h"
 #include "store/version.h"
 
-/* Returns the name of the first PolicyException in `version` that covers the query, or "". Reads
- * all exceptions, so call it only once the policy is about to have an effect. */
+/* Returns the name of the first unexpired PolicyException in `version` that lists query->policy and
+ * selects the queried object (tt_exception_covers), or "". Scans all exceptions, so call it only
+ * once the policy is about to have an effect. */
 struct tt_str tt_exceptions_find(struct tt_version *version,
                                  const struct tt_exception_query *query);
 

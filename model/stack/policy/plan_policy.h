@@ -37,12 +37,14 @@ int tt_plan_policies_evaluate(const struct tt_plan_subject *subject, struct tt_p
                               struct tt_err *err) TT_MUST_USE;
 /* Reports whether spec.action of the policy is `action`. */
 bool tt_plan_policy_does(const struct tt_plan_policy *policy, const char *action);
-/* Reports whether a line of a plan changes a resource of a Stack. */
+/* Reports whether a line of a plan changes a resource of a Stack: it has the member "stack", and
+ * its action is neither "unchanged" nor "refuse". */
 bool tt_plan_is_change(yyjson_mut_val *line);
-/* Evaluates the policies on the lines that were added to `output` since the last call, if they are
- * the plan of a Stack: the manifest `object`, or the stored Stack that the string `object` names.
- * Lists the violations in output->violations. A denial also adds a refusal, unless the plan only
- * describes a stored Stack. Does nothing unless the source has checks_policies. */
+/* Evaluates the policies on the lines added to `output` since the last call, if they change a
+ * resource of a Stack: the manifest `object`, or the stored Stack that the string `object` names.
+ * Lists the violations in output->violations. A Deny policy also adds a "refuse" line, except for a
+ * stored Stack without is_destroy. Evaluates nothing unless the source has checks_policies. Call it
+ * after every input object, whatever its kind. */
 int tt_plan_policies_report(struct tt_plan_output *output, yyjson_val *object,
                             struct tt_err *err) TT_MUST_USE;
 

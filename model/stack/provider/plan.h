@@ -31,7 +31,8 @@
 bool tt_kind_is_managed(const struct tt_kind *kind);
 /* Returns the value of the object's annotation `name`, or "". */
 struct tt_str tt_managed_annotation(yyjson_val *object, const char *name);
-/* Reports whether the stored object, which may be NULL, waits for its Stack to replace it. */
+/* Reports whether the stored object, which may be NULL, waits for its Stack to replace it: its
+ * Ready condition has the reason ReplacementPending, and status.observedGeneration is current. */
 bool tt_managed_awaits_replacement(yyjson_val *stored);
 /* Reports whether the change depends on a provider's plan: it creates or updates a managed
  * resource, or the resource waits for its replacement. */
@@ -42,10 +43,10 @@ bool tt_stack_change_needs_provider(const struct tt_stack_change *change);
  * for kinds outside TT_MANAGED_GROUP. */
 int tt_stack_change_refine(const struct tt_stack_world *world, struct tt_stack_change *change,
                            yyjson_val *plan, struct tt_err *err) TT_MUST_USE;
-/* Makes the change a REPLACE with a successor's name if it needs one, or REJECTED if the object may
- * not be replaced. During a rollback, a protected resource with references or computed values
- * becomes UNCHANGED with is_kept instead. `fields` names the fields that force the replacement.
- * Defined in change.c. */
+/* Makes the change a REPLACE, with a successor's name for CreateFirst, or REJECTED if the object is
+ * protected, is being adopted or is outside a Stack. During a rollback, a protected resource with
+ * dependencies, references or computed values becomes UNCHANGED with is_kept instead. `fields`
+ * names the fields that force the replacement. Defined in change.c. */
 int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_str fields, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the change replaces a managed resource by deleting it first. */

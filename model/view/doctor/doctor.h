@@ -21,7 +21,7 @@ struct tt_doctor_input {
     const char *incomplete; /* why the nodes were not checked; may be NULL */
 };
 /* Appends the diagnosis as JSON (docs/reference/views.md): the servers, and the findings in the
- * order quorum, servers, versions, nodes. */
+ * order quorum, pause after a restore, servers, versions, quarantines, nodes. */
 void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out);
 
 #endif

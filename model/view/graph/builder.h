@@ -64,14 +64,17 @@ void graph_builder_fini(struct graph_builder *builder);
 bool graph_step(struct graph_builder *builder);
 /* Returns an object, or NULL if it is missing or cannot be read. */
 yyjson_val *graph_get(struct graph_builder *builder, const struct tt_object_id *id);
-/* Returns the array of the objects of `list`, or NULL. Each list is read once. */
+/* Returns the array of the objects of `list`, or NULL if they cannot be read. Caches the result,
+ * even a failure, by plural, namespace and `mentions` only: lists that differ only in their API
+ * version or selectors get the first result. */
 yyjson_val *graph_list(struct graph_builder *builder, const struct tt_view_list *list);
 /* Returns the objects of `list` whose first owner reference is to `uid`, in the order of the list.
  * Returns NULL if there are none or the list cannot be read. */
 const struct graph_dependent *graph_dependents(struct graph_builder *builder,
                                                const struct tt_view_list *list, struct tt_str uid);
-/* Returns the node of `id`, which is added if it is new, or NULL at a limit. Reads the object if
- * `object` is NULL. A node keeps the highest role that it was given. */
+/* Returns the node of `id`, which is added if it is new, or NULL at a limit. A new node gets
+ * `object`, which is read if it is NULL, and is added even if the object is missing or unreadable.
+ * An existing node keeps its object and the highest role that it was given. */
 struct graph_node *graph_add(struct graph_builder *builder, struct tt_object_id id,
                              yyjson_val *object, enum graph_role role);
 /* Adds an edge and returns it. Returns NULL if it exists, if an end is NULL, if both ends are the
@@ -81,12 +84,18 @@ struct graph_edge *graph_link(struct graph_builder *builder, struct graph_node *
 
 /* Adds the resources of a Stack and their dependencies (stack.c). */
 void graph_add_resources(struct graph_builder *builder, struct graph_node *stack);
-/* Adds what a node owns, names, selects or is placed at (relations.c). */
+/* Adds the nodes and edges of the objects that `node` directly owns, references or selects, of a
+ * Stack's resources, of a workload's Placements and Sites, and of what a root Node or Site hosts.
+ * Does nothing if the node has no object or its kind is not served (relations.c). */
 void graph_add_relations(struct graph_builder *builder, struct graph_node *node);
-/* Adds the chain of a node's owners and Stacks (relations.c). */
+/* Adds up to 16 ancestors of `node` as GRAPH_RELATED nodes with GRAPH_OWNS edges. Follows each
+ * object's first owner reference or, if it has none, the Stack that manages it (relations.c). */
 void graph_add_owners(struct graph_builder *builder, struct graph_node *node);
 
-/* Sets the cause of each node that is stuck (cause.c). */
+/* Sets `cause` on the nodes that are in the warning or failed state, or that are not ready and own
+ * such an object or a waiting one. A GRAPH_OWNED node gets no cause; its problem is attributed to
+ * its nearest owner with another role. Refines the first eight causes with tt_why_write, which
+ * reads more objects (cause.c). */
 void graph_find_causes(struct graph_builder *builder);
 
 #endif

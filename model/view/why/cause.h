@@ -31,8 +31,8 @@ void tt_cause_fini(struct tt_cause *cause);
  * object or a succeeded Pod. Deletion, a pause, the suspension of a Job, CronJob or Stack, and a
  * kind that no controller implements all count as problems. */
 void tt_cause_find(yyjson_val *object, const struct cause_lookup *lookup, struct tt_cause *cause);
-/* Appends the result of the readiness check that Stacks use, without that check's length limit.
- * Appends nothing if the object is ready. */
+/* Appends the reason why `object` is not ready according to tt_object_is_ready, without truncating
+ * it to TT_MISSING_SIZE. Appends nothing if the object is ready. */
 void tt_cause_readiness(yyjson_val *object, struct tt_buf *text);
 /* Stores in `cause` why the object `id` is not ready, according to the status of the Stack that
  * manages it: the object that it waits for, and a message unless its step is Ready or Progressing.

@@ -26,7 +26,9 @@ struct tt_definition_call {
 int tt_definition_validate(const struct tt_definition_call *call, struct tt_buf *out,
                            struct tt_err *err) TT_MUST_USE;
 /* Appends a WorkflowTest to `out`: the diagnostics and, if there are none, the result, events and
- * timeline of an execution. Waits complete immediately, and no task is run. */
+ * timeline of a simulated execution. Waits complete immediately. Tasks take their state's mocks in
+ * order, repeating the last. A task without a mock times out if it has a timeout; otherwise the
+ * test stops and names the state in `missingMock`. */
 int tt_definition_test(const struct tt_definition_call *call, struct tt_buf *out,
                        struct tt_err *err) TT_MUST_USE;
 

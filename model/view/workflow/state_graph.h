@@ -61,7 +61,8 @@ int state_graph_build(struct tt_arena *arena, yyjson_val *definition, struct sta
                       struct tt_err *err) TT_MUST_USE;
 /* Returns the state `name`, or NULL if there is none. */
 struct state_node *state_graph_find(const struct state_graph *graph, struct tt_str name);
-/* Writes the members "nodes" and "edges". */
+/* Writes the members "nodes" (states), "edges" (transitions) and "graphTruncated" into the open
+ * object of `w`. */
 void state_graph_write(struct tt_json_writer *w, const struct state_graph *graph);
 /* Writes the members "status", such as "Caught", and "state", such as "warning". */
 void state_status_write(struct tt_json_writer *w, enum state_status status);

@@ -17,11 +17,15 @@ struct autoscaler {
     const struct tt_prices *prices; /* borrowed */
 };
 
-/* Enqueues the autoscaler's keys, which are longer than one character, for a change. Sets
- * *has_pools once it sees an autoscaled pool; until then, no change triggers a scale-up. */
+/* Enqueues the keys that a change affects, all longer than one character: that of a ServerPool
+ * whose members run the agent, of a member's Node or of a deleted Server. Sets *has_pools once it
+ * sees an autoscaled pool; from then on, a change to any pool, Node or pod also enqueues a scale-up
+ * check after one second. */
 void autoscaler_observe(bool *has_pools, const struct tt_change *change,
                         const struct tt_object_ref *ref, struct tt_observer *observer);
-/* Reconciles a key that autoscaler_observe enqueued. */
+/* Reconciles a key from autoscaler_observe: "NAMESPACE/NAME" labels, drains and consolidates the
+ * nodes of that pool, "node:NAME" deletes the Node of a deleted member, and "grow" adds members for
+ * unschedulable pods. */
 int autoscaler_reconcile(const struct autoscaler *scaler, struct tt_str key,
                          struct tt_err *err) TT_MUST_USE;
 

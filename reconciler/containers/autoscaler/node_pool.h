@@ -33,7 +33,9 @@ struct node_pool {
     int64_t active; /* members that are neither leaving nor stopped */
 };
 
-/* Loads the members of the pool `view`, which must be valid for the pass, with their Nodes. */
+/* Fills *ret_pool from the ServerPool `view`, which must be valid for the pass: its status.members
+ * with their Nodes. Returns TT_ETOOLARGE above NODE_POOL_SIZE_MAX members or if the arena is
+ * full. */
 int node_pool_load(const struct autoscaler *scaler, const struct tt_view *view,
                    struct node_pool *ret_pool, struct tt_err *err) TT_MUST_USE;
 /* Sets pool->object to an editable copy of the pool and pool->next to its status.nodeAutoscaling,
@@ -43,7 +45,8 @@ int node_pool_edit(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
  * Returns false if `value` is NULL or the arena is full. */
 bool node_pool_set(struct node_pool *pool, const char *name, yyjson_mut_val *value);
 void node_pool_unset(struct node_pool *pool, const char *name);
-/* Returns the price of one member at a location, or AUTOSCALER_UNPRICED. */
+/* Returns the hourly price of one member at `location`, the index of a Server template. Returns
+ * AUTOSCALER_UNPRICED if there is no such template or no price for it. */
 int64_t node_pool_rate(const struct node_pool *pool, int64_t location);
 bool pool_node_is(const struct pool_node *member, const char *step);
 /* Reports whether the member is Leaving, Stopping or Stopped. */
@@ -54,7 +57,8 @@ bool pool_node_is_overdue(const struct node_pool *pool, const struct pool_node *
 /* Reports whether the member has a Node with TT_NODE_SERVER_ANNOTATION, which drain_reconcile sets
  * together with the pool's labels. */
 bool pool_node_is_adopted(const struct pool_node *member);
-/* Reports whether the namespace `ns` may drain and delete the Node `name`. */
+/* Reports whether the namespace `ns` may drain and delete the Node `name`: it is a system
+ * namespace, or the name-owners table assigns the name to it. A failed lookup returns false. */
 bool node_is_owned_by(struct tt_pass *pass, struct tt_str name, struct tt_str ns);
 /* Returns the time since the timestamp `text`, or 0 if it is invalid or in the future. */
 uint64_t autoscaler_age_ms(const struct tt_pass *pass, struct tt_str text);
@@ -63,19 +67,26 @@ struct tt_str autoscaler_now(const struct tt_pass *pass);
 
 /* ---- template.c ---- */
 
-/* Adds the labels that identify the pool and the price of a location, unless `labels` has them.
- * Returns false if the arena is full. */
+/* Adds the pool's name and the location's provider, region, instance type and spot purchase option
+ * to the node labels `labels`. Keeps existing labels, and skips empty or invalid values. Returns
+ * false if `labels` is NULL or the arena is full. */
 bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_mut_doc *doc,
                          yyjson_mut_val *labels);
-/* Records the first ready Node of each location as its template in pool->next, unless the location
- * has a learned template that is still current. Returns false if the arena is full. */
+/* Records the allocatable resources and labels of each location's first ready Node as its node
+ * template in pool->next. Keeps an earlier template until the location or spec.software changes.
+ * Skips Nodes with no resources or over 128 resources and labels. Returns false if the arena is
+ * full. */
 bool template_learn(struct node_pool *pool);
-/* Returns the learned or else the declared template of a location, or NULL if it has neither. */
+/* Returns the allocatable resources and labels expected of a location's nodes: its template in
+ * status.nodeAutoscaling if that is still current, else the one in spec.nodeAutoscaling, or
+ * NULL. */
 yyjson_val *template_of(const struct node_pool *pool, int64_t location);
-/* Reports whether the nodes of the namespace's pools accept the pods of all namespaces. */
+/* Reports whether the nodes of the pools in `ns` accept the pods of all namespaces: `ns` is a
+ * system namespace, or its TT_SHARED_NODES_ANNOTATION is "true". */
 bool template_is_shared(struct tt_pass *pass, struct tt_str ns);
-/* Adds an empty node like those of the location to the scheduler's cache. Without a template, the
- * node is practically unlimited. Returns NULL if there is no room or the template is too large. */
+/* Adds an empty simulated node, built from the location's template, to the scheduler's cache; the
+ * caller must remove it. Without a template, it has 1000 CPUs and 100Ti of memory. Returns NULL if
+ * the cache or the arena is full or the template is too large. */
 struct node_info *template_add_node(const struct node_pool *pool, int64_t location);
 
 /* ---- simulation.c ---- */
@@ -87,7 +98,8 @@ struct movable {
 };
 /* Reports whether the pass has used so much of its arena that it should load no more pods. */
 bool movable_lacks_memory(const struct tt_pass *pass);
-/* Reads the object of a cached pod. */
+/* Fills *ret_pod with the cached pod `info` and its stored object, parsed in the pass's arena.
+ * Returns TT_ENOTFOUND if the pod is not in the store. */
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,
                  struct tt_err *err) TT_MUST_USE;
 /* Charges a pod that is on no node to the first of `nodes` that passes the scheduler's filters,
@@ -98,13 +110,20 @@ bool simulation_place(struct sched_cache *cache, const struct movable *pod,
 
 /* ---- the passes ---- */
 
-/* Adds members to the pool and location with the cheapest capacity for the unschedulable pods. */
+/* Raises status.nodeAutoscaling.replicas of the pool whose location is cheapest per unschedulable
+ * pod, ignoring pods that fit on nodes being created. If that pool is dedicated to one namespace,
+ * repeats this for others. If no pool grows, records the reason in Events on the pods. */
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err) TT_MUST_USE;
-/* Chooses an underused node, follows its drain, and then shrinks the pool. Updates pool->next. */
+/* Advances the removal of one underused node (less than half of its CPU and memory requested) in
+ * pool->next: selects it as `draining`, lowers `replicas` once it is empty, or cancels the drain.
+ * Call node_pool_edit first; drain_reconcile evicts the pods. */
 int consolidate_reconcile(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of pods on the node, except DaemonSet pods, or 0 if `node` is NULL. */
 size_t drain_count(const struct node_info *node);
-/* Labels the member's Node, and cordons, drains or uncordons it as the pool's status requires. */
+/* Labels the member's Node, if any, and cordons and drains it if the member is Leaving, is being
+ * consolidated, or is Stopping in a pool whose size is not 0. A member with an interruptionTime is
+ * cordoned, and drained from 45 s before it. Otherwise reverts its own cordon, unless the member is
+ * Stopped. Performs one step and requeues the key; DaemonSet pods stay. */
 int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
                     struct tt_err *err) TT_MUST_USE;
 /* Deletes the Node `name` if it belonged to a pool member whose Server has been deleted. Keeps a

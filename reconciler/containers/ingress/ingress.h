@@ -21,7 +21,8 @@ struct ingress_class {
     struct tt_str node_selector;
     bool is_default;
 };
-/* Lists the IngressClasses that tutti implements; *ret_first is NULL if there is none. */
+/* Lists the IngressClasses whose spec.controller is TT_INGRESS_CONTROLLER; *ret_first is NULL if
+ * there is none. */
 int ingress_read_classes(struct tt_pass *pass, const struct ingress_class **ret_first,
                          struct tt_err *err) TT_MUST_USE;
 /* Returns the class in the list that the Ingress names in spec.ingressClassName or the legacy
@@ -33,7 +34,8 @@ struct tt_str ingress_rule_host(yyjson_val *rule);
 /* Stores the distinct hosts of an Ingress, up to the limit, and returns their count. An Ingress
  * without rules has the one host "*". */
 size_t ingress_hosts(yyjson_val *ingress, struct tt_str out[INGRESS_HOSTS_MAX]);
-/* Writes the wildcard that covers `host`. Returns "" if `host` is a wildcard or a single label. */
+/* Writes the wildcard that covers `host` ("*.b.c" for "a.b.c") to `out` and returns it. Returns ""
+ * if `host` is a wildcard or a single label. */
 struct tt_str ingress_wildcard_of(struct tt_str host, char out[TT_VIRTUAL_HOST_NAME_SIZE]);
 /* Reads the VirtualHost of `host`; ret_view->item is NULL if it is absent or `host` is invalid. */
 int ingress_get_virtual_host(struct tt_pass *pass, struct tt_str host, struct tt_view *ret_view,
@@ -49,17 +51,21 @@ struct ingress_routes {
     int64_t secret_revision;   /* 0: the Secret is missing or invalid */
     bool is_full;              /* a route was omitted at the limit */
 };
-/* Adds the routes and the certificate that an Ingress has for the host, unless earlier ones take
- * precedence. Records an Event for each part that cannot be served. */
+/* Adds to `routes` the default backend of an Ingress, and its paths and TLS Secret for
+ * routes->host. An identical path or a valid Secret that was added earlier takes precedence. A path
+ * whose backend cannot be resolved is added without an address. Ignored paths, unresolved backends
+ * and an invalid Secret yield TT_OK and a warning Event. */
 int ingress_add_routes(struct ingress_routes *routes, const struct tt_view *ingress,
                        struct tt_err *err) TT_MUST_USE;
 
-/* Sets the addresses in the status of the Ingress with the key "NAMESPACE/NAME". Also records
- * Events about ignored hosts and annotations. Skips an Ingress whose class tutti does not
+/* Sets status.loadBalancer.ingress of the Ingress with the key "NAMESPACE/NAME" to the addresses of
+ * up to 32 ready nodes that serve it, or removes the field if there are none. Also records Events
+ * about ignored hosts and annotations. Skips a missing Ingress and one whose class tutti does not
  * implement. */
 int ingress_reconcile_status(struct tt_pass *pass, struct tt_str key,
                              struct tt_err *err) TT_MUST_USE;
-/* Returns the address at which a Node serves Ingresses, or "" if it does not or is not ready. */
+/* Returns a Node's ExternalIP, or else its InternalIP. Returns "" unless the Node is Ready and its
+ * annotation TT_INGRESS_STATE_ANNOTATION is TT_INGRESS_SERVING. */
 struct tt_str ingress_node_address(yyjson_val *node);
 
 #endif

@@ -60,8 +60,8 @@ struct policy_writer {
  * writer->is_truncated and returns false. */
 bool policy_writer_reserve(struct policy_writer *writer, size_t size);
 /* Returns the policy as an entry of a NetworkIsolation, or NULL if the arena is full. Omits rules
- * that currently match nothing. Omits output beyond the writer's limit and then sets
- * writer->is_truncated. */
+ * that currently match nothing or whose direction is not in policyTypes. Deducts the output from
+ * writer->left and writer->rules_left; omits what exceeds them and sets writer->is_truncated. */
 yyjson_mut_val *network_policy_write(struct network_policy *policy, struct policy_writer *writer);
 
 #endif

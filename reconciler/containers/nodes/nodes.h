@@ -30,9 +30,10 @@ struct node_lease {
     uint64_t revision;    /* 0: no lease */
     uint64_t duration_ms; /* not 0 */
 };
-/* Records the node's lease and returns its liveness. A higher lease revision counts as a heartbeat;
- * the lease expires duration_ms after this leader first saw that revision. now_ms is monotonic.
- * *ret_left_ms is the time until the lease expires, or 0 for NODE_UNREACHABLE. */
+/* Records the node's lease and returns its liveness. A revision higher than the recorded one counts
+ * as a heartbeat, so the first call returns NODE_UNCONFIRMED. The lease, even a missing one,
+ * expires duration_ms after this leader first saw its revision. now_ms is monotonic. *ret_left_ms
+ * is the time until the lease expires, or 0 for NODE_UNREACHABLE. */
 enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
                                      const struct node_lease *lease, uint64_t now_ms,
                                      uint64_t *ret_left_ms);

@@ -113,8 +113,9 @@ bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer 
  * Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_claim(struct sched_cache *cache);
 
-/* Returns how many more pods of the namespace `ns` the node accepts, or a positive lower bound of
- * that number if the node is far from full. The result may be negative. */
+/* Returns how many more pods of `ns` the node's per-namespace limit allows
+ * (tt_pod_slots_per_namespace), which may be negative. While the node has fewer pods in total than
+ * that limit, returns only a positive lower bound. Does not check the node's total pod capacity. */
 int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns);
 
 /* Returns the index of a run (one of the concurrent scheduling batches) that has no pods awaiting a
@@ -123,9 +124,10 @@ size_t sched_cache_idle_run(const struct sched_cache *cache);
 /* Starts a new pass of `run`, one of the concurrent scheduling batches. Its previous commit has
  * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
-/* Dequeues and returns the next pod to schedule, or NULL. The cache still owns it; the
- * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry, or, if bound,
- * to sched_cache_count_bound. After NULL, backlogs may remain: see sched_shares_wait_ms. */
+/* Dequeues and returns the next pod, which the cache still owns, or NULL. Pass a pending pod to
+ * sched_cache_assume, sched_cache_park or sched_cache_retry. A pod with pod->node set is already
+ * bound and only needs sched_cache_count_bound. After NULL, namespaces beyond their CPU share may
+ * still have queued pods: see sched_shares_wait_ms. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Starts counting the inter-pod terms of a bound pod; `view` is the pod's object. If that fails
  * (see sched_cache_count_terms), only logs a warning, and its anti-affinity may not be enforced. */
@@ -157,8 +159,8 @@ void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod);
 
 /* ---- simulation: the caller undoes these changes before its pass ends ---- */
 
-/* Adds a ready node with the JSON text `text`. Returns NULL if the cache has that name or is
- * full. */
+/* Adds a node from `text`, the JSON of a Node, and treats it as ready. Returns NULL if `text`
+ * cannot be parsed, or the cache has that name or is full. */
 struct node_info *sched_cache_add_simulated(struct sched_cache *cache, struct tt_str name,
                                             struct tt_str text);
 /* Removes `node`, which must be the one that was added last, and moves its pods to no node. */

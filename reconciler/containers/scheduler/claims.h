@@ -16,7 +16,8 @@ struct claims {
     const char *problem; /* why the pod is unschedulable; NULL: no problem */
 };
 /* Reads the pod's PersistentVolumeClaims into *ret_claims, with the node to which they confine it.
- * A claim that makes the pod unschedulable yields TT_OK with ret_claims->problem set. */
+ * Returns TT_OK with ret_claims->problem set if a claim is missing, being deleted, Lost, on another
+ * node than the others, unbound and not waiting for a consumer, or ephemeral but not the pod's. */
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
 /* Adds writes that set `node` as the selected node of those of a pod's PersistentVolumeClaims that

@@ -38,7 +38,9 @@ struct pod_terms {
  * which borrows from the pod. The caller frees it with pod_terms_fini. */
 void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms);
 void pod_terms_fini(struct pod_terms *terms);
-/* Reports whether the pod has terms, and none of them can repel pods of other namespaces. */
+/* Reports whether the pod has podAffinity, podAntiAffinity or topologySpreadConstraints, and none
+ * of its required anti-affinity terms lists another namespace or has a namespaceSelector. Its other
+ * terms may still select other namespaces. */
 bool pod_terms_are_local(const struct tt_view *pod);
 
 /* Acquires the per-node counters of matching pods for the pod's inter-pod affinity and spread

@@ -28,10 +28,11 @@ struct preempt_guard {
     bool (*violates_budget)(void *ctx, const struct pod_info *pod);
     void *ctx;
 };
-/* Selects a node and the lower-priority pods to evict from it so that the pod in `demand` fits.
- * Tries at most PREEMPT_NODES_MAX candidate nodes; ret_choice->node is NULL if preemption would
- * help on none of them. `guard` checks disruption budgets; violations are minimised, not excluded.
- * Adds the number of pods and nodes examined to *work. */
+/* Selects a node and up to PREEMPT_VICTIMS_MAX lower-priority pods to evict from it so that the pod
+ * in `demand` fits. Tries the first PREEMPT_NODES_MAX nodes that pass ranking_allows;
+ * ret_choice->node is NULL if preemption would help on none of them. `guard` checks disruption
+ * budgets, which only rank the nodes, so victims may violate them. Adds the number of pods and
+ * nodes examined to *work. */
 void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice, size_t *work);
 /* Reports whether lower-priority pods are still terminating on the pod's nominated node, so that

@@ -70,8 +70,9 @@ struct ranking {
     tt_i128 memory_free;               /* the most free bytes on a node that lacks memory */
 };
 
-/* Reports whether the node passes the scheduling filters for the pod in `demand`, except the checks
- * for free resources and host ports. Checks inter-pod terms only if demand->topology is set. */
+/* Reports whether the node is ready, is not cordoned or dedicated to another namespace, and
+ * satisfies the pod's tolerations, nodeSelector, required node affinity and demand->node. Checks
+ * inter-pod terms only if demand->topology is set. Ignores resources, pod slots and host ports. */
 bool ranking_allows(const struct node_info *node, const struct demand *demand);
 
 struct rankings;

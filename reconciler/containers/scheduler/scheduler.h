@@ -8,8 +8,9 @@
 
 #include "reconciler/engine/engine.h"
 
-/* Returns a scheduler that divides its CPU time among namespaces (shares.h). With a NULL clock, as
- * in tt_scheduler_controller_new, work costs nothing, so the order of pods is deterministic. */
+/* Creates a scheduler that measures its CPU time with `clock` and divides it among namespaces
+ * (shares.h). With a NULL clock, as in tt_scheduler_controller_new, no namespace is throttled, so
+ * the order of pods is deterministic. */
 struct tt_controller *scheduler_new_metered(const struct tt_clock *clock);
 
 #endif

@@ -95,8 +95,8 @@ void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
  * one count. Returns false if the limit is reached. The pod must have been added
  * (counted_pod_add) and must not be on a node yet. */
 bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
-/* Returns the quota that the selector count for `text` uses: 1, and more for a long text, because
- * matching a pod takes time in proportion to it. */
+/* Returns the quota that the selector count for `text` uses: 1, plus 1 per 512 bytes of text,
+ * because matching a pod takes time in proportion to its length. */
 size_t selector_count_cost(struct tt_str text);
 /* Returns the quota that is left for the pod's new selector counts (per-node counters of matching
  * pods) within the global limit and its namespace's limit. */

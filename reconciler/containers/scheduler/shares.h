@@ -34,18 +34,21 @@ struct sched_shares {
 void sched_shares_init(struct sched_shares *shares);
 /* Frees the shares. All backlogs must be empty. */
 void sched_shares_fini(struct sched_shares *shares);
-/* Charges uninterrupted work to the namespace `ns`. The time `stalled_ns`, for which the kernel
- * ran other threads meanwhile, neither drains nor refills the bucket. */
+/* Drains the bucket of the namespace `ns` by `cpu_ns`, the CPU time of one uninterrupted piece of
+ * work. After work longer than SCHED_SLICE_MS, an empty bucket blocks the backlog even if the
+ * scheduler is idle. The time `stalled_ns`, for which the kernel ran other threads meanwhile,
+ * neither drains nor refills the bucket. */
 void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t cpu_ns,
                          uint64_t stalled_ns);
 /* Returns the backlog to which the caller must add a pod of `ns`, or NULL if the namespace is
  * within its share and has no backlog. */
 struct sched_backlog *sched_shares_divert(struct sched_shares *shares, struct tt_str ns);
-/* Returns the next backlog to serve, which is not empty, or NULL. `is_idle` means that no other pod
- * is queued. */
+/* Returns the next non-empty backlog, round-robin, whose bucket is not empty, or NULL. If `is_idle`
+ * (no other pod is queued), an empty bucket also qualifies, unless work longer than SCHED_SLICE_MS
+ * drained it. */
 struct sched_backlog *sched_shares_next(struct sched_shares *shares, bool is_idle);
-/* Returns the time, at least 1 ms, until a backlog has refilled its bucket, or 0 if all backlogs
- * are empty. */
+/* Returns the time, at least 1 ms, until some namespace with a backlog has a bucket that is not
+ * empty. Returns 0 if all backlogs are empty. */
 uint64_t sched_shares_wait_ms(const struct sched_shares *shares);
 
 #endif

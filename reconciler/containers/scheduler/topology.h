@@ -36,8 +36,9 @@ void topology_free(struct topology *topology); /* accepts NULL */
 /* Recounts the matching pods in each topology domain (such as a zone). Call it once per pod, before
  * topology_filter and topology_score. */
 void topology_count(struct topology *topology);
-/* Checks the pod's required inter-pod affinity and spread terms against the node with this index in
- * cache->nodes. Returns TOPOLOGY_FITS or the kind of term that is violated. */
+/* Checks the pod's required inter-pod affinity, anti-affinity and spread terms, and the required
+ * anti-affinity of existing pods, against the node with this index in cache->nodes. Returns
+ * TOPOLOGY_FITS or the first violation. */
 enum topology_result topology_filter(const struct topology *topology, size_t node);
 /* Scores the node with this index in cache->nodes by the pod's preferred inter-pod terms; higher is
  * better. Each term contributes its weight, scaled so that the largest is 2000, times the matching
@@ -45,7 +46,8 @@ enum topology_result topology_filter(const struct topology *topology, size_t nod
  * anti-affinity and spreading. A node outside a spread term's domains counts as holding all
  * pods. */
 double topology_score(const struct topology *topology, size_t node);
-/* Reports whether `other` matches the pod's required affinity, so that it must not be preempted. */
+/* Reports whether the pod has required pod affinity terms and `other` matches all of them, so that
+ * `other` must not be preempted. */
 bool topology_needs(const struct topology *topology, const struct counted_pod *other);
 
 #endif

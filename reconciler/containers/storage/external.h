@@ -12,9 +12,10 @@
 /* Reports whether the StorageClass, which must exist, has the binding mode WaitForFirstConsumer and
  * a provisioner other than kubernetes.io/no-provisioner. */
 bool external_waits_for_consumer(const struct tt_view *class);
-/* Adds a write that annotates an unbound claim with the external provisioner of its class, and
- * records an Event. Does nothing if the claim has that annotation, or if the class has no
- * provisioner or waits for a selected node and `has_node` is false. */
+/* Adds a write that annotates a claim, which the caller has found unbound, with the provisioner of
+ * `class`, and records an Event. Does nothing if the annotation already names it, if it is
+ * kubernetes.io/no-provisioner, or if the class has the binding mode WaitForFirstConsumer and
+ * `has_node` (the claim has a selected node) is false. */
 int external_request(struct tt_pass *pass, const struct tt_item *claim, const struct tt_view *class,
                      bool has_node, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the volume has the annotation pv.kubernetes.io/provisioned-by, which means that

@@ -34,7 +34,8 @@ struct revisions {
 int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
                         bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                         struct revisions *ret, struct tt_err *err) TT_MUST_USE;
-/* Returns the revision with this name, or NULL. */
+/* Returns the revision with this name, or NULL. Also finds revisions->newest if it is not stored
+ * yet. */
 const struct revision *revisions_find(const struct revisions *revisions, struct tt_str name);
 
 #endif

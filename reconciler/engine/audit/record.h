@@ -12,8 +12,9 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Notes that the pass uses the object `key`, if that is a Secret, on behalf of pass->deputy. The
- * pass calls this itself for the objects that it gets while pass->deputy is set. */
+/* Notes that the pass uses the object at the store key `key`, if that is a Secret, on behalf of
+ * pass->deputy. Each Secret is noted once per pass. tt_pass_get and tt_pass_view call this while
+ * pass->deputy is set; tt_pass_peek, tt_pass_each and tt_pass_search do not. */
 void tt_pass_audit_read(struct tt_pass *pass, struct tt_str key);
 /* Notes that the pass uses the Secret ns/name, if it exists, on behalf of `user`, who may be "". */
 void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
@@ -25,7 +26,8 @@ void tt_pass_audit_action(struct tt_pass *pass, const char *verb, struct tt_str 
 
 /* Notes the Secrets that an effector will read for `request`, an effect of the object `about`. */
 void pass_audit_effect(struct tt_pass *pass, const struct tt_view *about, yyjson_val *request);
-/* Returns the name of pass->deputy in the pass's arena, or "". */
+/* Returns the user name of the identity that the pass acts for (pass->deputy), copied to the pass's
+ * arena, or "" if there is none. */
 struct tt_str pass_audit_user(struct tt_pass *pass);
 /* Appends the audit events for the pass's object writes, Secret reads and actions to `events`,
  * unless the cluster's feature level has no audit log. Omits changed fields beyond a total of

@@ -23,8 +23,9 @@ enum { TT_LEDGER_ARCHIVE_MAX = 4096 /* accounts per namespace; the oldest is the
 int tt_pass_ledger_record(struct tt_pass *pass, const struct tt_ledger_target *target,
                           const struct tt_ledger_state *state, uint64_t at_ms,
                           struct tt_err *err) TT_MUST_USE;
-/* Adds costs[i] to the target's hour first_hour + i, for at most three hours. Skips the hours up to
- * the last one that was charged. */
+/* Adds costs[i] to hour first_hour + i (since the Unix epoch) of the target's separate account for
+ * usage beyond its requests, which it opens if necessary. `count` must be at most 3. Skips costs
+ * that are not positive and the hours up to the last one that was charged. */
 int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *target,
                           uint64_t first_hour, const int64_t *costs, size_t count,
                           struct tt_err *err) TT_MUST_USE;

@@ -11,7 +11,8 @@
 /* Reports whether an update of a pod changes its containers or init containers, as a resize does.
  * Both change->prev and change->item must be set. */
 bool tt_observe_is_resized(struct tt_observer *observer, const struct tt_change *change);
-/* Reports whether the stored pod has changed its spec since it was created, as a resize does. */
+/* Reports whether the stored pod may already have been resized: its metadata.generation exceeds 1,
+ * as after any change of its spec. It does not tell whether a resize is allowed. */
 bool tt_pod_may_be_resized(const struct tt_item *pod);
 /* Adds a resize of the pod to the resources in the edited copy `object`, with the admission of
  * pods/resize. Returns TT_EINVALID if the pod cannot be resized in place, and TT_EFORBIDDEN if a

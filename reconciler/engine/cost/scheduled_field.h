@@ -17,7 +17,9 @@ struct tt_scheduled_field {
     bool is_reached;    /* the provider reports the value */
     yyjson_val *schedule;
 };
-/* Finds the scheduled argument of `resource`. If Schedules disagree, one that runs it wins. */
+/* Finds the argument that a Schedule in the namespace of `resource` sets on it; ret_field->value is
+ * NULL if there is none. If Schedules disagree, one that runs the resource overrides one that stops
+ * it; otherwise the first by name applies. */
 int tt_pass_scheduled_field(struct tt_pass *pass, const struct tt_view *resource,
                             struct tt_scheduled_field *ret_field, struct tt_err *err) TT_MUST_USE;
 /* Runs admission, as a dry run, on the update of `resource` that would set the argument, for the

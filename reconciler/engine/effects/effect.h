@@ -59,7 +59,7 @@ struct tt_effect_row {
 int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_effect_row *ret_row, struct tt_err *err) TT_MUST_USE;
 /* Requests an effect (an external operation) for the object `about`; it runs after the pass
- * commits. Replaces a finished effect of the same name; tt_effect_get must first show that none is
+ * commits. Replaces a finished effect of the same name, and returns TT_EINVALID if one is still
  * open. Returns TT_ETOOLARGE if the request exceeds TT_EFFECT_REQUEST_SIZE_MAX. */
 int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;

@@ -74,11 +74,11 @@ struct tt_effect_end {
 /* Completes `call` with the outcome `end`, which the dispatcher processes later on its loop. Call
  * it exactly once per call, from any thread; the call and its arena must not be used afterwards.
  * Except in a preview, a result over TT_EFFECT_RESULT_SIZE_MAX is replaced by the error
- * TT_ETOOLARGE, and the message is truncated to 2 KiB. */
+ * TT_ETOOLARGE, and the middle of a message of TT_MESSAGE_SIZE (32 KiB) or more is omitted. */
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
-/* Reads the key `entry` of the Secret ns/name and stores its decoded value, allocated in the call's
- * arena, in *ret_value. Returns TT_ENOTFOUND if the Secret or key is missing or cannot be decrypted
- * or decoded. */
+/* Reads the key `entry` of the current Secret ns/name and stores its decoded value, allocated in
+ * the call's arena, in *ret_value. Checks no permissions. Returns TT_ENOTFOUND if the Secret or key
+ * is missing or cannot be decrypted or decoded. */
 int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
                      struct tt_str entry, struct tt_str *ret_value, struct tt_err *err) TT_MUST_USE;
 /* Encrypts sensitive effector state and stores it in *ret_text as base64, in the call's arena. The

@@ -42,7 +42,8 @@ void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
 void tt_effects_set_term(struct tt_effects *effects, uint64_t term);
 /* Notifies the dispatcher that the record of an effect (an external operation) at the store key
  * `key` has changed. Copies `key` and returns without waiting. If this server leads, the
- * dispatcher's thread then queues an unfinished effect, or cancels the call of a deleted record. */
+ * dispatcher's thread then cancels the call of a deleted record, or queues an unfinished effect
+ * unless the cluster is paused after a restore. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
 /* Returns the interface through which the API previews changes to external resources for `tuttictl
  * plan`. The dispatcher owns it. It works on followers too and writes nothing to the store. */

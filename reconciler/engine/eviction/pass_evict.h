@@ -8,8 +8,9 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Reports whether the pod is not protected, and its PodDisruptionBudget, if it has one, allows an
- * eviction now. */
+/* Reports whether the pod has no deletion protection and its PodDisruptionBudget, if any, allows an
+ * eviction now. Several budgets forbid it; none applies to a pending, finished or terminating pod.
+ * Ignores the evictions that this pass has already added. */
 bool tt_pass_may_evict(struct tt_pass *pass, const struct tt_view *pod);
 /* Adds the graceful deletion of the pod to the pass and charges its PodDisruptionBudget. Adds no
  * write and sets *ret_is_evicted to false if the pod may not be evicted or is already terminating,

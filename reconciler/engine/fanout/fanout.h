@@ -15,8 +15,9 @@
 struct tt_index;
 struct tt_observer;
 
-/* Calls each(observer, key) for every key of `term`, now or shortly. `each` may only enqueue keys,
- * which become due `delay_ms` later than it requests. */
+/* Calls each(observer, key) for every key that `index` lists under `term`: immediately for up to 8
+ * keys, and otherwise normally later from the engine's queue. `each` receives a temporary observer
+ * and may only enqueue keys, which become due `delay_ms` later than it requests. */
 void tt_observe_each(struct tt_observer *observer, const struct tt_index *index, struct tt_str term,
                      void (*each)(void *observer, struct tt_str key), uint64_t delay_ms);
 /* Enqueues "<ns>/", the key of a pass over a whole namespace, which is charged to it. */

@@ -15,7 +15,8 @@
  * Topic is full, TT_EBUSY if the pass is full, and other errors as tt_topic_plan_append does. */
 int tt_pass_publish(struct tt_pass *pass, const struct tt_topic *topic, struct tt_str records,
                     struct tt_err *err) TT_MUST_USE;
-/* Adds a trim of a stream (tt_stream_trim_op). Returns TT_EBUSY if the pass is full. */
+/* Adds a write that removes the stream's batches whose records all precede `offset`, oldest first
+ * and at most TT_STREAM_TRIM_BATCHES_MAX. Returns TT_EBUSY if the pass is full. */
 int tt_pass_trim(struct tt_pass *pass, struct tt_str stream, uint64_t offset,
                  struct tt_err *err) TT_MUST_USE;
 

@@ -90,18 +90,23 @@ yyjson_val *pool_location(const struct pool *pool, size_t index);
 /* Returns the Server template (see pool_location) that pool_choose_location selects for the next
  * Server, or NULL if none is usable. */
 yyjson_val *pool_best_location(const struct pool *pool);
-/* Sets each member's state.rate and state.is_last_on_demand, which order removals. */
+/* Sets the fields that order removals: each member's state.rate (its price, or 0 if the pool
+ * ignores prices) and, if the pool has spot members and only one dependable on-demand member, that
+ * member's state.is_last_on_demand. Does not reorder pool->members. */
 void pool_rank_members(struct pool *pool);
 
-/* Sets pool->replicas and pool->size. Both are 0 if the pool is being deleted. */
+/* Sets pool->size to the desired number of members, and pool->replicas to that number within the
+ * pool's ScalingBounds, at most 100. Raises `size` to at least `replicas`. Both are 0 if the pool
+ * is being deleted. */
 void pool_load_replicas(struct pool *pool);
 /* Reports whether the member is Stopping or Stopped. */
 bool pool_is_suspended(const struct member *member);
 /* Moves the member to POOL_LEAVING, POOL_STOPPING or POOL_STARTING, in memory only. The last two
  * also reset its health and state.has_served, as for a new member. */
 void pool_move(const struct pool *pool, struct member *member, enum pool_step step);
-/* Protects suspended members from deletion while the pool does not shrink. Ends the protection of a
- * member that serves and is up to date, has an interruption notice, or is being removed by the node
+/* Updates each member's protection (stopped_size and state.is_protected). A Stopping or Stopped
+ * member becomes protected from deletion, unless the pool shrinks. The protection ends when the
+ * member serves and is up to date, has an interruption notice, or is being removed by the node
  * autoscaler. */
 void pool_protect(struct pool *pool);
 /* Moves a member that the pool does not need now to POOL_STOPPING if the pool keeps it for a later

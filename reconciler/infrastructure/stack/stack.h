@@ -86,8 +86,9 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
- * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it. If
- * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
+ * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it
+ * instead of only marking it. If other objects still need it or it contains a protected object,
+ * leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 /* Removes the final state of the expired object `ref` (model/stack/expired.h), if there is one. */
@@ -103,7 +104,8 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
  * number whose removal is still pending, which excludes objects that are kept deliberately, such as
  * protected ones. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the spec of the Stack object `stack` protects a resource, at any depth. */
+/* Reports whether the Stack manifest `stack`, or a Stack manifest nested in it at any depth, has a
+ * resource with `protect: true`. */
 bool stack_spec_protects(yyjson_val *stack);
 /* Sets stack->spec to the Stack's own spec or, if its current generation has failed, to that of the
  * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
@@ -126,9 +128,11 @@ yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name
  * its current dependency. Returns 0 if that was in this pass, if the stored status does not list
  * the resource, or if it is progressing and a rollback starts in this pass. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
-/* Reports whether the Stack's stored status says that it is paused. */
+/* Reports whether the Stack's stored Ready condition has the reason TT_REASON_PAUSED: its identity
+ * lacked a permission. This is unrelated to spec.suspend. */
 bool stack_was_paused(const struct stack_pass *stack);
-/* Reports whether the Stack's stored status says that a PlanPolicy stops it. */
+/* Reports whether the Stack's stored Ready condition has the reason PlanDenied or AwaitingApproval,
+ * which a PlanPolicy causes. */
 bool stack_was_stopped_by_policy(const struct stack_pass *stack);
 /* Returns the Unix time in milliseconds at which the Stack's current generation was first
  * reconciled: status.observedSince, or the pass's time for a new generation. The time also restarts

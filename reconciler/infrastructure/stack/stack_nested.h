@@ -17,11 +17,12 @@
 enum { STACK_NESTING_MAX = 8 };
 
 bool stack_is_stack(const struct tt_object_ref *ref);
-/* Loads the Stack that owns `nested` into *ret_parent. Returns false if there is none. */
+/* Loads the Stack that the owner annotation of `nested` names into *ret_parent. Returns false if
+ * there is no such annotation, or if that Stack is missing or unreadable. */
 bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nested,
                       struct tt_view *ret_parent);
-/* Reports whether spec.replace of any resource, at any depth, is or may evaluate to
- * WhenNeeded. */
+/* Reports whether a managed resource of the graph, or of a Stack nested in it at any depth, has a
+ * spec.replace that is or may evaluate to WhenNeeded. */
 bool stack_allows_replacements(const struct tt_graph *graph);
 /* Returns the row of the Stack `id` in STACK_REPLACEMENTS_TABLE, or NULL. */
 yyjson_val *stack_replacements_row(const struct stack_pass *stack, const struct tt_stack_id *id);
@@ -35,22 +36,28 @@ bool stack_has_planning_parent(const struct stack_pass *stack);
 /* Reports whether this Stack is nested and the root has yet to plan its newest spec. Returns false
  * if the root has no row in STACK_REPLACEMENTS_TABLE. */
 bool stack_root_is_planning(const struct stack_pass *stack);
-/* Reports whether the nested Stack `ref`, or one below it, waits for a deletion by the root. */
+/* Reports whether the nested Stack `ref`, or one below it, still has an object that the root must
+ * delete before its replacement is created. Pass 0 for `depth`, which bounds the recursion. Returns
+ * false if the inventory is unreadable. */
 bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_ref *ref,
                        unsigned depth);
-/* Reports whether the root holds this Stack. */
+/* Reports whether this Stack must change nothing while the root deletes objects: its row in
+ * STACK_REPLACEMENTS_TABLE has the member "held", and its parent exists. */
 bool stack_is_held(const struct stack_pass *stack);
-/* Resumes the nested Stack `ref` if it is held. */
+/* Adds the write that removes "held" from the row of the nested Stack `ref`, so that it applies its
+ * spec again. Does nothing if it is not held. Returns TT_EBUSY if the pass is full. */
 int stack_resume(struct stack_pass *stack, const struct tt_object_ref *ref,
                  struct tt_err *err) TT_MUST_USE;
-/* Deletes the remaining objects of the highest level in `deletions`, a list of {namespace, stack,
- * resource, created, level}. Sets *ret_progress to a message, or to "" once all are deleted. */
+/* Adds the deletion of the objects of the highest level that still has any in `deletions`, a list
+ * of {namespace, stack, resource, created, level}. Sets *ret_progress to a message, or to "" once
+ * no object of any level remains. Returns TT_EBUSY if the pass is full. */
 int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_str *ret_progress,
                     struct tt_err *err) TT_MUST_USE;
 /* Reports whether a resource of an outer Stack may still use this Stack's former objects. Returns
  * false if this Stack is being deleted or has begun pruning. */
 bool stack_has_outer_dependents(const struct stack_pass *stack);
-/* Returns the text that identifies the Stack's active spec in rows. */
+/* Returns the text that identifies the Stack's active spec in STACK_REPLACEMENTS_TABLE. It changes
+ * when the Stack is recreated, gets a new generation or is rolled back. */
 struct tt_str stack_spec_id(const struct stack_pass *stack);
 /* Reports whether the outermost Stack wrote this nested Stack's `row` for the spec that it planned
  * last. The decisions of an earlier spec, such as one that was rolled back, must not be applied. */

@@ -15,8 +15,9 @@
 
 #include "reconciler/infrastructure/stack/stack.h"
 
-/* Sets the step and message of a resource whose object is up to date. Sets *ret_is_stable if it is
- * ready and stays so until its object changes, which excludes templates. */
+/* Sets the message of a resource whose object is up to date, and its step to READY, PROGRESSING or
+ * FAILED. Sets *ret_is_stable if the object itself is ready and no Placement has yet to observe it.
+ * It is false for a resource that is READY only because it is a template. */
 int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_change *change,
                              struct stack_state *state, bool *ret_is_stable,
                              struct tt_err *err) TT_MUST_USE;

@@ -28,16 +28,19 @@ struct stack_replacements {
     struct stack_replacement items[]; /* by resource index */
 };
 
-/* Sets stack->replacements, unless no resource allows replacements. Queries the providers first if
+/* Sets stack->replacements, unless no resource allows replacements. If deletions across nested
+ * Stacks remain, only continues them and sets its `teardown`. Otherwise queries the providers if
  * the spec is new or a resource waits for its replacement. Returns TT_EBUSY after recording new
  * decisions, which the next pass applies. */
 int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Returns the resource's entry in stack->replacements, or NULL if that is NULL. */
 struct stack_replacement *stack_replacement_of(const struct stack_pass *stack,
                                                const struct tt_stack_resource *resource);
-/* Reports whether the recorded decision names this object, which may be NULL. */
+/* Reports whether a recorded replacement or deletion applies to `item`: its member "created" is the
+ * item's create revision, so a recreated object does not match. Returns false if either is NULL. */
 bool stack_is_decided_for(yyjson_val *decision, const struct tt_item *item);
-/* Marks the resource as torn down if one of its dependencies is. */
+/* Sets is_torn_down in the resource's stack_replacement if a direct dependency has it, so call it
+ * in dependency order. Does nothing if stack->replacements is NULL. */
 void stack_inherit_teardown(const struct stack_pass *stack,
                             const struct tt_stack_resource *resource);
 /* Adjusts a change to the recorded decisions: makes it a REPLACE if one is due, and annotates a new
@@ -54,9 +57,11 @@ bool stack_may_reuse(const struct stack_pass *stack, const struct tt_stack_resou
 /* Deletes the objects that are no longer in the spec and depend on a resource that is
  * being torn down, in reverse dependency order. Defined in stack_down.c. */
 int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Plans the update of a protected managed resource with its final values, which the first plan may
- * not have known. Arguments that require a replacement are never written, because a rollback may be
- * unable to restore the earlier ones. Sets *ret_pending until the provider has responded. */
+/* Asks the provider to plan the update of a protected managed resource with its final values. If
+ * they require a replacement, refines `change` (tt_stack_change_refine) so that they are not
+ * written, because a rollback may be unable to undo them. Sets *ret_pending until the provider
+ * responds. Does nothing for drift, while values are unknown or a dependency is not ready, or if
+ * stack->replacements is NULL or still planning. */
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
                          bool *ret_pending, struct tt_err *err) TT_MUST_USE;
 

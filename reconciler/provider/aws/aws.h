@@ -63,7 +63,9 @@ struct aws_rest {
     struct tt_str path;  /* "/name?encryption=" */
     struct tt_str body;  /* XML */
 };
-/* Sends a REST request, copying its path and body. Handles the response like aws_send. */
+/* Sends a REST request, copying its path and body; `then` gets the response later. Errors that are
+ * not in `expected` fail the effect without calling `then`. See aws_send for the format of
+ * `expected` and for retries. */
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
                    aws_then then);
 
@@ -102,9 +104,15 @@ void aws_records(struct aws_work *work);
 /* Starts the AWS requests that watch or change the targets of a load balancer's target group,
  * according to the `do` member of the effect request. */
 void aws_targets(struct aws_work *work);
-/* Start the AWS requests that find, stop and delete unused resources. */
+/* Starts the AWS requests that list the unattached volumes and addresses, the instances and, if the
+ * input sets `rds`, the databases that have its `tags`, and read the CloudWatch metrics of those
+ * that run. */
 void aws_waste_find(struct aws_work *work);
+/* Starts the AWS requests that stop the EC2 instance with the input's `id`, if it is running and
+ * still has the input's `tags`. Does not check its activity again. */
 void aws_waste_stop(struct aws_work *work);
+/* Starts the AWS requests that delete the resource with the input's `kind` and `id`, after a backup
+ * if it holds data. Skips one that is attached, is running or lacks the input's `tags`. */
 void aws_waste_delete(struct aws_work *work);
 
 #endif

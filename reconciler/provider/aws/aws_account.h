@@ -16,7 +16,10 @@ struct aws_account {
     struct tt_str endpoint; /* "https://host:port" for all services; empty: AWS's own */
     struct tt_str ca_pem;   /* the endpoint's CA; empty: the system's CAs */
 };
-/* Reads the request's `region` and `secret`. An endpoint must be in the allowlist `hosts`. */
+/* Fills *account from the request's `region` and the Secret that its `secret` names, which must
+ * have accessKeyId and secretAccessKey and may have sessionToken, endpoint and ca.crt. Returns
+ * TT_EFORBIDDEN if the endpoint is not in the allowlist `hosts`, and TT_EINVALID for a malformed
+ * region, an empty required value or an oversized ca.crt. */
 int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_account *account,
                      struct tt_err *err) TT_MUST_USE;
 

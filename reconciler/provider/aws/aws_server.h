@@ -68,10 +68,10 @@ void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, 
  * effect succeeds if there is no such group, and fails if the group is still in use when aws_wait
  * reaches its limit. */
 void aws_group_remove(struct aws_work *work);
-/* Starts reading the Server's EC2 security group and later passes JSON text to `then`: an array of
- * what remains of the input's `firewall` rules, followed by all other permissions. Passes "null" if
- * the input has no `firewall` and the group has no permissions. A failure ends the effect without
- * calling `then`. */
+/* Starts reading the Server's EC2 security group and later passes a JSON array to `then`: the parts
+ * of the input's `firewall` rules that the group still allows, then its other permissions as
+ * {text}. Passes "null" if the input has no `firewall` and the group is missing or has no
+ * permissions. A failure ends the effect without calling `then`. */
 void aws_group_refresh(struct aws_work *work,
                        void (*then)(struct aws_work *work, struct tt_str actual));
 

@@ -25,7 +25,8 @@ struct issuer_job {
 /* Initializes a job from the request of `call`, with a lifetime that starts now and ends after
  * input.ttlSeconds, or at input.maxExpireMs if that is earlier. */
 void issuer_job_init(struct issuer_job *job, struct tt_effect_call *call);
-/* Reads a key of the source's Secret as a NUL-terminated string, without one trailing newline. */
+/* Stores the value of `key` in the CredentialSource's Secret in *ret_value, NUL-terminated and
+ * without one trailing newline. Fails if the Secret or the key does not exist. */
 int issuer_secret(const struct issuer_job *job, const char *key, const char **ret_value,
                   struct tt_err *err) TT_MUST_USE;
 struct issuer_entry {

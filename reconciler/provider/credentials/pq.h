@@ -29,12 +29,14 @@ struct pq {
     struct tt_err *err;
 };
 
-/* Connects to `database` on the job's source as its administrator. */
+/* Initializes *pq and connects to `database` on the PostgreSQL server of the job's
+ * CredentialSource, with the username and password in the source's Secret. Check pq->code for
+ * failure. `err` also receives the errors of later calls, so it must outlive the connection. */
 void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err);
 void pq_close(struct pq *pq);
 /* Runs printf-style SQL, whose statements form one transaction. Does not escape the arguments; use
- * pq_identifier and pq_literal. Returns the first value of the last row set, or "" if there is none
- * or this or an earlier call has failed (see pq->code). */
+ * pq_identifier and pq_literal. Returns the first column of the first row of the last query, or ""
+ * if it has no rows or this or an earlier call has failed (see pq->code). */
 const char *pq_run(struct pq *pq, const char *fmt, ...) TT_PRINTF(2, 3);
 /* Return `text` as a quoted identifier or literal, or "" if the connection has failed. */
 const char *pq_identifier(struct pq *pq, struct tt_str text);

@@ -20,8 +20,9 @@ void git_cache_free(struct git_cache *cache);
  * unless it was kept for the same `url`. */
 int git_cache_acquire(struct git_cache *cache, struct tt_str key, struct tt_str url,
                       char **ret_path, struct tt_err *err) TT_MUST_USE;
-/* Ends the reservation of `key`. Keeps the repository for `url`, or removes it if `url` is empty.
- * Then evicts expired repositories, and the least recently used ones above the size limit. */
+/* Ends the reservation of `key`, which must be reserved. Keeps the repository for `url`, or removes
+ * it if `url` is empty. Then evicts the idle repositories that are too large or unused for a week,
+ * and the least recently used ones above the cache's size limit. */
 void git_cache_release(struct git_cache *cache, struct tt_str key, struct tt_str url);
 /* Removes the repository of `key` unless it is reserved. */
 void git_cache_remove(struct git_cache *cache, struct tt_str key);

@@ -29,7 +29,8 @@ struct git_remote {
 int git_remote_init(struct git_remote *remote, const struct tt_git_request *request,
                     const char *egress_hosts, struct tt_err *err) TT_MUST_USE;
 void git_remote_fini(struct git_remote *remote);
-/* Resolves the host, checks its addresses and fills in `files`. Blocks. */
+/* Resolves the host, which blocks, and fills in remote->files. Returns TT_EUNAVAILABLE if
+ * resolution fails, and TT_EFORBIDDEN if any address is link-local or a cloud metadata address. */
 int git_remote_resolve(struct git_remote *remote, struct tt_err *err) TT_MUST_USE;
 /* Converts `log`, the stderr of a failed Git command for `ref`, to an error. Returns its code. */
 int git_remote_explain(const struct git_remote *remote, const char *ref, struct tt_str log,

@@ -59,15 +59,20 @@ struct job {
 };
 /* Installs the newest version that satisfies the constraints, and fills in the results. If they
  * name one version and the cache has a trusted package of it, downloads nothing and sets only the
- * version and the package's path and sha256. Returns TT_EFORBIDDEN if options->allow excludes the
- * source. */
+ * version and the package's path and sha256. Uses only filesystem mirrors if options->allow is
+ * NULL. Returns TT_EFORBIDDEN if options->allow excludes the source or a download would need it. */
 int job_run(struct job *job, struct tt_err *err) TT_MUST_USE;
 /* Formats a string in the job's arena. Returns "", which names no file or URL, if that is full. */
 const char *job_format(struct job *job, const char *fmt, ...) TT_PRINTF(2, 3);
 
-/* Sets job->version and job->origin if `origin` offers a newer acceptable version. */
+/* Sets job->version and job->origin if `origin` offers a version that satisfies the constraints and
+ * is newer than job->version; finding none is not an error. `origin` is the absolute path or the
+ * URL of a mirror, or "direct" for the source's registry, which also sets job->registry. */
 int origin_select(struct job *job, const char *origin, struct tt_err *err) TT_MUST_USE;
-/* Obtains the selected package and its published hashes. *ret_path is an archive or a directory. */
+/* Stores in *ret_path the archive or directory of job->version from job->origin. A filesystem
+ * mirror's package stays in place and has no published hashes. Otherwise downloads the archive into
+ * job->staging, fills job->published and job->others, and verifies a registry's signature of them.
+ * The caller must compare the package with those hashes. */
 int origin_fetch(struct job *job, const char **ret_path, struct tt_err *err) TT_MUST_USE;
 
 /* Fills job->package from a zip archive, whose executable it extracts into job->staging, or from a
