@@ -28,7 +28,7 @@ struct tt_admission {
     const struct tt_subject *subject; /* borrowed; NULL for the control plane itself */
     const struct tt_deputy *deputy;   /* borrowed (deputy.h); for whom a controller writes */
     const struct tt_rbac *rbac;       /* borrowed; index for `version`; NULL grants nothing */
-    const struct tt_kinds *kinds;     /* borrowed; used by Stacks and webhooks */
+    const struct tt_kinds *kinds;     /* borrowed; required by the admission plugins */
     struct tt_reviews *reviews;       /* borrowed (review.h); NULL skips webhooks */
     struct tt_auth_grant grant;       /* authorizer's constraints on the body */
     uint64_t now_ms;                  /* wall clock, for deletion timestamps */

@@ -699,6 +699,7 @@ int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref, 
 {
     struct tt_admission admission = {.version = pass->version,
                                      .arena = pass->arena,
+                                     .kinds = pass->kinds,
                                      .deputy = pass->deputy,
                                      .now_ms = pass->now_ms};
     int r = tt_admit_removal(&admission, ref, err);
