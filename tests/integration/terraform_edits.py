@@ -164,7 +164,8 @@ class Sequence:
             "random_id": {"byte_length": resource["size"], "keepers": {"on": text}},
             "random_integer": {"min": resource["size"], "max": 10**9, "keepers": {"on": text}},
             "random_pet": {"length": resource["size"] - 4, "keepers": {"on": text}},
-            "local_file": {"filename": path, "content": text},
+            # Its id is a hash of the content, and must change so that its dependents' names do.
+            "local_file": {"filename": path, "content": f"{text}-{resource['size']}"},
             "tls_self_signed_cert": {
                 "private_key_pem": key, "allowed_uses": ["server_auth"], "dns_names": [text],
                 "validity_period_hours": 1000,
