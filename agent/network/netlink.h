@@ -48,7 +48,8 @@ int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err) 
 
 /* Handles the body of a received message. A result other than TT_OK ends a dump. */
 typedef int netlink_visit(void *ctx, struct tt_str body);
-/* Sends the dump request under construction and calls `visit` for each message of the response. */
+/* Sends the dump request under construction and calls `visit` for each message of the response.
+ * Stops at the first failure of `visit` and returns it, which can leave messages unread. */
 int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx,
                  struct tt_err *err) TT_MUST_USE;
 /* Reads one datagram without blocking and calls `visit` for its messages, up to the first one that

@@ -56,8 +56,8 @@ void describe_phases(const struct ctl_description *d, const char *label, yyjson_
 /* Appends `val` to `buf`: a string without quotes, any other value as JSON, and nothing for
  * null. */
 void describe_scalar(struct tt_buf *buf, yyjson_val *val);
-/* Adds the line "label: text" to the page, with printf-style text of at most 64 KiB. Empty text is
- * shown as "<none>". */
+/* Adds the line "label: text" to the page, with printf-style text. Text that is empty, only
+ * whitespace or longer than 64 KiB is shown as "<none>". */
 void describe_printf(const struct ctl_description *d, const char *label, const char *fmt, ...)
     TT_PRINTF(3, 4);
 /* Adds a section named `label` to the page with the table's rows, header first, and frees the
