@@ -22,7 +22,8 @@ static const struct {
     const char *title;
     const char *noun; /* for the summary */
 } sections[SECTION_COUNT] = {
-    [EFFECTS] = {"External calls that were in progress at the backup, and may be repeated", "calls"},
+    [EFFECTS] = {"External calls that were in progress at the backup, and may be repeated",
+                 "calls"},
     [DELETIONS] = {"Objects that are being deleted, along with what they manage", "deletions"},
     [CHANGES] = {"External resources that are created or updated", "changes"},
     [REPAIRS] = {"External resources that are reverted or recreated if they differ from their spec",
