@@ -141,8 +141,8 @@ struct sync {
 void sync_requeue(struct sync_pod *sp, uint64_t delay_ms);
 void sync_requeue_all(struct sync *sync);
 struct rt_pod sync_observed(const struct sync *sync, const struct sync_pod *sp);
-/* Returns the pod's state in the latest snapshot, plus the containers that only its status still
- * records (recall.h). The caller frees *ret_storage. sp->pod must not be NULL. */
+/* Returns sync_observed plus the containers that only the status remembers (recall.h). The caller
+ * frees *ret_storage. sp->pod must not be NULL. */
 struct rt_pod sync_recalled(const struct sync_pod *sp, struct rt_container **ret_storage);
 bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot);
 void sync_request_list(struct sync *sync);
@@ -170,17 +170,18 @@ bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *er
  * them are running or the pass is over budget. PLAN_CLEAN and PLAN_DELETE have their own backoff.
  * Only PLAN_DELETE starts while the sync loop is closing. */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
-/* Starts the postStart hook that a previous agent did not complete for the instance `id` of
- * container `index`. Does nothing while closing or at SYNC_HEAVY_MAX; a later pass retries. */
+/* Starts the postStart hook of the instance `id` of container `index`, whose start a previous agent
+ * did not complete. Does nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are
+ * running; a later pass retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
-/* Frees the slots of the pod's running postStart hooks, so that its containers can be stopped, and
- * discards the hooks' results. Cancels httpGet and sleep hooks; exec hooks keep running. */
+/* Stops waiting for the running postStart hooks of a deleted pod, so that its containers can be
+ * stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
-/* Starts updating the content of the pod's volumes on the thread pool, which pins `sp`. Does
- * nothing after sync_unmount. Defers the update during a retry backoff or if the pass is over
- * budget. Retries a failed write after 10 s, but not a failure to compute the content. */
+/* Starts updating the content of the pod's volumes on the thread pool. `sp` is not freed until that
+ * is done. Defers the update during a retry backoff or if the pass is over budget. A failure to
+ * compute the content is logged and not retried. */
 void sync_refresh_volumes(struct sync_pod *sp);
 /* Computes the desired content of the pod's volumes (volumes_plan), and counts the cost towards the
  * work limit of the current sync pass. */
@@ -212,8 +213,8 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
  * a previous agent did not complete. Runs at most 8 probes of the pod at a time. Starts only
  * readiness probes for a pod that is being deleted. sp->pod must not be NULL. */
 void sync_check_pod(struct sync_pod *sp);
-/* Sets is_restarting on the snapshot's instances that exited after the agent decided to restart
- * them (slot->unhealthy_id), so that OnFailure restarts them even with exit code 0. */
+/* Marks the snapshot's instances that exited after the agent had decided to restart them. One that
+ * exited earlier has completed, although its exit may have failed a probe. */
 void sync_mark_restarting(struct sync *sync);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
@@ -221,31 +222,29 @@ void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
 /* Sets the allocated sizes in `pod`, a new version of sp->pod, to the current ones, or to those in
  * its status if admission has not run yet. */
 void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod);
-/* Allocates the containers' desired sizes if they fit and starts applying them, by a restart if
- * resizePolicy requires it. Skips a terminating, finished or rejected pod. sp->pod must be set. */
+/* Allocates the desired sizes of the pod's containers if they fit, and starts applying them to
+ * running containers, by a restart if resizePolicy requires it. sp->pod must not be NULL. */
 void sync_resize_pod(struct sync_pod *sp);
 void sync_checks_cancel(struct sync *sync);
 /* Starts rotating the logs of running containers that have reached 10 MiB: renames each to
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
 /* Starts writing the pod's status to the API server if it changed. Does nothing during another
- * request or a retry backoff, or for a finished pod with no sandbox, container or final_status. */
+ * request for the pod or a retry backoff, or if the pod is finished and has no
+ * sandbox or container left. */
 void sync_report(struct sync_pod *sp);
 /* Starts deleting the Pod object from the API server, with no grace period and its UID as a
  * precondition. Does nothing during another request for the pod or a retry backoff. */
 void sync_delete_object(struct sync_pod *sp);
-/* Marks the pod as permanently failed with `reason`, logs that and records a Warning Event. Does
- * not requeue the pod. sp->pod and sp->rejected_message must be set. */
+/* Marks the pod as permanently failed. sp->rejected_message must already be set. */
 void sync_reject(struct sync_pod *sp, const char *reason);
-/* Rejects the pod and returns true if the node has a pressure condition, unless the pod is critical
- * or tolerates its taint. Memory pressure affects only BestEffort pods. Call only for new pods. */
+/* Rejects a new pod if a pressure condition excludes it. Returns true if it did. */
 bool sync_reject_under_pressure(struct sync_pod *sp);
-/* Moves the pod from PLAN_EVICTING to PLAN_PURGING, and freezes its status, once nothing of it
- * runs. Also resumes the eviction of a finished pod whose status.reason is Evicted. */
+/* Moves an evicted pod to the next stage of its eviction. */
 void sync_advance_eviction(struct sync_pod *sp);
-/* Saves the current status as sp->final_status, the only status reported during PLAN_PURGING. */
+/* Saves the current status as sp->final_status, which is the only one reported from then on. */
 void sync_freeze_status(struct sync_pod *sp);
-/* Starts unmounting all volumes of a finished pod. Runs once; a failure is only logged. */
+/* Starts releasing the in-memory volumes of a finished pod, once. */
 void sync_unmount(struct sync_pod *sp);
 
 #endif
