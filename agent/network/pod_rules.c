@@ -28,18 +28,18 @@
 #include "model/kinds/core/service_range.h"
 
 #define SPOOFED                                                                                    \
-    "rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                             \
-    "\" } fib saddr . iif oif missing drop"
+    ("rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                            \
+     "\" } fib saddr . iif oif missing drop")
 
 /* The fib expression accepts these sources in broadcasts, for DHCP. */
 #define UNSPECIFIED                                                                                \
-    "rule spoofed ip saddr 0.0.0.0/8 iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK          \
-    "\" } drop"
+    ("rule spoofed ip saddr 0.0.0.0/8 iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK         \
+     "\" } drop")
 
-#define REJECT_EXTERNAL_DNS "rule to_dns iifname != { \"lo\", \"" POD_LINK_PREFIX "*\" } reject"
-#define TO_DNS              "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " jump to_dns"
+#define REJECT_EXTERNAL_DNS ("rule to_dns iifname != { \"lo\", \"" POD_LINK_PREFIX "*\" } reject")
+#define TO_DNS              ("rule knowing ip daddr " TT_SERVICE_DNS_TEXT " jump to_dns")
 #define LIMIT_CONNECTIONS                                                                          \
-    "rule arriving iifname \"" POD_LINK_PREFIX "*\" ip saddr vmap @connections"
+    ("rule arriving iifname \"" POD_LINK_PREFIX "*\" ip saddr vmap @connections")
 #define REJECT_NO_ENDPOINTS(chain) ("rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject")
 #define REJECT_EXTERNAL(chain)                                                                     \
     ("rule " chain " ct state new ip daddr . meta l4proto . th dport @no_endpoints reject")
