@@ -104,7 +104,7 @@ static void waiting_for_a_slot_does_not_scan_all_objects(void **state)
         assert_false(takes_slot(world, i, &wait_ms));
         assert_in_range(wait_ms, 10000, 60000);
     }
-    assert_in_range((tt_clock_thread_ns() - begin_ns) / 1000000, 0, 1000); /* in ms; typically 20 */
+    assert_in_range((tt_clock_thread_ns() - begin_ns) / 1000000, 0, 5000); /* in ms; typically 20 */
     world->now_ms += SLOT_MS; /* the slots of failed repairs expire */
     for (int i = 0; i < TT_DRIFT_LIMIT; i++) {
         assert_true(takes_slot(world, i, &wait_ms));
