@@ -62,7 +62,14 @@ static bool apply_propagation(struct tt_object *object, enum tt_propagation prop
 static bool set_deletion_time(struct tt_object *object, uint64_t now_ms, int64_t grace_seconds)
 {
     char text[TT_TIME_TEXT_SIZE];
-    size_t size = tt_time_format(now_ms + (uint64_t)grace_seconds * 1000u, text);
+    uint64_t due_ms = now_ms + (uint64_t)grace_seconds * 1000u, earlier_ms = 0;
+    /* A repeated deletion can advance the deadline, but never postpones it. */
+    if (tt_time_parse(tt_json_mut_get_str(object->root, "metadata.deletionTimestamp"),
+                      &earlier_ms) &&
+        earlier_ms < due_ms) {
+        due_ms = earlier_ms;
+    }
+    size_t size = tt_time_format(due_ms, text);
     yyjson_mut_val *metadata = metadata_of(object);
     return tt_json_put_str(object->doc, metadata, TT_STR("deletionTimestamp"),
                            tt_str(text, size)) &&

@@ -591,6 +591,27 @@ static void grace_period_is_capped(void **state)
     assert_int_equal(grace_s, 10 * 365 * 86400);
 }
 
+static void repeated_deletion_never_postpones_the_deadline(void **state)
+{
+    struct bench *b = *state;
+    struct tt_object pod = object(
+        b, "pods", "{\"metadata\":{\"name\":\"x\",\"uid\":\"u1\"},\"spec\":{\"nodeName\":\"n\"}}");
+    static const struct {
+        uint64_t now_s, grace_s;
+        const char *deadline;
+    } steps[] = {{10, 40, "1970-01-01T00:00:50Z"},
+                 {45, 30, "1970-01-01T00:00:50Z"},
+                 {46, 1, "1970-01-01T00:00:47Z"}};
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        const struct tt_delete_options options = {.has_grace = true, .grace_s = steps[i].grace_s};
+        enum tt_deletion outcome = TT_DELETION_UNCHANGED;
+        b->admission.now_ms = steps[i].now_s * 1000;
+        assert_int_equal(tt_admit_delete(&b->admission, &pod, 9, &options, &outcome, NULL), TT_OK);
+        assert_true(tt_str_eq_c(tt_json_mut_get_str(pod.root, "metadata.deletionTimestamp"),
+                                steps[i].deadline));
+    }
+}
+
 static void secrets_are_never_stored_plain(void **state)
 {
     struct bench *b = *state;
@@ -728,6 +749,7 @@ int main(void)
         TEST(pod_security_checks_a_new_image_but_not_a_resize),
         TEST(baseline_hooks_reach_only_pods_of_their_namespace),
         TEST(grace_period_is_capped),
+        TEST(repeated_deletion_never_postpones_the_deadline),
         TEST(secrets_are_never_stored_plain),
         TEST(delivery_encryption_follows_its_payload),
         TEST(delivered_objects_require_the_permissions_that_they_use),
