@@ -254,6 +254,19 @@ class Deputies(unittest.TestCase):
         self.call("DELETE", binding)
         self.assertIn("delete jobs", self.wait_reason(self.start("run", "flow"), "Paused"))
 
+    def test_workflow_deletes_bound_of_provider_resource(self):
+        bounds = self.path("cost.tutti.dev", "scalingbounds")
+        target = {"kind": "GoogleComputeInstance", "name": "web"}
+        self.call("POST", bounds, named("off", spec={"targetRef": target, "max": 0}))
+        self.grant("flows", rule(FLOW, "statemachines"), rule("cost.tutti.dev", "scalingbounds"))
+        bound = named("off", apiVersion="cost.tutti.dev/v1", kind="ScalingBound")
+        self.call("POST", self.machines, machine("flow", "object:delete", bound), "ann")
+        self.assertIn("permission to update", self.finish(self.start("denied", "flow"))["cause"])
+        self.assertTrue(self.exists(f"{bounds}/off"))
+        self.grant("instances", rule("terraform.tutti.dev", "*"))
+        self.assertEqual(self.finish(self.start("allowed", "flow"))["phase"], "Succeeded")
+        self.assertFalse(self.exists(f"{bounds}/off"))
+
     def test_tasks_use_authorized_values(self):
         self.grant("flows", rule(FLOW, "statemachines functions tasks"),
                    rule("", "configmaps", "get create patch"), rule("", "services", "delete"),
