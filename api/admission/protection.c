@@ -20,7 +20,7 @@ struct row {
 struct search {
     struct tt_version *version;      /* borrowed */
     const struct tt_object_ref *ref; /* borrowed; the object being deleted */
-    struct tt_admission *admission;  /* borrowed; only for authorize_row */
+    struct tt_admission *admission;  /* borrowed; only for authorization */
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
     struct tt_map *seen;             /* borrowed; the Stacks reached through other Stacks */
@@ -182,6 +182,33 @@ static int authorize_row(const struct search *search, const struct row *row, str
                          "to delete its resource %.*s",
                          TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
                          TT_STR_ARG(row->entry.name));
+}
+
+static int authorize_managed(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    if (row->entry.is_retained) {
+        return TT_OK;
+    }
+    return admission_allows_verb(search->admission, "delete", &row->entry.ref)
+               ? visit_nested(search, row, err)
+               : TT_FAIL(err, TT_ECONFLICT,
+                         "deleting the stack %.*s/%.*s requires permission to delete its "
+                         "resource %.*s",
+                         TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
+                         TT_STR_ARG(row->entry.name));
+}
+
+int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
+                           struct tt_err *err)
+{
+    const struct search managed = {
+        .version = admission->version, .admission = admission, .visit = authorize_managed};
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = admission_is_superuser(admission) ? TT_OK : each_nested_row(managed, ns, name, &why);
+    return r == TT_OK
+               ? r
+               : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s", tt_err_cause(&why));
 }
 
 int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,

@@ -135,3 +135,41 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
     }
     return ok ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
+
+/* Reports whether the spec `next` of a Software or ServerPool needs another grant than `spec`. */
+static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjson_mut_val *next)
+{
+    static const char *const paths[] = {"provider", "playbook", "server.provider",
+                                        "software.provider", "software.playbook"};
+    if (!tt_str_eq_c(kind->group, TT_STACK_GROUP) ||
+        !(tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "ServerPool"))) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        struct tt_str name = tt_json_mut_get_str(next, paths[i]);
+        if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(spec, paths[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
+                            yyjson_mut_val *manifest)
+{
+    static const char *const of_stacks[] = {"parameters", "parameterDefinitions", "locals",
+                                            "outputs"};
+    yyjson_mut_val *spec = yyjson_mut_obj_get(live, "spec");
+    if (tt_kind_is_stack(kind)) {
+        for (size_t i = 0; i < sizeof of_stacks / sizeof of_stacks[0]; i++) {
+            (void)tt_json_remove(spec, tt_str_c(of_stacks[i])); /* may be absent */
+        }
+    } else if (changes_grant(kind, spec, yyjson_mut_obj_get(manifest, "spec"))) {
+        yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(spec);
+        for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+            if (!yyjson_mut_equals_str(key, "replicas")) { /* scaling needs no grant */
+                (void)yyjson_mut_obj_iter_remove(&members);
+            }
+        }
+    }
+}

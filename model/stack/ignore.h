@@ -1,5 +1,5 @@
 /* Implements a resource's ignoreChanges: the listed fields are set when the object is created, and
- * keep their stored values afterwards.
+ * keep their stored values afterwards. Also limits which unspecified fields an update preserves.
  *
  * Ownership: values are allocated in the desired object's document.
  * Thread: the document's.
@@ -25,5 +25,10 @@ int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored
  * from `desired`. */
 int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *specified,
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
+/* Removes from `live`, a copy of the stored object into which a Stack is about to merge `manifest`,
+ * the fields that another user could otherwise have run with the Stack's permissions: the inputs
+ * and outputs of a nested Stack, and the spec of an object whose provider or playbook changes. */
+void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
+                            yyjson_mut_val *manifest);
 
 #endif

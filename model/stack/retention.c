@@ -78,6 +78,41 @@ static void keep_records(const struct tt_retention_edit *edit, const struct tt_i
     }
 }
 
+/* The document's depth bounds the recursion. */
+bool tt_retention_protects(yyjson_val *stack, bool only_deleted)
+{
+    yyjson_val *item;
+    size_t i, n;
+    if (only_deleted && tt_str_eq_c(tt_json_get_str(stack, "spec.deletionPolicy"), "Retain")) {
+        return false;
+    }
+    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
+    {
+        yyjson_val *object = yyjson_obj_get(item, "object");
+        bool is_skipped =
+            only_deleted && tt_str_eq_c(tt_json_get_str(item, "deletionPolicy"), "Retain");
+        if (yyjson_is_true(yyjson_obj_get(item, "protect")) ||
+            (!is_skipped && tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") &&
+             tt_retention_protects(object, only_deleted))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether the resource is a nested Stack that can be removed only because its manifest
+ * retains its protected resources. The stored Stack may not have that setting yet. */
+static bool relies_on_retain(const struct tt_stack_resource *resource)
+{
+    return tt_kind_is_stack(resource->kind) && tt_retention_protects(resource->object, false) &&
+           !tt_retention_protects(resource->object, true);
+}
+
+static bool has_settings(const struct tt_stack_resource *resource)
+{
+    return resource->is_retained || resource->is_protected || relies_on_retain(resource);
+}
+
 /* Records the settings of an old resource that is being removed. Its object's row may have the name
  * of an earlier resource. */
 static int record_resource(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
@@ -102,7 +137,7 @@ static int record_resource(const struct tt_retention_edit *edit, const struct tt
     if (resource->is_retained && !entry->is_retained) {
         add_record(records, RETAIN, &entry->ref);
     }
-    if (resource->is_protected && !entry->is_protected) {
+    if ((resource->is_protected && !entry->is_protected) || relies_on_retain(resource)) {
         add_record(records, PROTECT, &entry->ref);
     }
     return TT_OK;
@@ -129,7 +164,7 @@ static bool has_retention(const struct tt_retention_edit *edit, const struct tt_
 {
     bool is_any = annotation_of(old).len > 0;
     for (uint32_t i = 0; !is_any && i < edit->before->resource_count; i++) {
-        is_any = edit->before->resources[i].is_retained || edit->before->resources[i].is_protected;
+        is_any = has_settings(&edit->before->resources[i]);
     }
     return is_any;
 }
@@ -146,9 +181,7 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
     keep_records(edit, &rows, annotation_of(old), &records);
     for (uint32_t i = 0; r == TT_OK && rows.count > 0 && i < edit->before->resource_count; i++) {
         const struct tt_stack_resource *resource = &edit->before->resources[i];
-        r = resource->is_retained || resource->is_protected
-                ? record_resource(edit, &rows, resource, &records, err)
-                : r;
+        r = has_settings(resource) ? record_resource(edit, &rows, resource, &records, err) : r;
     }
     if (r == TT_OK && (!tt_buf_ok(&records) || !put_annotation(object, tt_buf_view(&records)))) {
         return TT_FAIL(err, TT_ETOOLARGE,

@@ -28,7 +28,8 @@ struct tt_retention_edit {
 /* Rewrites the TT_STACK_RETAINED annotation of `object`, the Stack after an edit, with the retain
  * and protect settings of removed resources that their inventory rows lack. Keeps earlier records
  * while their objects remain to be pruned. `old` is the Stack before the edit and may be the same
- * object. Returns TT_EFORBIDDEN if a user's edit removes a protected resource that has a row. */
+ * object. A nested Stack is recorded as protected if its manifest retains protected resources.
+ * Returns TT_EFORBIDDEN if a user's edit removes a protected resource that has a row. */
 int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
                         struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Copies the TT_STACK_RETAINED annotation (retain and protect settings of removed resources) from
@@ -44,5 +45,8 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
 /* Sets entry->is_retained and entry->is_protected if the Stack's TT_STACK_RETAINED annotation
  * records those settings for the entry's object. */
 void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry);
+/* Reports whether the Stack manifest `stack`, or one nested in it at any depth, has a resource with
+ * `protect: true`. With `only_deleted`, skips the Stacks whose deletion retains their objects. */
+bool tt_retention_protects(yyjson_val *stack, bool only_deleted);
 
 #endif

@@ -15,6 +15,7 @@
 #include "api/admission/plugins/owners.h"
 #include "api/admission/plugins/placement_access.h"
 #include "api/admission/policies.h"
+#include "api/admission/protection.h"
 #include "model/crd/conversion.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
@@ -32,6 +33,7 @@ struct checker {
     size_t *work; /* borrowed; the cost of expanding nested stacks; NULL in the outermost one */
     const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
     bool ignores_protection;              /* authorizes a deletion that may happen later */
+    bool ignores_permissions;             /* checks only the protection of removed resources */
     struct tt_err *err;                   /* may be NULL */
 };
 
@@ -423,7 +425,7 @@ static int authorize_delete(struct checker *before, const struct tt_stack_resour
 {
     const struct tt_object_ref ref = scope_of(part);
     before->part = part;
-    int r = authorize_verb(before, "delete", &ref, err);
+    int r = before->ignores_permissions ? TT_OK : authorize_verb(before, "delete", &ref, err);
     return r != TT_OK || !part->is_protected || before->ignores_protection
                ? r
                : TT_FAIL(
@@ -457,7 +459,8 @@ static int authorize_inventory(struct checker *checker, const struct tt_stack_id
             continue;
         }
         r = authorize_delete(checker, &part, err);
-        if (r == TT_OK && tt_str_eq_c(entry->kind, "Stack") && !admission_is_superuser(admission)) {
+        if (r == TT_OK && tt_str_eq_c(entry->kind, "Stack") && !checker->ignores_permissions &&
+            !admission_is_superuser(admission)) {
             r = forbid(checker, "delete the objects of", &entry->ref, err);
         }
         checker->part = NULL;
@@ -474,7 +477,8 @@ static int authorize_nested(const struct checker *outer, const struct tt_stack_r
     struct checker before = {.admission = outer->admission,
                              .scratch = outer->scratch,
                              .work = outer->work,
-                             .ignores_protection = outer->ignores_protection};
+                             .ignores_protection = outer->ignores_protection,
+                             .ignores_permissions = outer->ignores_permissions};
     struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
     bool is_retained =
@@ -641,9 +645,10 @@ static int authorize_deletion(void *ctx, struct tt_err *err)
     if (r) {
         return r;
     }
-    return read_graph(&checker, id.ns, stored, NULL) == TT_OK
-               ? authorize_removals(&checker, NULL, err)
-               : authorize_inventory(&checker, &id, NULL, err);
+    r = read_graph(&checker, id.ns, stored, NULL) == TT_OK
+            ? authorize_removals(&checker, NULL, err)
+            : authorize_inventory(&checker, &id, NULL, err);
+    return r ? r : tt_authorize_inventory(deletion->admission, id.ns, id.name, err);
 }
 
 /* Authorizes a user's deletion with their own permissions or those of the stack's
@@ -664,9 +669,35 @@ static bool is_unchanged(const struct tt_admission *admission, const struct tt_o
            (!admission->subject || tt_str_eq(owner_of(object), owner_of(old)));
 }
 
+static bool is_retaining(const struct tt_object *stack)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
+}
+
+/* Rejects a controller's removal of a protected resource, unless the protection came from the outer
+ * stack that now writes this one: the edit of that stack has been checked. */
+static int check_deputy_removals(const struct write *write, const struct tt_object *old,
+                                 struct tt_err *err)
+{
+    const struct tt_admission *admission = write->now->admission;
+    if (admission->subject != NULL || admission->deputy == NULL || !write->is_known ||
+        (admission->deputy->stack_name.len > 0 &&
+         tt_json_mut_get(old->root, "status.author.stack") != NULL)) {
+        return TT_OK;
+    }
+    write->before->ignores_permissions = true;
+    return authorize_removals(write->before, &write->now->graph, err);
+}
+
 static int stack_update(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_object *old, struct tt_err *err)
 {
+    /* Its deletion was admitted without a check of permissions or protection. */
+    if (old && tt_object_is_deleting(old) && is_retaining(old) && !is_retaining(object)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "stacks." TT_STACK_GROUP
+                       ": the stack is being deleted, so spec.deletionPolicy must remain Retain");
+    }
     if (old && admission->subject && admission_has_new_owners(object, old)) {
         /* The garbage collector enforces protection. */
         int r = admit_deletion(&(struct deletion){admission, old, true}, err);
@@ -710,7 +741,7 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     r = r ? r
           : admission_run_as(admission, object, admission->subject ? authorize_write : NULL, &write,
                              err);
-    if (r || !old) {
+    if (r || !old || (r = check_deputy_removals(&write, old, err)) != TT_OK) {
         return r;
     }
     return !is_known || is_unchanged(admission, object, old)
@@ -732,8 +763,7 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
     if (options->orphan && !tt_object_is_deleting(object)) {
         return retain(object, err);
     }
-    if (!admission->subject ||
-        tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain")) {
+    if (!admission->subject || is_retaining(object)) {
         return TT_OK; /* none of its objects is deleted */
     }
     int r = admit_deletion(&(struct deletion){admission, object, false}, err);

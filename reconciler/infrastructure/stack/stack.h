@@ -104,9 +104,6 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
  * number whose removal is still pending, which excludes objects that are kept deliberately, such as
  * protected ones. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the Stack manifest `stack`, or a Stack manifest nested in it at any depth, has a
- * resource with `protect: true`. */
-bool stack_spec_protects(yyjson_val *stack);
 /* Sets stack->spec to the Stack's own spec or, if its current generation has failed, to that of the
  * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
  * `stack`. */

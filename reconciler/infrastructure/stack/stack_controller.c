@@ -100,7 +100,18 @@ static bool applied_protects(const struct stack_pass *stack, const struct tt_vie
         yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_LAST_APPLIED));
     yyjson_doc *doc = NULL;
     return applied.len > 0 && tt_json_read(stack->world.arena, applied, &doc, NULL) == TT_OK &&
-           stack_spec_protects(yyjson_doc_get_root(doc));
+           tt_retention_protects(yyjson_doc_get_root(doc), false);
+}
+
+/* Reports whether this Stack's spec has lifted the protection in a nested Stack. That requires that
+ * the protection came from this spec, and that the spec did not merely retain the objects. */
+static bool has_lifted_protection(const struct stack_pass *stack, const struct tt_view *view)
+{
+    struct tt_inventory_entry recorded = {.ref = view->ref};
+    yyjson_val *author = tt_json_get(view->root, "status.author");
+    bool is_edited = author != NULL && yyjson_obj_get(author, "stack") == NULL;
+    tt_retention_apply(stack->view.root, &recorded);
+    return !is_edited && !recorded.is_protected && applied_protects(stack, view);
 }
 
 /* Checks that nothing needs the object and that it contains no protected object. Admission has
@@ -108,11 +119,11 @@ static bool applied_protects(const struct stack_pass *stack, const struct tt_vie
 static int check_delete(const struct stack_pass *stack, const struct tt_view *view,
                         struct tt_err *err)
 {
-    const struct tt_protection_target target = {
-        .ref = view->ref,
-        .stack = TT_STR(""),
-        .checks_inventory = stack_spec_protects(view->root) && !applied_protects(stack, view) &&
-                            !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
+    const struct tt_protection_target target = {.ref = view->ref,
+                                                .stack = TT_STR(""),
+                                                .checks_inventory =
+                                                    tt_retention_protects(view->root, true) &&
+                                                    !has_lifted_protection(stack, view)};
     int r = tt_protection_check(stack->pass->version, &target, err);
     return r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
 }
@@ -306,6 +317,25 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
     return stack_write_status(stack, idle, err);
 }
 
+/* Checks that the identity may delete the entry's object and, for a Stack, what that manages. */
+static int authorize_removal(struct stack_pass *stack, struct tt_identity *identity,
+                             const struct tt_inventory_entry *entry, struct tt_err *err)
+{
+    struct tt_view nested;
+    if (!admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
+                       TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
+    }
+    if (!stack_is_stack(&entry->ref)) {
+        return TT_OK;
+    }
+    int r = tt_authorize_inventory(&identity->admission, entry->ref.ns, entry->ref.name, err);
+    bool is_retained = r != TT_OK &&
+                       tt_pass_get(stack->pass, &entry->ref, &nested, NULL) == TT_OK &&
+                       tt_str_eq_c(tt_view_str(&nested, "spec.deletionPolicy"), "Retain");
+    return is_retained ? TT_OK : r;
+}
+
 /* Checks that the identity may delete the objects that are waiting to be pruned. */
 static int authorize_pruning(struct stack_pass *stack, struct tt_identity *identity,
                              struct tt_err *err)
@@ -316,10 +346,8 @@ static int authorize_pruning(struct stack_pass *stack, struct tt_identity *ident
                                   &unlisted, err);
     for (size_t i = 0; r == TT_OK && i < unlisted.count; i++) {
         const struct tt_inventory_entry *entry = &unlisted.items[i];
-        if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL &&
-            !admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
-            r = TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
-                        TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
+        if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL) {
+            r = authorize_removal(stack, identity, entry, err);
         }
     }
     return r;

@@ -176,23 +176,6 @@ static bool has_undecided_parent(const struct stack_pass *stack)
 
 /* ---- protection in nested Stacks ---- */
 
-/* The document's depth bounds the recursion. */
-bool stack_spec_protects(yyjson_val *stack)
-{
-    yyjson_val *item;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
-    {
-        yyjson_val *object = yyjson_obj_get(item, "object");
-        if (yyjson_is_true(yyjson_obj_get(item, "protect")) ||
-            (tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") &&
-             stack_spec_protects(object))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
  * Returns true if uncertain. */
 static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
@@ -226,11 +209,11 @@ static bool holds_protected(const struct stack_pass *stack, const struct tt_inve
     yyjson_arr_foreach(tt_json_get(stack->view.root, "spec.resources"), i, n, item)
     {
         if (tt_str_eq(tt_json_get_str(item, "name"), tt_name_without_key(entry->name)) &&
-            stack_spec_protects(yyjson_obj_get(item, "object"))) {
+            tt_retention_protects(yyjson_obj_get(item, "object"), false)) {
             return true;
         }
     }
-    return stack_spec_protects(object) || has_protected(stack, &entry->ref, 0);
+    return tt_retention_protects(object, false) || has_protected(stack, &entry->ref, 0);
 }
 
 /* ---- pruning one entry ---- */

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Tests permissions and deletion protection where a Stack's spec differs from what it manages:
+after unapplied edits, and after direct edits of its objects.
+
+Usage: deputy_stacks_test.py [--seed N] [unittest arguments]
+"""
+from cluster import run_tests, wait_for
+from deputy import (INFRA, MISSING_OWNER, RBAC, DeputyTest, config_map, machine, named, rule,
+                    stack)  # fmt: skip
+
+FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
+
+
+def nested(*resources, **spec):
+    return {"name": "inner", "object": stack("inner", *resources, **spec)}
+
+
+class Stacks(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.web, self.inner = f"{self.stacks}/web", f"{self.stacks}/inner"
+        binding = named("edit", roleRef={"kind": "ClusterRole", "name": "edit"},
+                        subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
+
+    def create(self, *resources, user="admin", **spec):
+        self.call("POST", self.stacks, stack("web", *resources, **spec), user)
+        self.wait_reason(self.web, "Synced")
+
+    def edit(self, path, user="ann", **spec):
+        return self.call("PATCH", path, {"spec": spec}, user)
+
+    def wait_blocked(self, text):
+        """Waits until the Stack reports `text`, and fails as soon as it deletes `db` instead."""
+        wait_for(text, lambda: not self.exists(f"{self.maps}/db")
+                 or text in str(self.send("GET", self.web).json.get("status")))  # fmt: skip
+        self.assertTrue(self.exists(f"{self.maps}/db"))
+
+    def abandon(self, resource):
+        """Leaves a suspended Stack of ann that no longer lists `resource`, and revokes her access
+        to kube-system.
+        """
+        binding = self.grant(self.ns, rule("", "configmaps"), is_cluster_wide=True)
+        self.create(resource, user="ann")
+        self.edit(self.web, suspend=True, resources=[])
+        return lambda: self.call("DELETE", binding)
+
+    def test_repair_drops_added_parameters(self):
+        definitions = {"target": {"type": "string", "default": self.ns}}
+        self.create(nested(config_map("planted", "${parameters.target}"),
+                           parameterDefinitions=definitions))  # fmt: skip
+        self.edit(self.inner, resources=[], parameters={"target": "kube-system"})
+        wait_for("the repair", lambda: self.call("GET", self.inner)["spec"].get("resources"))
+        wait_for("the object", lambda: self.exists(f"{self.maps}/planted")
+                 or self.exists(f"{FOREIGN}/planted"))  # fmt: skip
+        self.assertFalse(self.exists(f"{FOREIGN}/planted"))
+        self.assertNotIn("parameters", self.call("GET", self.inner)["spec"])
+
+    def test_repair_drops_playbook_variables(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]),
+                   rule(INFRA, "serverproviders", "use"))  # fmt: skip
+        software = {"playbook": "secret", "variables": {"a": "1"}}
+        pool = {"replicas": 0, "server": {"provider": "none"}, "software": software}
+        kinds = {"software": ("Software", software | {"server": "none"}),
+                 "serverpools": ("ServerPool", pool)}  # fmt: skip
+        self.call("POST", self.stacks, stack("web", *(
+            {"name": name, "object": {"apiVersion": f"{INFRA}/v1", "kind": kind, "spec": spec}}
+            for name, (kind, spec) in kinds.items())))  # fmt: skip
+        swap = {"playbook": "web", "variables": {"command": "id"}}
+        for name, patch in [("serverpools", {"software": swap}), ("software", swap)]:
+            path = f"{self.path(INFRA, name)}/{name}"
+
+            def repaired(path=path):
+                spec = self.call("GET", path)["spec"]
+                spec = spec.get("software", spec)
+                return spec if spec["playbook"] == "secret" else None
+
+            with self.subTest(name):
+                wait_for("the object", lambda path=path: self.exists(path))
+                self.edit(path, **patch)
+                self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
+
+    def test_deletion_authorizes_unlisted_objects(self):
+        self.abandon(config_map("unlisted", "kube-system"))()
+        self.forbidden("resource unlisted", "DELETE", self.web, user="ann")
+        self.forbidden("resource unlisted", "PATCH", self.web, MISSING_OWNER, user="ann")
+        self.call("DELETE", self.web)
+        wait_for("the deletion", lambda: not self.exists(f"{FOREIGN}/unlisted"))
+
+    def test_pruning_authorizes_nested_objects(self):
+        self.abandon(nested(config_map("pruned", "kube-system")))()
+        self.edit(self.web, suspend=False)
+        wait_for("the pass", lambda: not self.exists(self.inner)
+                 or "Paused" in str(self.status(self.web)))  # fmt: skip
+        self.assertTrue(self.exists(f"{FOREIGN}/pruned"))
+
+    def test_collection_authorizes_unlisted_objects(self):
+        revoke = self.abandon(config_map("collected", "kube-system"))
+        uid = self.call("POST", self.maps, named("owner"))["metadata"]["uid"]
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}
+        self.call("PATCH", self.web, {"metadata": {"ownerReferences": [owner]}}, "ann")
+        revoke()
+        self.call("DELETE", f"{self.maps}/owner", user="ann")
+        events = f"/api/v1/namespaces/{self.ns}/events?fieldSelector=reason=DeletionBlocked"
+        wait_for("the collector", lambda: not self.exists(self.web)
+                 or self.call("GET", events)["items"])  # fmt: skip
+        self.assertTrue(self.exists(f"{FOREIGN}/collected"))
+
+    def test_orphan_deletion_stays_orphan(self):
+        self.create(config_map("db", protect=True))
+        self.call("PATCH", self.web, {"metadata": {"finalizers": [
+            f"{INFRA}/resources", "example.com/hold"]}}, "ann")  # fmt: skip
+        self.call("DELETE", f"{self.web}?propagationPolicy=Orphan", user="ann")
+        self.forbidden("is being deleted", "PATCH", self.web,
+                       {"spec": {"deletionPolicy": "Delete"}}, user="ann")  # fmt: skip
+
+    def test_unapplied_retain_keeps_protection(self):
+        resource = config_map("db", protect=True)
+        self.create(nested(resource), user="ann")
+        self.edit(self.web, suspend=True, resources=[nested(resource, deletionPolicy="Retain")])
+        self.call("DELETE", self.web, user="ann")
+        self.wait_blocked("is protected")
+        self.edit(self.inner, deletionPolicy="Retain")
+        wait_for("the deletion", lambda: not self.exists(self.web))
+        self.assertTrue(self.exists(f"{self.maps}/db"))
+
+    def test_unapplied_unprotect_allows_deletion(self):
+        self.create(nested(config_map("db", protect=True)), user="ann")
+        self.edit(self.web, suspend=True, resources=[nested(config_map("db"))])
+        self.call("DELETE", self.web, user="ann")
+        wait_for("the deletion", lambda: not self.exists(f"{self.maps}/db"))
+
+    def protect_directly(self):
+        """Adds a protected resource to the nested Stack, which the parent does not revert yet."""
+        listed = config_map("listed", protect=True)
+        self.create(nested(listed), user="ann", driftPolicy="Ignore")
+        self.edit(self.inner, resources=[listed, config_map("db", protect=True)])
+        wait_for("the object", lambda: self.exists(f"{self.maps}/db"))
+
+    def test_parent_repair_keeps_protected(self):
+        self.protect_directly()
+        self.edit(self.web, driftPolicy="Repair", failurePolicy="Keep")
+        self.wait_blocked("is protected")
+
+    def test_parent_deletion_keeps_protected(self):
+        self.protect_directly()
+        self.edit(self.web, suspend=True, resources=[nested(config_map("listed"))])
+        self.call("DELETE", self.web, user="ann")
+        self.wait_blocked("is protected")
+
+    def test_workflow_cannot_remove_protected(self):
+        self.create(config_map("db", protect=True))
+        self.call("POST", self.machines, machine("empty", "object:apply", stack("web")))
+        status = self.finish(self.start("run", "empty", "ann"))
+        self.assertIn("is protected", status.get("cause", ""))
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
