@@ -35,7 +35,7 @@ enum {
     IMAGES_MS = 30000,      /* between searches that find no unused image */
     BASELINE_MS = 300000,   /* between measurements of the volumes' baseline */
     BASELINE_PAUSE_FACTOR = 100,
-    AMPLE_FACTOR = 2, /* a baseline requires this multiple of the thresholds to be available */
+    RESERVED_MS = 10000, /* between measurements of the images while space is not ample */
     LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
 };
 
@@ -80,8 +80,12 @@ struct eviction {
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */
     /* The usage of the volumes when the disk last had ample space: */
     uv_work_t baseline_work;
-    struct tt_map *baseline;      /* owned; NULL = not measured yet */
-    struct tt_map *next_baseline; /* owned; the pool thread's while `baseline_work` runs */
+    struct tt_map *baseline;         /* owned; NULL = not measured yet */
+    struct tt_map *next_baseline;    /* owned; the pool thread's while `baseline_work` runs */
+    bool measures_baseline;          /* otherwise `baseline_work` measures only the images */
+    int64_t reserved, next_reserved; /* bytes in images; the latter like next_baseline */
+    int64_t reference;               /* see struct volume_space */
+    uint64_t reserved_due_ms;        /* monotonic */
     uint64_t baseline_began_ms, baseline_due_ms; /* monotonic; never due while it is measured */
 };
 
@@ -512,12 +516,18 @@ static void start_scan(struct eviction *eviction, bool scans_all)
 
 /* ---- the baseline of volumes ---- */
 
-/* Reports whether the file system of the volumes is far from all of its thresholds. */
-static bool has_ample_space(const struct eviction *eviction)
+static void refresh_baseline(struct eviction *eviction);
+
+/* Reports whether the file system of the volumes is far from all of its thresholds, if `reserved`
+ * bytes count as available. */
+static bool has_ample_space(const struct eviction *eviction, int64_t reserved)
 {
     enum eviction_signal end = is_one_fs(eviction) ? EVICTION_SIGNALS : EVICTION_IMAGEFS;
     for (enum eviction_signal signal = EVICTION_NODEFS; signal < end; signal++) {
-        if (eviction->observed[signal].available / AMPLE_FACTOR < threshold_of(eviction, signal)) {
+        const struct volume_space space = {eviction->observed[signal].available,
+                                           usage_is_space(signal) ? reserved : 0,
+                                           eviction->reference};
+        if (!local_volumes_has_ample_space(space, threshold_of(eviction, signal))) {
             return false;
         }
     }
@@ -527,31 +537,55 @@ static bool has_ample_space(const struct eviction *eviction)
 static void measure_baseline(uv_work_t *work)
 {
     struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, baseline_work);
-    eviction->next_baseline =
-        local_volumes_measure_baseline(eviction->config.root, &eviction->is_stopped);
+    if (eviction->measures_baseline) {
+        eviction->next_baseline =
+            local_volumes_measure_baseline(eviction->config.root, &eviction->is_stopped);
+    }
+    eviction->next_reserved = local_volumes_measure_reserved(eviction->config.root);
+}
+
+static void accept_baseline(struct eviction *eviction)
+{
+    int64_t sum = eviction->observed[EVICTION_NODEFS].available + eviction->reserved;
+    if (sum > eviction->reference || has_ample_space(eviction, 0)) {
+        eviction->reference = sum;
+    }
+    tt_map_free(eviction->baseline);
+    eviction->baseline = TT_TAKE(eviction->next_baseline);
 }
 
 static void baseline_measured(uv_work_t *work, int status)
 {
     struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, baseline_work);
     uint64_t now = now_ms(eviction);
+    uint64_t pause_ms = BASELINE_PAUSE_FACTOR * (now - eviction->baseline_began_ms);
     TT_ASSERT(status == 0); /* the work is never canceled */
     eviction->baseline_due_ms =
-        now + tt_u64_max(BASELINE_MS, BASELINE_PAUSE_FACTOR * (now - eviction->baseline_began_ms));
+        eviction->measures_baseline ? now + tt_u64_max(BASELINE_MS, pause_ms) : now;
+    eviction->reserved_due_ms = now + RESERVED_MS;
+    eviction->reserved = eviction->next_reserved;
     if (!eviction->is_stopped) {
         observe(eviction); /* the disk may have filled up meanwhile */
-        if (has_ample_space(eviction)) {
-            tt_map_free(eviction->baseline);
-            eviction->baseline = TT_TAKE(eviction->next_baseline);
+        if (!eviction->measures_baseline) {
+            refresh_baseline(eviction);
+            return;
+        }
+        if (has_ample_space(eviction, eviction->reserved)) {
+            accept_baseline(eviction);
         }
     }
     tt_map_free(TT_TAKE(eviction->next_baseline));
 }
 
-/* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. */
+/* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
+ * ample space, measures only the images, which may be the reason. */
 static void refresh_baseline(struct eviction *eviction)
 {
-    if (now_ms(eviction) < eviction->baseline_due_ms || !has_ample_space(eviction)) {
+    if (now_ms(eviction) < eviction->baseline_due_ms) {
+        return;
+    }
+    eviction->measures_baseline = has_ample_space(eviction, eviction->reserved);
+    if (!eviction->measures_baseline && now_ms(eviction) < eviction->reserved_due_ms) {
         return;
     }
     eviction->baseline_began_ms = now_ms(eviction);

@@ -7,13 +7,33 @@
 #include <dirent.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volumes/disk_image.h"
 #include "agent/volumes/volumes.h"
 #include "base/mem.h"
 #include "model/kinds/storage/volume.h"
 
-enum { BASELINE_COUNT_MAX = 200000 };
+enum { BASELINE_COUNT_MAX = 200000, AMPLE_FACTOR = 2 };
+
+int64_t local_volumes_measure_reserved(const char *root)
+{
+    TT_AUTO_FREE char *parent = tt_xasprintf("%s/" TT_VOLUME_DIRECTORY, root);
+    struct stat own, node;
+    bool is_on_nodefs =
+        stat(parent, &own) == 0 && stat(root, &node) == 0 && own.st_dev == node.st_dev;
+    return is_on_nodefs ? disk_image_reserved(parent) : 0;
+}
+
+bool local_volumes_has_ample_space(struct volume_space space, int64_t threshold)
+{
+    if (space.available / AMPLE_FACTOR >= threshold) {
+        return true;
+    }
+    int64_t sum = space.available + space.reserved, left = space.available - threshold;
+    return sum / AMPLE_FACTOR >= threshold && left >= 0 && left >= space.reference - sum;
+}
 
 struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_bool *cancel)
 {

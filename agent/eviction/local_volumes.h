@@ -2,7 +2,7 @@
  * 0487.
  *
  * Ownership: a zero-initialized value; local_volumes_clear frees its contents.
- * Thread: the loop thread, except the two functions that measure, which block.
+ * Thread: the loop thread, except the functions that measure, which block.
  * Errors: files that cannot be read are not counted. */
 #ifndef AGENT_EVICTION_LOCAL_VOLUMES_H
 #define AGENT_EVICTION_LOCAL_VOLUMES_H
@@ -29,6 +29,19 @@ struct volume_charge {
     bool ignores_capacity; /* growth within the capacities counts too */
 };
 
+/* The space of the node's file system, in bytes. */
+struct volume_space {
+    int64_t available;
+    int64_t reserved;  /* by the images of volumes */
+    int64_t reference; /* the sum of both before the current shortage began; 0 = unknown */
+};
+
+/* Returns the bytes that the images of volumes occupy on the file system of `root`. */
+int64_t local_volumes_measure_reserved(const char *root);
+/* Reports whether a baseline may be measured: twice the threshold must be available. Images count
+ * as available, but only until other files have taken half of the space that the images left above
+ * the threshold. A later baseline would hide the growth that causes pressure. */
+bool local_volumes_has_ample_space(struct volume_space space, int64_t threshold);
 /* Measures every volume directory below the data directory `root`. Returns a map from directory to
  * struct disk_usage, which the caller frees. Omits a directory that is too deep to measure. Returns
  * early once `cancel` is set. */

@@ -357,3 +357,20 @@ const char *env_redact_start_error(yyjson_val *container, const char *message)
                  "only the container runtime's log has them"
                : message;
 }
+
+int env_resolve_target(const struct rt_pod *observed, struct tt_arena *arena,
+                       struct rt_container_config *config, struct tt_err *err)
+{
+    const struct pod_container *container = &config->pod->containers[config->index];
+    struct tt_str target = tt_json_get_str(container->spec, "targetContainerName");
+    if (!container->is_ephemeral || target.len == 0) {
+        return TT_OK;
+    }
+    const struct rt_container *instance = rt_pod_container(observed, target, 0);
+    if (instance == NULL || instance->state != RT_RUNNING) {
+        return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s is not running",
+                       TT_STR_ARG(target));
+    }
+    config->target_id = tt_arena_strndup(arena, instance->id, strlen(instance->id));
+    return config->target_id != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
+}

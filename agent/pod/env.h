@@ -45,5 +45,9 @@ int env_field(const struct env_context *context, struct tt_str path, struct tt_a
  * Returns a static replacement if `message` contains "exec" and the first word of the command (or
  * else of the arguments) contains "$(", because the expanded value can come from a Secret. */
 const char *env_redact_start_error(yyjson_val *container, const char *message);
+/* Sets config->target_id to the running container whose process namespace an ephemeral container
+ * shares, if it has a targetContainerName. */
+int env_resolve_target(const struct rt_pod *observed, struct tt_arena *arena,
+                       struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -50,6 +50,12 @@ static int apply(struct files_job *job, struct tt_err *err)
     return volumes_apply(work->volumes, err);
 }
 
+static int provision(struct files_job *job, struct tt_err *err)
+{
+    struct work *work = job->ctx;
+    return volumes_provision(work->volumes, err);
+}
+
 static void log_refresh_failed(const struct sync_pod *sp, const struct tt_err *err)
 {
     if (err->code != TT_EBUSY && err->code != TT_ENOTFOUND) {
@@ -129,7 +135,9 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct work *work = work_new(sp);
     work->volumes = volumes;
     work->job.work = apply;
+    work->job.lane_work = provision;
     work->job.done = applied;
+    (void)snprintf(work->job.namespace, sizeof work->job.namespace, "%s", sp->pod->namespace);
     files_run(&sp->sync->files, &work->job);
 }
 

@@ -6,17 +6,16 @@
  *
  * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Pulls, hooks
  * and stops are not: they wait as long as the pod's author chooses, and must not block other pods.
+ * The same applies to waiting for the image of a volume.
  * A step in a postStart hook releases its slot, so that a deletion can plan the stop meanwhile.
  *
  * A failed start records a reason and message in the slot and backs off from 10 s, doubling up to 5
  * min. Waiting for an object that has not been fetched yet does not increase the backoff. */
 #include <stdio.h>
-#include <unistd.h>
 
 #include "agent/pod/guards.h"
 #include "agent/pod/sync_internal.h"
 #include "agent/probes/hook.h"
-#include "agent/runtime/cri_config.h"
 #include "agent/runtime/pull_secrets.h"
 #include "agent/volumes/mounts.h"
 #include "base/log.h"
@@ -86,6 +85,13 @@ static void release_heavy(struct step *step)
         sync->heavy_steps--;
         sync_requeue_all(sync); /* another heavy step may start */
     }
+}
+
+/* Counts a step as heavy again after it has waited, even if that exceeds the limit. */
+static void resume_heavy(struct step *step)
+{
+    step->sp->sync->heavy_steps += step->is_heavy ? 0 : 1;
+    step->is_heavy = true;
 }
 
 /* Releases the slot, which becomes free once a snapshot reflects this step's work. */
@@ -227,11 +233,26 @@ static int apply_volumes(struct files_job *job, struct tt_err *err)
     return r == TT_OK ? mounts_apply(&step->parts, err) : r;
 }
 
+static int provision_volume(struct files_job *job, struct tt_err *err)
+{
+    return volumes_provision(((struct step *)job->ctx)->volumes, err);
+}
+
+static void job_deferred(struct files_job *job)
+{
+    release_heavy(job->ctx);
+}
+
 /* Runs `work` on the file queue. `done` continues the step. */
 static void run_job(struct step *step, int (*work)(struct files_job *job, struct tt_err *err),
                     void (*done)(struct files_job *job, const struct tt_err *err))
 {
-    step->job = (struct files_job){.work = work, .done = done, .ctx = step};
+    step->job = (struct files_job){.work = work,
+                                   .lane_work = provision_volume,
+                                   .deferred = job_deferred,
+                                   .done = done,
+                                   .ctx = step};
+    (void)snprintf(step->job.namespace, sizeof step->job.namespace, "%s", step->pod->namespace);
     (void)snprintf(step->job.pod, sizeof step->job.pod, "%s", step->sp->uid);
     files_run(&step->sp->sync->files, &step->job);
 }
@@ -425,6 +446,7 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
         config_failed(step, err);
         return;
     }
+    resume_heavy(step);
     step->call = (struct rt_call){
         .verb = RT_START, .container = &step->container, .done = container_started, .ctx = step};
     start_call(step, "CreateContainerError");
@@ -433,25 +455,6 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
 static struct guards guards_of(const struct sync *sync)
 {
     return (struct guards){.root = sync->root, .unsafe_sysctls = sync->config.unsafe_sysctls};
-}
-
-/* Resolves the targetContainerName whose process namespace an ephemeral container shares. */
-static int find_target(struct step *step, struct tt_err *err)
-{
-    const struct pod_container *container = &step->pod->containers[step->action.index];
-    struct tt_str target = tt_json_get_str(container->spec, "targetContainerName");
-    if (!container->is_ephemeral || target.len == 0) {
-        return TT_OK;
-    }
-    const struct rt_pod observed = sync_observed(step->sp->sync, step->sp);
-    const struct rt_container *instance = rt_pod_container(&observed, target, 0);
-    if (instance == NULL || instance->state != RT_RUNNING) {
-        return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s is not running",
-                       TT_STR_ARG(target));
-    }
-    step->container.target_id = tt_arena_strndup(step->arena, instance->id, strlen(instance->id));
-    return step->container.target_id != NULL ? TT_OK
-                                             : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
 }
 
 static void start_container(struct step *step)
@@ -469,7 +472,8 @@ static void start_container(struct step *step)
                                                    .sandbox_id = step->id,
                                                    .image_id = step->image.id,
                                                    .log_directory = step->log_directory};
-    int r = find_target(step, &err);
+    const struct rt_pod observed = sync_observed(sync, step->sp);
+    int r = env_resolve_target(&observed, step->arena, &step->container, &err);
     if (r == TT_OK) {
         r = sync_plan_volumes(step->sp, &context, &step->volumes, &err);
     }
@@ -521,10 +525,7 @@ static void image_pulling(struct rt_call *call)
 static void image_ready(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
-    if (!step->is_heavy) { /* may exceed the limit, by at most the concurrent pulls */
-        step->is_heavy = true;
-        step->sp->sync->heavy_steps++;
-    }
+    resume_heavy(step);
     record_image(step, call, err);
     if (step->sp->rejected_reason[0] != '\0') { /* the pod has failed during the pull */
         step_free(step);
@@ -598,6 +599,7 @@ static void volumes_ready(struct files_job *job, const struct tt_err *err)
     if (err != NULL) {
         mount_failed(step, err);
     } else {
+        resume_heavy(step);
         start_call(step, "CreatePodSandboxError");
     }
 }
@@ -659,22 +661,12 @@ static void simple_done(struct rt_call *call, const struct tt_err *err)
     }
 }
 
-/* Deletes an instance's log and termination message. Leftovers are removed with the pod. */
 static int remove_log(struct files_job *job, struct tt_err *err)
 {
     const struct step *step = job->ctx;
-    char path[VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZE + 4];
-    char log[CRI_LOG_PATH_SIZE];
-    (void)err; /* best effort */
-    cri_log_path(container_name(step), step->action.attempt, log);
-    (void)snprintf(path, sizeof path, "%s/%s.1", step->log_directory, log);
-    (void)unlink(path); /* the rotated log */
-    (void)snprintf(path, sizeof path, "%s/%s", step->log_directory, log);
-    (void)unlink(path);
-    if (mounts_message_path(step->sp->sync->root, job->pod, container_name(step),
-                            step->action.attempt, path, NULL) == TT_OK) {
-        (void)unlink(path);
-    }
+    (void)err; /* leftovers are removed with the pod */
+    mounts_remove_instance(step->sp->sync->root, job->pod, step->log_directory,
+                           container_name(step), step->action.attempt);
     return TT_OK;
 }
 

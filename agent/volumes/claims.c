@@ -34,6 +34,7 @@ struct volume {
 struct claims {
     struct claims_config config;
     struct files files;      /* queue of removal jobs */
+    struct files_lane lane;  /* shared with the jobs of pods */
     struct tt_map *by_name;  /* owned; name -> struct volume */
     struct tt_map *by_claim; /* namespace/name -> borrowed struct volume */
     struct tt_map *blocked;  /* owned; a set of namespaces */
@@ -64,7 +65,8 @@ struct claims *claims_new(const struct claims_config *config)
 {
     struct claims *claims = TT_NEW(struct claims);
     claims->config = *config;
-    files_init(&claims->files, config->loop);
+    files_lane_init(&claims->lane);
+    files_init(&claims->files, config->loop, &claims->lane);
     claims->by_name = tt_map_new(VOLUMES_MAX, volume_free);
     claims->by_claim = tt_map_new(VOLUMES_MAX, NULL);
     claims->blocked = tt_map_new(VOLUMES_MAX, NULL);
@@ -240,6 +242,11 @@ struct claim_source claims_source(struct claims *claims)
     return (struct claim_source){.find = find, .ctx = claims};
 }
 
+struct files_lane *claims_lane(struct claims *claims)
+{
+    return claims != NULL ? &claims->lane : NULL;
+}
+
 void claims_each_provisioned(const struct claims *claims,
                              void (*each)(void *ctx, const char *ns, const struct claimed *volume),
                              void *ctx)
@@ -345,8 +352,14 @@ static void report_removal(struct removal *removal)
 static int remove_directory(struct files_job *job, struct tt_err *err)
 {
     const struct removal *removal = job->ctx;
-    int r = disk_image_remove(removal->directory, err);
-    return r == TT_OK ? tt_dir_remove_tree(removal->directory, err) : r;
+    return disk_image_has_files(removal->directory) ? TT_EPENDING
+                                                    : tt_dir_remove_tree(removal->directory, err);
+}
+
+static int remove_image(struct files_job *job, struct tt_err *err)
+{
+    const struct removal *removal = job->ctx;
+    return disk_image_remove(removal->directory, err);
 }
 
 static void removed(struct files_job *job, const struct tt_err *err)
@@ -374,9 +387,12 @@ static void reclaim_volume(struct claims *claims, struct tt_str name, struct vol
     removal->name = tt_str_xdup(name);
     removal->directory = tt_xstrndup(volume->directory, strlen(volume->directory));
     removal->job.work = remove_directory;
+    removal->job.lane_work = remove_image;
     removal->job.done = removed;
     removal->job.ctx = removal;
     (void)snprintf(removal->job.pod, sizeof removal->job.pod, "%.63s", removal->name);
+    (void)snprintf(removal->job.namespace, sizeof removal->job.namespace, "%.63s",
+                   volume->namespace);
     volume->state = REMOVING;
     files_run(&claims->files, &removal->job);
 }

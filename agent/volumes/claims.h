@@ -53,6 +53,8 @@ struct claims_config {
 };
 struct claims *claims_new(const struct claims_config *config);
 struct claim_source claims_source(struct claims *claims);
+/* Returns the lane in which all changes to images run, or NULL if `claims` is NULL. */
+struct files_lane *claims_lane(struct claims *claims);
 /* Calls `each` for every provisioned volume of this node, even if its directory does not exist yet.
  * `ns` is the namespace of the volume's current or last claim, or "". */
 void claims_each_provisioned(const struct claims *claims,

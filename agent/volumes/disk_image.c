@@ -7,19 +7,18 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <spawn.h>
+#include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/volumes/e2fsprogs.h"
 #include "agent/volumes/loop_device.h"
 #include "agent/volumes/unmount.h"
 #include "base/file.h"
 #include "base/mem.h"
 
-#define MKE2FS "/sbin/mke2fs"
 #define IMAGES ".images"
 
 enum {
@@ -40,8 +39,9 @@ struct image {
     char *parent;     /* owned, as are the following; volumes */
     char *images;     /* volumes/.images */
     char *home;       /* volumes/.images/NAME */
-    char *file, *mount, *data;
-    DIR *lock; /* `images`, while it is locked */
+    char *file, *new_file, *mount, *data;
+    DIR *lock;      /* `images`, while it is locked */
+    DIR *home_lock; /* `home`, likewise */
 };
 struct share {
     size_t count;
@@ -55,6 +55,7 @@ static struct image image_of(const char *path)
     image.images = tt_xasprintf("%s/" IMAGES, image.parent);
     image.home = tt_xasprintf("%s/%s", image.images, image.name);
     image.file = tt_xasprintf("%s/image", image.home);
+    image.new_file = tt_xasprintf("%s/image.new", image.home);
     image.mount = tt_xasprintf("%s/mount", image.home);
     image.data = tt_xasprintf("%s/data", image.mount);
     return image;
@@ -62,6 +63,9 @@ static struct image image_of(const char *path)
 
 static void image_fini(struct image *image)
 {
+    if (image->home_lock != NULL) {
+        (void)closedir(image->home_lock);
+    }
     if (image->lock != NULL) {
         (void)closedir(image->lock);
     }
@@ -69,6 +73,7 @@ static void image_fini(struct image *image)
     tt_free(image->images);
     tt_free(image->home);
     tt_free(image->file);
+    tt_free(image->new_file);
     tt_free(image->mount);
     tt_free(image->data);
 }
@@ -80,6 +85,50 @@ static int lock_images(struct image *image, struct tt_err *err)
     return image->lock != NULL && flock(dirfd(image->lock), LOCK_EX) == 0
                ? TT_OK
                : TT_FAIL_ERRNO(err, errno, "lock %s", image->images);
+}
+
+/* Locks the image until image_fini. Returns TT_EBUSY while a check or an operator has the lock. */
+static int lock_home(struct image *image, struct tt_err *err)
+{
+    image->home_lock = opendir(image->home);
+    if (image->home_lock != NULL && flock(dirfd(image->home_lock), LOCK_EX | LOCK_NB) == 0) {
+        return TT_OK;
+    }
+    return errno == EWOULDBLOCK ? TT_FAIL(err, TT_EBUSY, "%s is being checked", image->file)
+                                : TT_FAIL_ERRNO(err, errno, "lock %s", image->home);
+}
+
+/* Reports whether `path` is known not to exist, which an I/O error does not prove. */
+static bool is_absent(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
+bool disk_image_exists(const char *path)
+{
+    struct image image = image_of(path);
+    bool exists = !is_absent(image.file);
+    image_fini(&image);
+    return exists;
+}
+
+bool disk_image_has_files(const char *path)
+{
+    struct image image = image_of(path);
+    bool has_files = tt_path_exists(image.home);
+    image_fini(&image);
+    return has_files;
+}
+
+/* Creates the symlink, unless it exists. */
+static int link_image(const struct image *image, struct tt_err *err)
+{
+    TT_AUTO_FREE char *target = tt_xasprintf(IMAGES "/%s/mount/data", image->name);
+    if (symlink(target, image->path) != 0) {
+        return errno == EEXIST ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", image->path);
+    }
+    return tt_dir_sync(image->parent, err);
 }
 
 /* Unmounts the image. Removing the mount point also does so in other mount namespaces. */
@@ -97,13 +146,37 @@ static int discard(const struct image *image, struct tt_err *err)
 
 /* ---- the share of a namespace ---- */
 
+/* Reads the status of the complete or incomplete image in `home`. Returns false if it has none. */
+static bool stat_image(const char *home, struct stat *ret_st)
+{
+    TT_AUTO_FREE char *file = tt_xasprintf("%s/image", home);
+    TT_AUTO_FREE char *new_file = tt_xasprintf("%s/image.new", home);
+    return stat(file, ret_st) == 0 || stat(new_file, ret_st) == 0;
+}
+
+int64_t disk_image_reserved(const char *volumes)
+{
+    TT_AUTO_FREE char *images = tt_xasprintf("%s/" IMAGES, volumes);
+    DIR *dir = opendir(images);
+    int64_t size = 0;
+    if (dir == NULL) {
+        return 0;
+    }
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        TT_AUTO_FREE char *home = tt_xasprintf("%s/%s", images, entry->d_name);
+        struct stat st;
+        size += entry->d_name[0] != '.' && stat_image(home, &st) ? st.st_blocks * BLOCK_BYTES : 0;
+    }
+    (void)closedir(dir);
+    return size;
+}
+
 /* Adds the image in `home` to `share` if it belongs to `ns`. */
 static int count_image(const char *home, const char *ns, struct share *share, struct tt_err *err)
 {
     TT_AUTO_FREE char *label = tt_xasprintf("%s/namespace", home);
-    TT_AUTO_FREE char *file = tt_xasprintf("%s/image", home);
     struct stat st;
-    if (!tt_path_exists(label) || stat(file, &st) != 0) {
+    if (!tt_path_exists(label) || !stat_image(home, &st)) {
         return TT_OK;
     }
     TT_AUTO_BUF struct tt_buf owner;
@@ -155,64 +228,27 @@ static int check_share(const struct image *image, const struct disk_image_spec *
 
 /* ---- creating ---- */
 
-/* Creates the file system. mke2fs gets the open file instead of its path, so that one that outlives
- * the agent cannot overwrite a later image. The image has only zeros, so nothing is cleared. */
-static int run_mke2fs(int fd, struct tt_err *err)
-{
-    static const char *const argv[] = {MKE2FS,
-                                       "-qF",
-                                       "-text4",
-                                       "-Tdefault",
-                                       "-b4096",
-                                       "-I256",
-                                       "-i16384",
-                                       "-m0",
-                                       "-O^resize_inode",
-                                       "-Enodiscard,lazy_itable_init=1,lazy_journal_init=1",
-                                       "/proc/self/fd/0",
-                                       NULL};
-    char *const environment[] = {NULL};
-    posix_spawn_file_actions_t actions;
-    int status = -1;
-    pid_t pid = 0;
-    (void)posix_spawn_file_actions_init(&actions); /* cannot fail in glibc */
-    bool ok = posix_spawn_file_actions_adddup2(&actions, fd, STDIN_FILENO) == 0 &&
-              posix_spawn_file_actions_addclosefrom_np(&actions, 3) == 0;
-    int failed =
-        ok ? posix_spawn(&pid, MKE2FS, &actions, NULL, (char *const *)(uintptr_t)argv, environment)
-           : ENOMEM;
-    (void)posix_spawn_file_actions_destroy(&actions);
-    if (failed != 0) {
-        return failed == ENOENT
-                   ? TT_FAIL(err, TT_EUNAVAILABLE, MKE2FS " is missing: install e2fsprogs")
-                   : TT_FAIL_ERRNO(err, failed, "run " MKE2FS);
-    }
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    return status == 0 ? TT_OK : TT_FAIL(err, TT_EIO, MKE2FS " failed: see the agent's log");
-}
-
 /* Writes and mounts the image. Its blocks are allocated now, because a full disk would otherwise
  * fail writes that the file system in the image has already accepted. */
 static int write_image(const struct image *image, off_t size, struct tt_err *err)
 {
-    int fd = open(image->file, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    int fd = open(image->new_file, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     if (fd < 0) {
-        return TT_FAIL_ERRNO(err, errno, "%s", image->file);
+        return TT_FAIL_ERRNO(err, errno, "%s", image->new_file);
     }
-    int r = ftruncate(fd, size) == 0 ? run_mke2fs(fd, err)
-                                     : TT_FAIL_ERRNO(err, errno, "%s", image->file);
+    int r = ftruncate(fd, size) == 0 ? e2fsprogs_format(fd, err)
+                                     : TT_FAIL_ERRNO(err, errno, "%s", image->new_file);
     if (r == TT_OK && (fallocate(fd, 0, 0, size) != 0 || fsync(fd) != 0)) {
         r = errno == EOPNOTSUPP
                 ? TT_FAIL(err, TT_EUNAVAILABLE, "the node's file system cannot preallocate files")
-                : TT_FAIL_ERRNO(err, errno, "%s", image->file);
+                : TT_FAIL_ERRNO(err, errno, "%s", image->new_file);
     }
     r = r == TT_OK ? loop_device_mount(fd, image->mount, err) : r;
     (void)close(fd); /* it was synced */
     return r;
 }
 
-/* Creates everything except the symlink, durably. */
+/* Creates and mounts image.new, durably. */
 static int prepare(const struct image *image, const struct disk_image_spec *spec,
                    struct tt_err *err)
 {
@@ -236,23 +272,23 @@ static int prepare(const struct image *image, const struct disk_image_spec *spec
 
 static int create(const struct image *image, const struct disk_image_spec *spec, struct tt_err *err)
 {
-    TT_AUTO_FREE char *target = tt_xasprintf(IMAGES "/%s/mount/data", image->name);
-    struct stat st;
-    if (lstat(image->path, &st) == 0) {
-        return TT_OK; /* another pod was first */
+    if (!is_absent(image->path) || !is_absent(image->file)) {
+        return TT_FAIL(err, TT_EEXISTS, "%s or its image already exists", image->path);
     }
-    int r = errno == ENOENT ? discard(image, err) : TT_FAIL_ERRNO(err, errno, "%s", image->path);
+    int r = discard(image, err);
     if (r != TT_OK) {
         return r;
     }
     r = prepare(image, spec, err);
-    if (r == TT_OK && symlink(target, image->path) != 0) {
-        r = TT_FAIL_ERRNO(err, errno, "%s", image->path);
+    if (r == TT_OK && rename(image->new_file, image->file) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "%s", image->file);
     }
     if (r != TT_OK) {
         TT_IGNORE(discard(image, NULL)); /* the next attempt repeats it */
+        return r;
     }
-    return r == TT_OK ? tt_dir_sync(image->parent, err) : r;
+    r = tt_dir_sync(image->home, err);
+    return r == TT_OK ? link_image(image, err) : r;
 }
 
 int disk_image_create(const char *path, const struct disk_image_spec *spec, struct tt_err *err)
@@ -274,26 +310,55 @@ static bool is_mounted(const struct image *image)
            inner.st_dev != outer.st_dev;
 }
 
-static int mount_image(const struct image *image, struct tt_err *err)
+/* Checks the image, unless it is attached: e2fsck would corrupt a file system that is in use. */
+static int check_image(struct image *image, struct tt_err *err)
+{
+    bool is_attached = false;
+    int r = lock_home(image, err);
+    if (r == TT_OK) {
+        r = loop_device_is_attached(image->file, &is_attached, err);
+    }
+    return r == TT_OK && !is_attached ? e2fsprogs_check(image->home, dirfd(image->home_lock), err)
+                                      : r;
+}
+
+static int mount_image(struct image *image, struct tt_err *err)
 {
     int fd = open(image->file, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", image->file);
     }
-    int r = loop_device_mount(fd, image->mount, err);
+    int r = check_image(image, err);
+    if (r == TT_OK) {
+        r = tt_dir_create(image->mount, PRIVATE_MODE, err);
+    }
+    if (r == TT_OK) {
+        r = loop_device_mount(fd, image->mount, err);
+    }
     (void)close(fd); /* nothing was written */
     return r;
+}
+
+/* Mounts the image if necessary, and restores a lost symlink. */
+static int restore(struct image *image, struct tt_err *err)
+{
+    struct stat st;
+    int r = lock_images(image, err);
+    if (r == TT_OK && !is_mounted(image)) {
+        r = mount_image(image, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    return stat(image->data, &st) == 0 ? link_image(image, err)
+                                       : TT_FAIL_ERRNO(err, errno, "%s", image->data);
 }
 
 int disk_image_mount(const char *path, struct tt_err *err)
 {
     struct image image = image_of(path);
     struct stat st;
-    int r = TT_OK;
-    if (stat(path, &st) != 0) { /* the symlink dangles */
-        r = lock_images(&image, err);
-        r = r == TT_OK && !is_mounted(&image) ? mount_image(&image, err) : r;
-    }
+    int r = stat(path, &st) == 0 ? TT_OK : restore(&image, err);
     if (r == TT_OK && stat(path, &st) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "%s", path);
     }
@@ -306,10 +371,15 @@ int disk_image_remove(const char *path, struct tt_err *err)
     struct image image = image_of(path);
     int r = TT_OK;
     if (tt_path_exists(image.home)) {
+        bool is_attached = false;
         r = lock_images(&image, err);
+        if (r == TT_OK) {
+            r = lock_home(&image, err);
+        }
         r = r == TT_OK ? unmount_image(&image, err) : r;
         /* Deleting an image in use would free no space, but hide it from its namespace's share. */
-        if (r == TT_OK && loop_device_is_attached(image.file)) {
+        if (r == TT_OK && loop_device_is_attached(image.file, &is_attached, NULL) == TT_OK &&
+            is_attached) {
             r = TT_FAIL(err, TT_EBUSY, "%s is still in use", image.file);
         }
         r = r == TT_OK ? tt_dir_remove_tree(image.home, err) : r;

@@ -1,5 +1,6 @@
 /* Jobs are either waiting or running. When one finishes, the first waiting job whose pod has no
- * running job starts. */
+ * running job starts. A job in the lane counts as running, and then returns to the front of the
+ * waiting jobs. */
 #include "agent/volumes/files.h"
 
 #include <string.h>
@@ -9,6 +10,7 @@
 enum { RUNNING_MAX = 3 };
 
 static void start_next(struct files *files);
+static void start_lane(struct files_lane *lane);
 
 static void work(uv_work_t *uv)
 {
@@ -16,15 +18,80 @@ static void work(uv_work_t *uv)
     job->result = job->work(job, &job->err);
 }
 
+static void finish(struct files_job *job)
+{
+    tt_list_remove(&job->link);
+    start_next(job->files); /* first, because done may free the queue */
+    job->done(job, job->result == TT_OK ? NULL : &job->err);
+}
+
 static void after(uv_work_t *uv, int status)
 {
     struct files_job *job = TT_CONTAINER_OF(uv, struct files_job, uv);
     struct files *files = job->files;
     TT_ASSERT(status == 0); /* jobs are never canceled */
-    tt_list_remove(&job->link);
     files->running_count--;
-    start_next(files); /* first, because done may free `files` */
-    job->done(job, job->result == TT_OK ? NULL : &job->err);
+    if (job->result != TT_EPENDING || job->lane_work == NULL) {
+        finish(job);
+        return;
+    }
+    tt_err_init(&job->err);
+    tt_list_push_back(&files->lane->waiting, &job->lane_link);
+    start_lane(files->lane);
+    start_next(files);
+    if (job->deferred != NULL) {
+        job->deferred(job);
+    }
+}
+
+static void lane_work(uv_work_t *uv)
+{
+    struct files_job *job = TT_CONTAINER_OF(uv, struct files_job, uv);
+    job->result = job->lane_work(job, &job->err);
+}
+
+/* Moves the waiting jobs of `ns` behind those of all other namespaces. */
+static void end_turn(struct files_lane *lane, const char *ns)
+{
+    const struct tt_list *last = lane->waiting.prev;
+    struct tt_list *next = lane->waiting.next;
+    for (struct tt_list *node = &lane->waiting; node != last;) {
+        node = next;
+        next = node->next;
+        if (strcmp(TT_CONTAINER_OF(node, struct files_job, lane_link)->namespace, ns) == 0) {
+            tt_list_remove(node);
+            tt_list_push_back(&lane->waiting, node);
+        }
+    }
+}
+
+static void after_lane(uv_work_t *uv, int status)
+{
+    struct files_job *job = TT_CONTAINER_OF(uv, struct files_job, uv);
+    struct files *files = job->files;
+    TT_ASSERT(status == 0); /* jobs are never canceled */
+    files->lane->is_busy = false;
+    end_turn(files->lane, job->namespace);
+    start_lane(files->lane);
+    if (job->result != TT_OK) {
+        finish(job);
+        return;
+    }
+    tt_list_remove(&job->link);
+    tt_list_push_back(files->waiting.next, &job->link); /* inserts it before the first */
+    start_next(files);
+}
+
+static void start_lane(struct files_lane *lane)
+{
+    if (lane->is_busy || tt_list_empty(&lane->waiting)) {
+        return;
+    }
+    struct files_job *job = TT_CONTAINER_OF(lane->waiting.next, struct files_job, lane_link);
+    tt_list_remove(&job->lane_link);
+    lane->is_busy = true;
+    int r = uv_queue_work(tt_loop_uv(job->files->loop), &job->uv, lane_work, after_lane);
+    TT_ASSERT(r == 0); /* fails only without a callback */
 }
 
 static bool pod_is_free(const struct files *files, const struct files_job *job)
@@ -62,8 +129,15 @@ static void start_next(struct files *files)
     }
 }
 
-void files_init(struct files *files, struct tt_loop *loop)
+void files_lane_init(struct files_lane *lane)
 {
+    tt_list_init(&lane->waiting);
+    lane->is_busy = false;
+}
+
+void files_init(struct files *files, struct tt_loop *loop, struct files_lane *lane)
+{
+    files->lane = lane;
     files->loop = loop;
     files->running_count = 0;
     tt_list_init(&files->waiting);
@@ -80,5 +154,5 @@ void files_run(struct files *files, struct files_job *job)
 
 bool files_idle(const struct files *files)
 {
-    return files->running_count == 0 && tt_list_empty(&files->waiting);
+    return tt_list_empty(&files->running) && tt_list_empty(&files->waiting);
 }

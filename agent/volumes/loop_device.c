@@ -10,7 +10,11 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
+
+#define CONTROL "/dev/loop-control"
+#define NODES   "/dev/loop[0-9]*"
 
 enum { ATTEMPTS_MAX = 16, BLOCK_BYTES = 4096 };
 
@@ -27,7 +31,7 @@ static int find_attached(int image_fd, struct device *device)
     if (fstat(image_fd, &image) != 0) {
         return errno;
     }
-    int listed = glob("/dev/loop[0-9]*", GLOB_ERR, NULL, &found);
+    int listed = glob(NODES, GLOB_ERR, NULL, &found);
     int failed = listed == 0 || listed == GLOB_NOMATCH ? 0 : EIO;
     for (size_t i = 0; failed == 0 && device->fd < 0 && i < found.gl_pathc; i++) {
         struct loop_info64 info = {0};
@@ -46,71 +50,104 @@ static int find_attached(int image_fd, struct device *device)
     return failed;
 }
 
-bool loop_device_is_attached(const char *image)
+int loop_device_is_attached(const char *image, bool *ret_is_attached, struct tt_err *err)
 {
     struct device device = {.fd = -1};
     int fd = open(image, O_PATH | O_CLOEXEC);
     if (fd < 0) {
-        return false;
+        return TT_FAIL_ERRNO(err, errno, "%s", image);
     }
-    bool is_attached = find_attached(fd, &device) == 0 && device.fd >= 0;
-    if (is_attached) {
+    int failed = find_attached(fd, &device);
+    *ret_is_attached = device.fd >= 0;
+    if (device.fd >= 0) {
         (void)close(device.fd); /* read-only */
     }
     (void)close(fd); /* O_PATH only */
-    return is_attached;
+    return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "list the loop devices");
 }
 
-/* Attaches the image to a free device. Returns 0 or errno, which is EBUSY if another process took
- * the device first. Direct I/O, where the disk supports it, avoids caching the data twice. */
-static int attach(int image_fd, struct device *device)
+static bool has_no_nodes(void)
+{
+    glob_t found = {0};
+    bool has_none = glob(NODES, GLOB_ERR, NULL, &found) == GLOB_NOMATCH;
+    globfree(&found);
+    return has_none;
+}
+
+/* Fails with the errno `failed`, or with TT_EUNAVAILABLE if the node lacks a feature. */
+static int fail(int failed, bool is_unsupported, const char *action, struct tt_err *err)
+{
+    int r = TT_FAIL_ERRNO(err, failed, "%s", action);
+    return is_unsupported ? TT_WRAP(err, TT_EUNAVAILABLE, "the node does not support images") : r;
+}
+
+/* Attaches the image to a free device. Leaves device->fd negative if another process took the
+ * device first. Direct I/O, where the disk supports it, avoids caching the data twice. */
+static int attach(int control, int image_fd, struct device *device, struct tt_err *err)
 {
     const struct loop_config config = {.fd = (unsigned)image_fd,
                                        .block_size = BLOCK_BYTES,
                                        .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO};
-    int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    if (control < 0) {
-        return errno;
-    }
     int number = ioctl(control, LOOP_CTL_GET_FREE);
-    int failed = number >= 0 ? 0 : errno;
-    (void)close(control); /* nothing was written */
-    if (failed != 0) {
-        return failed;
+    if (number < 0) {
+        return TT_FAIL_ERRNO(err, errno, "find a free loop device");
     }
     (void)snprintf(device->path, sizeof device->path, "/dev/loop%d", number);
     int fd = open(device->path, O_RDWR | O_CLOEXEC);
-    if (fd < 0) {
-        return errno;
+    int failed = fd >= 0 ? 0 : errno;
+    if (failed == ENOENT && !has_no_nodes()) { /* a static /dev */
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "no loop device is free: create %s on the node, or delete claims",
+                       device->path);
+    }
+    if (failed != 0) {
+        return fail(failed, failed == ENOENT, device->path, err);
     }
     if (ioctl(fd, LOOP_CONFIGURE, &config) == 0) {
         device->fd = open(device->path, O_RDONLY | O_CLOEXEC);
     }
     failed = device->fd >= 0 ? 0 : errno;
-    (void)close(fd); /* nothing was written */
-    return failed;
+    (void)close(fd);                        /* nothing was written */
+    bool is_unsupported = failed == EINVAL; /* Linux before 5.8 */
+    return failed == 0 || failed == EBUSY
+               ? TT_OK
+               : fail(failed, is_unsupported, "attach a loop device", err);
+}
+
+/* Opens the image's device, and attaches one first if there is none. */
+static int open_device(int image_fd, struct device *device, struct tt_err *err)
+{
+    int control = open(CONTROL, O_RDWR | O_CLOEXEC);
+    if (control < 0) {
+        return fail(errno, errno == ENOENT || errno == ENODEV || errno == EACCES || errno == EPERM,
+                    CONTROL, err);
+    }
+    int failed = find_attached(image_fd, device);
+    int r = failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "list the loop devices");
+    for (int i = 0; r == TT_OK && device->fd < 0; i++) {
+        r = i < ATTEMPTS_MAX ? attach(control, image_fd, device, err)
+                             : TT_FAIL_ERRNO(err, EBUSY, "attach a loop device");
+    }
+    (void)close(control); /* nothing was written */
+    return r;
 }
 
 int loop_device_mount(int image_fd, const char *directory, struct tt_err *err)
 {
     struct device device = {.fd = -1};
-    int failed = find_attached(image_fd, &device);
-    for (int i = 0; device.fd < 0 && i < ATTEMPTS_MAX && failed == (i == 0 ? 0 : EBUSY); i++) {
-        failed = attach(image_fd, &device);
-    }
-    bool is_attached = device.fd >= 0;
-    if (is_attached) {
+    struct statvfs fs;
+    int r = fstatvfs(image_fd, &fs) == 0 ? open_device(image_fd, &device, err)
+                                         : TT_FAIL_ERRNO(err, errno, "read the mount options");
+    if (r == TT_OK) {
+        unsigned long flags = ((fs.f_flag & ST_NOSUID) != 0 ? MS_NOSUID : 0UL) |
+                              ((fs.f_flag & ST_NODEV) != 0 ? MS_NODEV : 0UL) |
+                              ((fs.f_flag & ST_NOEXEC) != 0 ? MS_NOEXEC : 0UL);
         /* Initializing the inode tables would punch holes in the image. */
-        bool ok = mount(device.path, directory, "ext4", 0, "noinit_itable,errors=remount-ro") == 0;
-        failed = ok ? 0 : errno;
+        if (mount(device.path, directory, "ext4", flags, "noinit_itable,errors=remount-ro") != 0) {
+            r = fail(errno, errno == ENODEV || errno == EACCES || errno == EPERM, "mount ext4",
+                     err);
+        }
         (void)close(device.fd); /* read-only */
     }
-    if (failed == 0) {
-        return TT_OK;
-    }
-    int r = TT_FAIL_ERRNO(err, failed, "%s", is_attached ? "mount ext4" : "attach a loop device");
-    /* A shortage, which a tenant might cause, does not count as a missing feature. */
-    bool is_unsupported = failed == ENOENT || failed == ENODEV || r == TT_EFORBIDDEN ||
-                          (failed == EINVAL && !is_attached); /* Linux before 5.8 */
-    return TT_WRAP(err, is_unsupported ? TT_EUNAVAILABLE : r, "%s", directory);
+    return r != TT_OK ? TT_WRAP(err, r, "%s", directory) : TT_OK;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/pod/expand.h"
+#include "agent/runtime/cri_config.h"
 #include "agent/volumes/atomic_writer.h"
 #include "agent/volumes/collect.h"
 #include "agent/volumes/hosts_file.h"
@@ -199,6 +200,21 @@ int mounts_message_path(const char *root, const char *uid, const char *container
                           : 0;
     return size < VOLUMES_PATH_SIZE ? r
                                     : TT_FAIL(err, TT_EBADREQUEST, "a path of the pod is too long");
+}
+
+void mounts_remove_instance(const char *root, const char *uid, const char *log_directory,
+                            const char *container, uint32_t attempt)
+{
+    char path[VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZE + 4];
+    char log[CRI_LOG_PATH_SIZE];
+    cri_log_path(container, attempt, log);
+    (void)snprintf(path, sizeof path, "%s/%s.1", log_directory, log);
+    (void)unlink(path); /* the rotated log */
+    (void)snprintf(path, sizeof path, "%s/%s", log_directory, log);
+    (void)unlink(path);
+    if (mounts_message_path(root, uid, container, attempt, path, NULL) == TT_OK) {
+        (void)unlink(path);
+    }
 }
 
 static bool is_taken(const struct rt_mount *mounts, size_t count, struct tt_str where)

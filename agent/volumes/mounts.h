@@ -43,5 +43,8 @@ int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST
  * path segment or the path is too long. */
 int mounts_message_path(const char *root, const char *uid, const char *container, uint32_t attempt,
                         char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
+/* Deletes the log and the termination message of a container instance, and ignores failures. */
+void mounts_remove_instance(const char *root, const char *uid, const char *log_directory,
+                            const char *container, uint32_t attempt);
 
 #endif

@@ -55,6 +55,8 @@ struct volumes {
     char directory[VOLUMES_PATH_SIZE]; /* the pod's directory */
     struct item *items;                /* in the arena, in spec order */
     size_t item_count;                 /* at most spec.volumes */
+    size_t applied_count;              /* the items before the one at which applying continues */
+    bool is_in_lane;                   /* images may be changed */
     const char **log_directories;      /* in the arena; absolute, one per container */
     size_t log_count;                  /* at most the pod's containers */
     const char *namespace;             /* in the arena; the pod's */
@@ -411,13 +413,23 @@ static int create_directory(const struct claimed *claimed, const char *parent, s
                : TT_FAIL_ERRNO(err, errno, "%s", claimed->directory);
 }
 
+/* Returns TT_OK if a provisioned volume is accessible, or TT_EPENDING if it needs the lane. */
+static int check_accessible(const char *directory, struct tt_err *err)
+{
+    struct stat st;
+    return stat(directory, &st) == 0 ? TT_OK : TT_FAIL(err, TT_EPENDING, "it is not mounted yet");
+}
+
 /* Creates a provisioned volume if it is new, and mounts it if it has an image. */
 static int provision(struct volumes *plan, const struct claimed *claimed, struct tt_err *err)
 {
     const struct disk_image_spec spec = {plan->namespace, claimed->size, claimed->options};
     char parent[VOLUMES_PATH_SIZE];
     struct tt_err cause;
-    if (tt_path_exists(claimed->directory)) {
+    if (!plan->is_in_lane) {
+        return check_accessible(claimed->directory, err);
+    }
+    if (tt_path_exists(claimed->directory) || disk_image_exists(claimed->directory)) {
         return disk_image_mount(claimed->directory, err);
     }
     if (!claimed->is_new) {
@@ -451,7 +463,10 @@ static int mount_linked(const struct volumes *plan, const char *link, struct tt_
     bool is_provisioned = readlink(link, target, sizeof target - 1) > 0 &&
                           tt_str_starts(tt_str_c(target), tt_str_c(plan->provisioned)) &&
                           strchr(target + strlen(plan->provisioned), '/') == NULL;
-    return is_provisioned ? disk_image_mount(target, err) : TT_OK;
+    if (!is_provisioned) {
+        return TT_OK;
+    }
+    return plan->is_in_lane ? disk_image_mount(target, err) : check_accessible(target, err);
 }
 
 static int link_to(const char *target, const char *link, struct tt_err *err)
@@ -556,12 +571,23 @@ static int apply_item(struct volumes *plan, const struct item *item, struct tt_e
 int volumes_apply(struct volumes *plan, struct tt_err *err)
 {
     int r = tt_dir_create(plan->directory, PRIVATE_MODE, err);
-    for (size_t i = 0; r == TT_OK && i < plan->item_count; i++) {
-        r = apply_item(plan, &plan->items[i], err);
+    while (r == TT_OK && plan->applied_count < plan->item_count) {
+        r = apply_item(plan, &plan->items[plan->applied_count], err);
+        plan->applied_count += r == TT_OK;
     }
     for (size_t i = 0; r == TT_OK && i < plan->log_count; i++) {
         r = tt_dir_create(plan->log_directories[i], PRIVATE_MODE, err);
     }
+    return r;
+}
+
+int volumes_provision(struct volumes *plan, struct tt_err *err)
+{
+    TT_ASSERT(plan->applied_count < plan->item_count);
+    plan->is_in_lane = true;
+    int r = apply_item(plan, &plan->items[plan->applied_count], err);
+    plan->is_in_lane = false;
+    plan->applied_count += r == TT_OK;
     return r;
 }
 

@@ -45,8 +45,12 @@ TT_DEFINE_AUTO(volumes)
 /* Creates the pod's directory, missing volumes and log directories, checks its host paths, and
  * updates the volumes' content. Idempotent. A volume whose source was not available yet keeps its
  * content, or fails with TT_EBUSY if it has none. A provisioned volume fails with TT_ENOSPACE if it
- * does not fit, or with TT_ENOTFOUND if its directory has disappeared. */
+ * does not fit, or with TT_ENOTFOUND if its directory has disappeared. Returns TT_EPENDING at a
+ * provisioned volume that must be created or mounted: call volumes_provision, and then this
+ * function again, which continues with the next volume. */
 int volumes_apply(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
+/* Creates or mounts the volume at which volumes_apply has stopped. Run it in the lane of files.h. */
+int volumes_provision(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Returns the reason why volumes_apply had to create a volume without a size limit, or NULL. */
 const struct tt_err *volumes_unenforced(const struct volumes *plan);
 /* Removes a pod's mounts, directory and logs. The data of its hostPath and PersistentVolumeClaim

@@ -191,6 +191,32 @@ class PressureTest(unittest.TestCase):
         os.remove(data)
         wait_for("the replacement runs", lambda: status("returns")["phase"] == "Running")
 
+    def test_reserved_images_do_not_shift_the_blame_to_an_old_volume(self):
+        base, volumes = "/api/v1/namespaces/old", f"{self.node.data_dir}/volumes"
+        manifest = with_volume("database", f"{write('/v/old', 30)}; touch /v/done; {SLEEP}")
+        manifest["spec"].update(nodeName="", volumes=[
+            {"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])  # fmt: skip
+        claim = {"metadata": {"name": "data"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}},
+        }}  # fmt: skip
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "old"}}, codes=(201,))
+        self.cluster.call("POST", f"{base}/persistentvolumeclaims", claim, codes=(201,))
+        self.cluster.call("POST", f"{base}/pods", manifest, codes=(201,))
+        wait_for("the volume has outgrown its claim", lambda: glob.glob(f"{volumes}/*/done"))
+        self.addCleanup(lan.sh, f"rm -rf {volumes}/.images/other {volumes}/*/old")
+        os.makedirs(f"{volumes}/.images/other")
+        self.fill_disk(DISK_MIB // 4)  # less than twice the threshold of 15%
+        os.rename(f"{self.node.dir}/filler", f"{volumes}/.images/other/image")
+        self.restart_agent()
+        self.create(with_volume("grows", f"{write('/v/f', 20)}; {SLEEP}"))
+
+        def phase():
+            return self.cluster.call("GET", f"{base}/pods/database")["status"]["phase"]
+
+        wait_for("an eviction", lambda: "Failed" in (phase(), self.get("grows")["status"]["phase"]))
+        self.assertEqual(phase(), "Running")
+        self.wait_evicted("grows", "The node was low on resource: ephemeral-storage", True)
+
     def test_pod_that_fills_the_memory_is_evicted(self):
         self.restart_agent(*RESERVED)
         self.create(pod("fills-memory", "n1", "dd if=/dev/zero bs=120M count=1 | sleep 1000"))

@@ -122,6 +122,17 @@ static void volumes_are_charged_for_their_growth(void **state)
                     .namespace);
 }
 
+static void images_count_as_available_until_other_files_grow(void **state)
+{
+    (void)state;
+    assert_true(local_volumes_has_ample_space((struct volume_space){20, 0, 500}, 10));
+    assert_false(local_volumes_has_ample_space((struct volume_space){18, 0, 0}, 10));
+    assert_true(local_volumes_has_ample_space((struct volume_space){18, 72, 0}, 10));
+    assert_true(local_volumes_has_ample_space((struct volume_space){14, 72, 90}, 10));
+    assert_false(local_volumes_has_ample_space((struct volume_space){13, 72, 90}, 10));
+    assert_false(local_volumes_has_ample_space((struct volume_space){9, 72, 0}, 10));
+}
+
 static void the_excess_of_pods_is_summed_by_namespace(void **state)
 {
     const char *requests = "{\"requests\":{\"memory\":\"50Mi\"}}";
@@ -222,6 +233,7 @@ int main(void)
         cmocka_unit_test(pods_are_ranked_by_excess_then_priority),
         cmocka_unit_test(limits_apply_to_each_container_and_to_their_sum),
         cmocka_unit_test(volumes_are_charged_for_their_growth),
+        cmocka_unit_test(images_count_as_available_until_other_files_grow),
         cmocka_unit_test(the_excess_of_pods_is_summed_by_namespace),
         cmocka_unit_test(volumes_are_the_cause_only_if_they_contribute_more_than_pods),
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),

@@ -1,5 +1,5 @@
 /* Tests that volumes with secrets are kept in memory, updated atomically and removed completely,
- * and that file jobs are serialized per pod. Tests that mount are skipped without root, a private
+ * and that provisioned volumes keep their data. Tests that mount are skipped without root, a private
  * mount namespace and a disk-backed directory. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +20,7 @@
 #include <unistd.h>
 
 #include "agent/volumes/disk_image.h"
-#include "agent/volumes/files.h"
+#include "agent/volumes/loop_device.h"
 #include "agent/volumes/memory_fs.h"
 #include "agent/volumes/unmount.h"
 #include "agent/volumes/volumes.h"
@@ -340,17 +339,12 @@ static void an_unknown_secret_is_waited_for(void **state)
     assert_non_null(strstr(tt_err_cause(&err), "secret \"s\" has not been fetched yet"));
 }
 
-/* ---- jobs ---- */
-
-/* PODS equals the number of jobs that run concurrently. Each pod's jobs are submitted
- * consecutively. */
-enum { PODS = 3, JOBS_PER_POD = 4, JOBS = PODS * JOBS_PER_POD };
-
 /* ---- claims ---- */
 
 struct fake_claim {
     struct claimed claimed; /* the claim's volume */
     bool is_known;          /* the servers have reported the claim */
+    bool needed_lane;       /* output */
     bool is_unenforced;     /* output: the volume was created without a limit */
 };
 
@@ -370,6 +364,10 @@ static int prepare_claim(const struct fixture *f, const struct pod *pod,
     TT_AUTO(volumes) plan = NULL;
     int r = volumes_plan(f->root, &context, &plan, NULL);
     r = r == TT_OK ? volumes_apply(plan, NULL) : r;
+    fake_claim->needed_lane = r == TT_EPENDING;
+    if (r == TT_EPENDING && (r = volumes_provision(plan, NULL)) == TT_OK) {
+        r = volumes_apply(plan, NULL);
+    }
     fake_claim->is_unenforced = plan != NULL && volumes_unenforced(plan) != NULL;
     return r;
 }
@@ -472,6 +470,39 @@ static int remove_image(const char *path)
     return r;
 }
 
+/* Prepares the claim, and retries while its image is being checked. */
+static int prepare_checked(const struct fixture *f, struct fake_claim *claim)
+{
+    int r = TT_EBUSY;
+    for (time_t end = time(NULL) + 60; r == TT_EBUSY && time(NULL) < end; (void)sched_yield()) {
+        r = prepare_claim(f, f->pod, claim);
+    }
+    return r;
+}
+
+/* Unmounts the image of v1 as a reboot does, and waits until its device is released. */
+static void detach_image(const struct fixture *f)
+{
+    bool is_attached = true;
+    assert_int_equal(umount(in_volumes(f, ".images/v1/mount")), 0);
+    const char *image = in_volumes(f, ".images/v1/image");
+    for (time_t end = time(NULL) + 60; is_attached && time(NULL) < end; (void)sched_yield()) {
+        assert_int_equal(loop_device_is_attached(image, &is_attached, NULL), TT_OK);
+    }
+    assert_false(is_attached);
+}
+
+/* Creates the volume v1 with a file, and detaches its image. */
+static struct fake_claim used_volume(struct fixture *f)
+{
+    struct fake_claim claim = small_disk(f);
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_int_equal(tt_file_write_atomic(in_volumes(f, "v1/word"), TT_STR("kept"), 0600, NULL),
+                     TT_OK);
+    detach_image(f);
+    return claim;
+}
+
 static void volume_holds_its_capacity_even_on_a_full_disk(void **state)
 {
     struct fixture *f = *state;
@@ -479,6 +510,9 @@ static void volume_holds_its_capacity_even_on_a_full_disk(void **state)
     struct statvfs fs;
     assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
     assert_false(claim.is_unenforced);
+    assert_true(claim.needed_lane);
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_false(claim.needed_lane);
     assert_false(tt_path_exists(in_volumes(f, "v1/lost+found")));
     assert_in_range(fill(in_volumes(f, "filler")), 48 * MIB, 52 * MIB);
     assert_in_range(fill(in_volumes(f, "v1/file")), 7 * MIB, 8 * MIB);
@@ -495,7 +529,8 @@ static void image_is_mounted_again(void **state)
     /* An image that a crash left incomplete is replaced. */
     assert_int_equal(tt_dir_create(point, 0700, NULL), TT_OK);
     assert_int_equal(
-        tt_file_write_atomic(in_volumes(f, ".images/v1/image"), TT_STR("x"), 0600, NULL), TT_OK);
+        tt_file_write_atomic(in_volumes(f, ".images/v1/image.new"), TT_STR("x"), 0600, NULL),
+        TT_OK);
     assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
     assert_int_equal(tt_file_write_atomic(word, TT_STR("kept"), 0600, NULL), TT_OK);
     /* A file system that is still in use keeps its device. */
@@ -509,7 +544,7 @@ static void image_is_mounted_again(void **state)
     assert_int_equal(umount(point), 0);
     assert_int_equal(tt_file_write_atomic(word, TT_STR("lost"), 0600, NULL), TT_ENOTFOUND);
     claim.is_known = false;
-    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_int_equal(prepare_checked(f, &claim), TT_OK);
     assert_holds(f, "data/word", "kept");
     /* A missing image is not replaced. */
     assert_int_equal(remove_image(claim.claimed.directory), TT_OK);
@@ -556,73 +591,101 @@ static void node_without_loop_devices_uses_a_directory(void **state)
     assert_false(tt_path_exists(in_volumes(f, ".images/v1")));
 }
 
-struct jobs {
-    struct tt_loop *loop;
-    struct files files;
-    struct files_job job[JOBS];
-    int order[PODS]; /* next expected job of each pod */
-    size_t done;
-    pthread_barrier_t together; /* waits for one job of each pod */
-    pthread_mutex_t lock;       /* guards inside and overlapped */
-    int inside[PODS];           /* jobs running now */
-    bool overlapped;            /* two jobs of one pod ran concurrently */
-};
-
-static int fail_odd(struct files_job *job, struct tt_err *err)
+static void shortage_of_loop_devices_does_not_fall_back(void **state)
 {
-    struct jobs *jobs = job->ctx;
-    int *inside = &jobs->inside[(job - jobs->job) / JOBS_PER_POD];
-    (void)pthread_mutex_lock(&jobs->lock);
-    jobs->overlapped = jobs->overlapped || ++*inside > 1;
-    (void)pthread_mutex_unlock(&jobs->lock);
-    (void)pthread_barrier_wait(&jobs->together); /* forces maximum concurrency */
-    (void)pthread_mutex_lock(&jobs->lock);
-    --*inside;
-    (void)pthread_mutex_unlock(&jobs->lock);
-    return (job - jobs->job) % 2 == 0 ? TT_OK : TT_FAIL(err, TT_EIO, "odd");
+    struct fixture *f = *state;
+    struct fake_claim claim = small_disk(f);
+    struct stat control;
+    assert_int_equal(stat("/dev/loop-control", &control), 0);
+    /* A static /dev that has a node, but none for the next free device. */
+    assert_int_equal(mount("none", "/dev", "tmpfs", 0, NULL), 0);
+    bool ok = mknod("/dev/loop-control", S_IFCHR | 0600, control.st_rdev) == 0 &&
+              symlink("missing", "/dev/loop99999") == 0;
+    int r = prepare_claim(f, f->pod, &claim);
+    assert_int_equal(umount("/dev"), 0);
+    assert_true(ok);
+    assert_int_equal(r, TT_ENOSPACE);
+    assert_false(tt_path_exists(in_volumes(f, "v1")));
 }
 
-static void job_done(struct files_job *job, const struct tt_err *err)
+static void lost_symlink_and_mount_point_are_restored(void **state)
 {
-    struct jobs *jobs = job->ctx;
-    int number = (int)(job - jobs->job);
-    assert_int_equal(number % JOBS_PER_POD, jobs->order[number / JOBS_PER_POD]++);
-    assert_int_equal(err != NULL, number % 2);
-    if (++jobs->done == JOBS) {
-        assert_true(files_idle(&jobs->files));
-        tt_loop_stop(jobs->loop);
+    struct fixture *f = *state;
+    struct fake_claim claim = used_volume(f);
+    for (int i = 0; i < 3; i++) {
+        claim.claimed.is_new = i > 0;                   /* the status is lost too */
+        claim.claimed.options = i < 2 ? &limits : NULL; /* images are now disabled */
+        assert_int_equal(unlink(in_volumes(f, "v1")), 0);
+        assert_int_equal(rmdir(in_volumes(f, ".images/v1/mount")), 0);
+        assert_int_equal(prepare_checked(f, &claim), TT_OK);
+        assert_holds(f, "data/word", "kept");
+        detach_image(f);
     }
 }
 
-static void submit(void *ctx)
+/* Overwrites a byte of the image of v1, and returns its previous value. */
+static char poke(const struct fixture *f, off_t offset, char value)
 {
-    struct jobs *jobs = ctx;
-    files_init(&jobs->files, jobs->loop);
-    for (int i = 0; i < JOBS; i++) {
-        jobs->job[i] = (struct files_job){.work = fail_odd, .done = job_done, .ctx = jobs};
-        (void)snprintf(jobs->job[i].pod, sizeof jobs->job[i].pod, "pod-%d", i / JOBS_PER_POD);
-        files_run(&jobs->files, &jobs->job[i]);
-    }
-    assert_false(files_idle(&jobs->files));
-    assert_int_equal(jobs->done, 0); /* never completes synchronously */
+    char previous = 0;
+    int fd = open(in_volumes(f, ".images/v1/image"), O_RDWR | O_CLOEXEC);
+    assert_true(pread(fd, &previous, 1, offset) == 1 && pwrite(fd, &value, 1, offset) == 1);
+    assert_int_equal(close(fd), 0);
+    return previous;
 }
 
-static void jobs_of_a_pod_keep_their_order(void **state)
+static void damaged_image_is_kept_until_it_is_repaired(void **state)
 {
-    (void)state;
-    struct jobs *jobs = TT_NEW(struct jobs);
-    assert_int_equal(pthread_barrier_init(&jobs->together, NULL, PODS), 0);
-    assert_int_equal(pthread_mutex_init(&jobs->lock, NULL), 0);
-    const struct tt_loop_config config = {
-        .name = "test", .mailbox_max = 16, .on_start = submit, .ctx = jobs};
-    jobs->loop = tt_loop_new(&config, NULL);
-    tt_loop_run_here(jobs->loop);
-    assert_int_equal(jobs->done, JOBS);
-    assert_false(jobs->overlapped);
-    tt_loop_free(jobs->loop);
-    (void)pthread_barrier_destroy(&jobs->together);
-    (void)pthread_mutex_destroy(&jobs->lock);
-    tt_free(jobs);
+    enum { MAGIC_OFFSET = 1024 + 0x38 };
+    struct fixture *f = *state;
+    struct fake_claim claim = used_volume(f);
+    const struct disk_image_spec spec = {"shop", MIB, &limits};
+    char magic = poke(f, MAGIC_OFFSET, 0);
+    assert_int_equal(unlink(in_volumes(f, "v1")), 0);
+    assert_int_equal(prepare_checked(f, &claim), TT_ECORRUPT);
+    assert_int_equal(disk_image_create(in_volumes(f, "v1"), &spec, NULL), TT_EEXISTS);
+    (void)poke(f, MAGIC_OFFSET, magic);
+    assert_int_equal(prepare_checked(f, &claim), TT_OK);
+    assert_holds(f, "data/word", "kept");
+}
+
+static void slow_check_delays_only_its_own_volume(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_claim claim = used_volume(f);
+    const struct disk_image_spec spec = {"other", MIB, &limits};
+    const char *program = in_volumes(f, "slow"), *gate = in_volumes(f, "gate");
+    const char *script = tt_arena_printf(f->arena, "#!/bin/sh\nread line <%s\nexit 1\n", gate);
+    assert_int_equal(tt_file_write_atomic(program, tt_str_c(script), 0700, NULL), TT_OK);
+    assert_int_equal(mkfifo(gate, 0600), 0);
+    int fd = open(gate, O_RDWR | O_CLOEXEC);
+    assert_int_equal(mount(program, "/sbin/e2fsck", NULL, MS_BIND, NULL), 0);
+    const int results[] = {prepare_claim(f, f->pod, &claim), prepare_claim(f, f->pod, &claim)};
+    int removed = disk_image_remove(in_volumes(f, "v1"), NULL);
+    int created = disk_image_create(in_volumes(f, "v2"), &spec, NULL);
+    assert_int_equal(write(fd, "\n", 1), 1); /* ends one check */
+    int r = prepare_checked(f, &claim);
+    assert_int_equal(close(fd), 0);
+    assert_int_equal(umount2("/sbin/e2fsck", MNT_DETACH), 0);
+    assert_true(results[0] == TT_EBUSY && results[1] == TT_EBUSY && removed == TT_EBUSY);
+    assert_int_equal(created, TT_OK);
+    assert_int_equal(r, TT_OK);
+    assert_holds(f, "data/word", "kept");
+}
+
+static void image_inherits_the_restrictions_of_its_disk(void **state)
+{
+    const unsigned long all = ST_NOSUID | ST_NODEV | ST_NOEXEC;
+    struct fixture *f = *state;
+    struct fake_claim claim = small_disk(f);
+    struct statvfs fs;
+    assert_int_equal(prepare_claim(f, f->pod, &claim), TT_OK);
+    assert_true(statvfs(in_volumes(f, "v1"), &fs) == 0 && (fs.f_flag & all) == 0);
+    detach_image(f);
+    assert_int_equal(mount(NULL, in_volumes(f, ""), NULL,
+                           MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL),
+                     0);
+    assert_int_equal(prepare_checked(f, &claim), TT_OK);
+    assert_true(statvfs(in_volumes(f, "v1"), &fs) == 0 && (fs.f_flag & all) == all);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -661,6 +724,11 @@ int main(void)
         TEST(image_is_mounted_again),
         TEST(namespace_gets_a_share_of_the_disk),
         TEST(node_without_loop_devices_uses_a_directory),
+        TEST(shortage_of_loop_devices_does_not_fall_back),
+        TEST(lost_symlink_and_mount_point_are_restored),
+        TEST(damaged_image_is_kept_until_it_is_repaired),
+        TEST(slow_check_delays_only_its_own_volume),
+        TEST(image_inherits_the_restrictions_of_its_disk),
         TEST(a_changed_secret_replaces_the_old_in_the_same_mount),
         TEST(token_is_in_memory_and_replaced_on_renewal),
         TEST(token_is_private_if_the_pod_names_its_user),
@@ -668,7 +736,6 @@ int main(void)
         TEST(removal_deletes_mounts_and_files),
         TEST(removal_keeps_sources_of_container_mounts),
         TEST(an_unknown_secret_is_waited_for),
-        cmocka_unit_test(jobs_of_a_pod_keep_their_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
