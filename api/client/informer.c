@@ -8,7 +8,11 @@
  * Failure: if no server responds, the same watch is retried. If a server cannot continue from the
  * cached revision for any reason (410, an unknown revision, a malformed event), the informer
  * relists, because the cache may reflect a state that no longer exists. The backoff before each
- * retry doubles until a watch delivers an event. */
+ * retry doubles until a watch delivers an event.
+ *
+ * If a continue token expires, the list goes on at a newer revision, because a tenant that keeps
+ * writing large objects could otherwise prevent every list from ending. The watch starts from the
+ * revision of the first page, so it either delivers what the list missed or causes a relist. */
 #include "api/client/informer.h"
 
 #include "base/intmath.h"
@@ -58,6 +62,7 @@ struct tt_informer {
     bool is_broken;                   /* the watch sent an error or a malformed event */
     bool is_synced;                   /* set after the first complete list */
     uint64_t generation;              /* of the newest list; starts at 1 */
+    uint64_t list_version;            /* resourceVersion of that list's first page; 0 before it */
     uint64_t resource_version;        /* where to watch from; 0 to list first */
     uint64_t backoff_ms;              /* before the next retry */
     void (*closed)(void *ctx);        /* close callback; may be NULL */
@@ -375,8 +380,18 @@ static void on_page(struct tt_api_call *call, const struct tt_err *call_err)
     if (end_call(informer)) {
         return;
     }
+    struct tt_str next =
+        call_err && call_err->code == TT_EEXPIRED
+            ? tt_json_find_str(call->response, TT_STR("metadata"), TT_STR("continue"))
+            : TT_STR("");
+    if (next.len > 0) {
+        tt_buf_reset(&informer->page_next);
+        tt_buf_str(&informer->page_next, next);
+        start_list(informer);
+        return;
+    }
     if (call_err) {
-        reset_for_relist(informer); /* also if the continue token expired */
+        reset_for_relist(informer);
         fail(informer, call_err);
         return;
     }
@@ -388,11 +403,12 @@ static void on_page(struct tt_api_call *call, const struct tt_err *call_err)
     if (informer->state == CLOSING) { /* closed in a callback, while is_running was false */
         return;
     }
+    informer->list_version = informer->list_version > 0 ? informer->list_version : version;
     if (informer->page_next.len > 0) {
         start_list(informer);
         return;
     }
-    informer->resource_version = version;
+    informer->resource_version = informer->list_version;
     drop_unseen(informer);
     if (informer->state == CLOSING) {
         return;
@@ -411,6 +427,7 @@ static void start_list(struct tt_informer *informer)
     informer->state = LISTING;
     if (informer->page_next.len == 0) {
         informer->generation++;
+        informer->list_version = 0;
     }
     struct tt_buf query;
     tt_buf_init(&query, 64 << 10);

@@ -1,12 +1,16 @@
 #include "ctl/common/listing.h"
 
 #include "lib/http/uri.h"
+#include "lib/json/find.h"
 #include "lib/json/json.h"
 
 enum { PAGE_SIZE = 500, TOKEN_SIZE_MAX = 16 << 10 };
 
 /* Fetches the page after `token` and replaces `token` with the next continue token. The token is
- * empty before the first page and after the last. */
+ * empty before the first page and after the last.
+ *
+ * Any tenant can make a token expire within seconds by writing large objects. The error then has a
+ * token that continues from the same key at the current revision. */
 static int list_page(struct ctl_session *session, const struct ctl_listing *listing,
                      struct tt_buf *token, struct tt_err *err)
 {
@@ -20,6 +24,17 @@ static int list_page(struct ctl_session *session, const struct ctl_listing *list
     const struct ctl_request request = {
         .method = "GET", .path = tt_buf_view(&path), .accept = listing->accept};
     int r = ctl_send_json(session, &request, &response, err);
+    struct tt_str next = r == TT_EEXPIRED ? tt_json_find_str(tt_buf_view(&response.body),
+                                                             TT_STR("metadata"), TT_STR("continue"))
+                                          : TT_STR("");
+    if (next.len > 0) {
+        if (err != NULL) {
+            tt_err_init(err);
+        }
+        tt_buf_reset(token);
+        tt_uri_encode(token, next);
+        return TT_OK;
+    }
     yyjson_val *root = yyjson_doc_get_root(response.doc);
     r = r == TT_OK ? listing->page(listing->ctx, root, err) : r;
     tt_buf_reset(token);

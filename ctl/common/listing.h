@@ -17,7 +17,8 @@ struct ctl_listing {
     void *ctx;
 };
 /* Fetches the collection in pages of up to 500 objects and passes each page to listing->page.
- * Blocks until the last page or the first error. */
+ * Blocks until the last page or the first error. If the history is compacted meanwhile, later pages
+ * show a newer revision, so a watch must start from the resourceVersion of the first page. */
 int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listing,
                    struct tt_err *err) TT_MUST_USE;
 /* Fetches all pages of the API collection at `path` and merges them into one List in ret->doc;

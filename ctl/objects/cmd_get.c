@@ -104,8 +104,9 @@ static int on_list_page(void *ctx, yyjson_val *root, struct tt_err *err)
     struct get *get = ctx;
     (void)err;
     emit_page(get, get->resource, root);
-    tt_buf_reset(&get->version);
-    tt_buf_str(&get->version, tt_json_get_str(root, "metadata.resourceVersion"));
+    if (get->version.len == 0) {
+        tt_buf_str(&get->version, tt_json_get_str(root, "metadata.resourceVersion"));
+    }
     return TT_OK;
 }
 
@@ -115,6 +116,7 @@ static int get_list(struct get *get, const struct ctl_target *target, struct tt_
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_collection_path(get->session, &get->selection, target, &path);
     get->resource = target->resource;
+    tt_buf_reset(&get->version);
     const struct ctl_listing listing = {.path = tt_buf_view(&path),
                                         .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
                                         .page = on_list_page,

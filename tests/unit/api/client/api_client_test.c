@@ -348,6 +348,7 @@ struct informer_test {
     int lists;
     struct tt_http_exchange *watch; /* the running watch, or NULL */
     bool second_list;               /* serve the second list */
+    bool expires_token;             /* reject the token of the first page */
     int reject_status;              /* status for the next watch; 0 accepts it */
     int rejections;                 /* number of rejected watches */
     char watched_from[32];
@@ -401,7 +402,15 @@ static bool list_or_watch(struct web *web, struct tt_http_exchange *ex)
     p->lists++;
     const char *page = "{\"metadata\":{\"resourceVersion\":\"10\",\"continue\":\"more/2\"},"
                        "\"items\":[" OBJECT("a", "5") "]}";
-    if (tt_str_find_str(query, TT_STR("continue=more%2F2")) >= 0) {
+    if (p->expires_token && tt_str_find_str(query, TT_STR("continue=more")) >= 0) {
+        tt_http_respond_text(ex, 410, "application/json",
+                             TT_STR("{\"metadata\":{\"continue\":\"newer\"},"
+                                    "\"reason\":\"Expired\"}"));
+        return true;
+    }
+    if (tt_str_find_str(query, TT_STR("continue=newer")) >= 0) {
+        page = "{\"metadata\":{\"resourceVersion\":\"40\"},\"items\":[" OBJECT("b", "35") "]}";
+    } else if (tt_str_find_str(query, TT_STR("continue=more%2F2")) >= 0) {
         page = "{\"metadata\":{\"resourceVersion\":\"10\"},\"items\":[" OBJECT("b", "7") "]}";
     } else if (p->second_list) {
         page = "{\"metadata\":{\"resourceVersion\":\"30\"},\"items\":[" OBJECT("b", "7") "," OBJECT(
@@ -501,6 +510,15 @@ static void informer_lists_in_pages_and_follows(void **state)
     assert_false(tt_informer_get(p->informer, TT_STR("n"), TT_STR("b"), &object));
 }
 
+static void informer_completes_a_list_whose_token_expires(void **state)
+{
+    struct informer_test *p = *state;
+    p->expires_token = true;
+    wait_log(p, "+a +b S ");
+    assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
+    assert_non_null(strstr(p->watched_from, "resourceVersion=10&"));
+}
+
 static void informer_resumes_where_a_watch_ended(void **state)
 {
     struct informer_test *p = *state;
@@ -576,6 +594,7 @@ int main(void)
         cmocka_unit_test(close_cancels_call_in_backoff),
         cmocka_unit_test(paths_are_built_and_encoded),
         INFORMER_TEST(informer_lists_in_pages_and_follows),
+        INFORMER_TEST(informer_completes_a_list_whose_token_expires),
         INFORMER_TEST(informer_resumes_where_a_watch_ended),
         INFORMER_TEST(informer_lists_again_after_410),
         INFORMER_TEST(informer_relists_after_non_compact_event),
