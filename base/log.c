@@ -5,14 +5,19 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/json.h"
 
 /* Happy path: each line is built in memory and written with one write(2), so lines from threads or
  * processes that share a file do not interleave.
  * Failure modes: a full disk or a closed pipe must not stop the control plane, so the line is
- * counted and dropped. An overlong value is truncated; an overlong line is counted and dropped. */
+ * counted and dropped. An overlong value is truncated; an overlong line is counted and dropped.
+ *
+ * Tenants can provoke warnings at will, and journald then drops the process's other messages too.
+ * Warnings are therefore limited per message and "namespace" field, unless the level is debug. */
 
 enum { LOG_LINE_MAX = 32768, LOG_VALUE_MAX = 4096, LOG_NODE_SIZE = 64 };
+enum { WARNINGS_MAX = 100, WINDOW_MS = 60000, WINDOW_COUNT = 4096 };
 
 /* Configured once before threads start; afterwards only the level and the counter change. */
 static struct {
@@ -21,6 +26,13 @@ static struct {
 } log_target = {.fd = STDERR_FILENO};
 static _Atomic int log_level = TT_LOG_INFO;
 static _Atomic uint64_t log_dropped;
+/* Indexed by a hash of the message and the namespace; warnings that collide share a limit. A race
+ * between threads only moves a few lines from one window to the next. */
+static struct window {
+    _Atomic uint64_t end_ms; /* monotonic */
+    _Atomic uint64_t count;
+    _Atomic uint64_t left_out; /* since the last line that was written */
+} log_windows[WINDOW_COUNT];
 
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
@@ -96,10 +108,40 @@ static void write_line(const struct tt_buf *line)
     }
 }
 
+/* Counts a warning and returns whether it is within its limit. If so, sets *ret_left_out to the
+ * number of warnings that were omitted before it. */
+static bool admit_warning(const char *msg, const struct tt_log_field *fields,
+                          uint64_t *ret_left_out)
+{
+    uint64_t hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_str_c(msg));
+    for (; fields->type != TT_LOG_FIELD_END; fields++) {
+        if (fields->type == TT_LOG_FIELD_STR && strcmp(fields->key, "namespace") == 0) {
+            hash = tt_fnv1a_str(hash, fields->v.str);
+        }
+    }
+    struct window *window = &log_windows[hash % WINDOW_COUNT];
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    if (now_ms >= atomic_load(&window->end_ms)) {
+        atomic_store(&window->end_ms, now_ms + WINDOW_MS);
+        atomic_store(&window->count, 0);
+    }
+    if (atomic_fetch_add(&window->count, 1) >= WARNINGS_MAX) {
+        atomic_fetch_add(&window->left_out, 1);
+        return false;
+    }
+    *ret_left_out = atomic_exchange(&window->left_out, 0);
+    return true;
+}
+
 void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
                   const struct tt_log_field *fields)
 {
     TT_ASSERT(level >= TT_LOG_DEBUG && level <= TT_LOG_ERROR);
+    uint64_t left_out = 0;
+    if (level == TT_LOG_WARN && !tt_log_enabled(TT_LOG_DEBUG) &&
+        !admit_warning(msg, fields, &left_out)) {
+        return;
+    }
     int saved_errno = errno; /* the caller may still need errno */
     char when[TT_TIME_TEXT_SIZE];
     size_t when_len = tt_time_format_ms(tt_clock_wall_ms(tt_clock_real()), when);
@@ -118,6 +160,9 @@ void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
     }
     for (; fields->type != TT_LOG_FIELD_END; fields++) {
         write_field(&w, fields);
+    }
+    if (left_out > 0) {
+        tt_json_u64(&w, "suppressed", left_out);
     }
     tt_json_object_end(&w);
     tt_buf_char(&line, '\n');

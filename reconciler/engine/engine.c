@@ -157,7 +157,9 @@ static void log_failure(struct lane *lane, struct tt_str key, const struct tt_er
 {
     atomic_fetch_add(&lane->error_count, 1);
     TT_LOG(TT_LOG_WARN, "reconciler", "reconcile failed; retrying with backoff",
-           TT_F_C("controller", lane->controller->name), TT_F_STR("name", key), TT_F_ERR(err));
+           TT_F_C("controller", lane->controller->name),
+           TT_F_STR("namespace", tt_key_queue_namespace(key)), TT_F_STR("name", key),
+           TT_F_ERR(err));
 }
 
 static void record_writes(const struct run *run)

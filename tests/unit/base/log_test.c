@@ -85,6 +85,29 @@ static void a_line_that_cannot_be_written_is_counted(void **state)
     assert_int_equal(tt_log_dropped_count(), before + 1);
 }
 
+static void repeated_warnings_are_limited_per_namespace(void **state)
+{
+    (void)state; /* no fixture */
+    static char text[65536];
+    int write_end;
+    int read_end = capture_log(&write_end);
+    for (int i = 0; i < 400; i++) {
+        TT_LOG(TT_LOG_WARN, "m", "failed", TT_F_C("namespace", "noisy"));
+    }
+    TT_LOG(TT_LOG_WARN, "m", "failed", TT_F_C("namespace", "quiet"));
+    TT_LOG(TT_LOG_WARN, "m", "another warning");
+    TT_LOG(TT_LOG_ERROR, "m", "failed", TT_F_C("namespace", "noisy"));
+    end_capture(read_end, write_end, text, sizeof text);
+    size_t count = 0;
+    for (const char *at = text; (at = strstr(at, "noisy")) != NULL; at++) {
+        count++;
+    }
+    assert_in_range(count, 101, 201); /* a stalled test may reach a second window */
+    assert_non_null(strstr(text, "quiet"));
+    assert_non_null(strstr(text, "another warning"));
+    assert_non_null(strstr(text, "\"error\""));
+}
+
 static void level_names_parse(void **state)
 {
     (void)state; /* no fixture */
@@ -102,6 +125,7 @@ int main(void)
         cmocka_unit_test(lines_below_the_level_are_not_written),
         cmocka_unit_test(long_value_is_truncated_and_line_stays_valid),
         cmocka_unit_test(a_line_that_cannot_be_written_is_counted),
+        cmocka_unit_test(repeated_warnings_are_limited_per_namespace),
         cmocka_unit_test(level_names_parse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
