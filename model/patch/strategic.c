@@ -30,10 +30,12 @@ static int no_memory(struct merge *m)
     return TT_FAIL(m->err, TT_ETOOLARGE, "the patch needs more memory than one request may use");
 }
 
+/* Charges the comparison of `a` elements with `b` others. The `a` elements are visited even if `b`
+ * is 0, and a patch can repeat an empty directive for one long list. */
 static int spend(struct merge *m, size_t a, size_t b)
 {
     size_t pairs;
-    if (!tt_size_mul(a, b, &pairs) || pairs > PAIRS_MAX - m->pairs) {
+    if (!tt_size_mul(a, tt_size_max(b, 1), &pairs) || pairs > PAIRS_MAX - m->pairs) {
         return TT_FAIL(m->err, TT_ETOOLARGE, "the lists in this patch are too long to merge");
     }
     m->pairs += pairs;

@@ -157,6 +157,29 @@ static void lists_too_long_to_merge_are_rejected(void **state)
     assert_int_equal(r, TT_ETOOLARGE);
 }
 
+static void empty_directives_count_towards_the_budget(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_kind *pod = tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod"));
+    TT_AUTO_BUF struct tt_buf patch;
+    tt_buf_init(&patch, 4 << 20);
+    tt_buf_c(&patch, "{\"spec\":{\"containers\":[{\"name\":\"c\",\"args\":[\"\"");
+    for (int i = 0; i < 20000; i++) {
+        tt_buf_c(&patch, ",\"\"");
+    }
+    tt_buf_c(&patch, "]}");
+    for (int i = 0; i < 300; i++) {
+        tt_buf_c(&patch, ",{\"name\":\"c\",\"$deleteFromPrimitiveList/args\":[]}");
+    }
+    tt_buf_c(&patch, "]}}");
+    struct tt_object object = {.kind = pod, .arena = f->arena, .doc = tt_json_new(f->arena)};
+    object.root = yyjson_mut_obj(object.doc);
+    tt_issues_init(&f->issues, f->arena);
+    int r = tt_object_patch(&object, TT_PATCH_STRATEGIC, tt_buf_view(&patch), TT_FIELDS_WARN,
+                            &f->issues, &f->err);
+    assert_int_equal(r, TT_ETOOLARGE);
+}
+
 static void content_types_name_the_patch(void **state)
 {
     struct fixture *f = *state;
@@ -179,6 +202,7 @@ int main(void)
         T(copies_cannot_explode),
         T(operations_cannot_build_a_tree_too_deep),
         T(lists_too_long_to_merge_are_rejected),
+        T(empty_directives_count_towards_the_budget),
         T(content_types_name_the_patch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
