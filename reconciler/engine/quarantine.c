@@ -8,6 +8,7 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -23,16 +24,61 @@ enum {
     LOAD_ARENA_MAX = 32 << 20,
 };
 
-/* Writes the text that changes when the object is replaced, deleted or given another spec. */
+/* Reports whether the object is routinely rewritten without being corrected. Each such write would
+ * release it, and crash another server. */
+static bool is_volatile(const struct tt_view *view)
+{
+    struct tt_str resource = view->ref.resource;
+    return tt_str_eq_c(resource, "leases") || tt_str_eq_c(resource, "events") ||
+           tt_str_eq_c(resource, "endpoints");
+}
+
+/* Returns a number that changes with everything but the object's metadata and status. An encrypted
+ * object yields its revision, because a hash would let a Quarantine's readers guess its content. */
+static uint64_t content_version(const struct tt_view *view)
+{
+    if (view->item->value.codec == TT_CODEC_SEALED) {
+        return view->item->mod_revision;
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_val *key, *value;
+    size_t i, n;
+    tt_buf_init(&text, TT_VALUE_SIZE_MAX);
+    yyjson_obj_foreach(view->root, i, n, key, value)
+    {
+        if (!yyjson_equals_str(key, "metadata") && !yyjson_equals_str(key, "status")) {
+            tt_json_write(&text, key);
+            tt_json_write(&text, value);
+        }
+    }
+    return tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_buf_view(&text));
+}
+
+/* Writes the text that changes when the object is replaced, deleted or given another spec:
+ * [CONTENT:]GENERATION[/deleting]/UID. CONTENT stands in for a missing generation. */
 static void write_fingerprint(const struct tt_view *view, char out[FINGERPRINT_SIZE])
 {
     if (view->item == NULL) {
         (void)snprintf(out, FINGERPRINT_SIZE, "absent");
         return;
     }
-    (void)snprintf(out, FINGERPRINT_SIZE, "%" PRId64 "%s/%.*s",
-                   tt_view_i64(view, "metadata.generation", 0),
+    char content[sizeof "ffffffffffffffff:"] = "";
+    int64_t generation = tt_view_i64(view, "metadata.generation", 0);
+    if (generation == 0 && !is_volatile(view)) {
+        (void)snprintf(content, sizeof content, "%" PRIx64 ":", content_version(view));
+    }
+    (void)snprintf(out, FINGERPRINT_SIZE, "%s%" PRId64 "%s/%.*s", content, generation,
                    tt_view_is_deleting(view) ? "/deleting" : "", TT_STR_ARG(tt_view_uid(view)));
+}
+
+/* Reports whether the object still has the `recorded` fingerprint, which may lack CONTENT. */
+static bool is_unchanged(const struct tt_view *view, struct tt_str recorded)
+{
+    char fingerprint[FINGERPRINT_SIZE];
+    write_fingerprint(view, fingerprint);
+    const char *colon = strchr(fingerprint, ':');
+    return tt_str_eq_c(recorded, fingerprint) ||
+           (colon != NULL && tt_str_eq_c(recorded, colon + 1));
 }
 
 /* Returns false if the Quarantine names no object. */
@@ -172,13 +218,11 @@ static int reconcile_quarantine(struct tt_controller *self, struct tt_pass *pass
         return report(pass, view, view, err);
     }
     struct tt_view object;
-    char fingerprint[FINGERPRINT_SIZE];
     int r = tt_pass_get(pass, &ref, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    write_fingerprint(&object, fingerprint);
-    if (tt_str_eq_c(tt_view_str(view, "spec.object.fingerprint"), fingerprint)) {
+    if (is_unchanged(&object, tt_view_str(view, "spec.object.fingerprint"))) {
         tt_pass_requeue_after(pass, POLL_MS);
         return report(pass, view, object.item != NULL ? &object : view, err);
     }

@@ -36,7 +36,7 @@ struct tt_crash {
 int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash,
                          struct tt_err *err) TT_MUST_USE;
 /* Creates the controller that reports each Quarantine in a warning Event. It deletes the Quarantine
- * when the quarantined object is created, deleted or recreated, or its generation changes. */
+ * when the quarantined object is created, deleted or recreated, or its spec changes. */
 struct tt_controller *tt_quarantine_controller_new(void);
 
 /* The Quarantines of one controller. A zeroed struct is empty. */
