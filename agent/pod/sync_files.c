@@ -47,13 +47,7 @@ static void work_free(struct work *work)
 static int apply(struct files_job *job, struct tt_err *err)
 {
     struct work *work = job->ctx;
-    return volumes_apply(work->volumes, err);
-}
-
-static int provision(struct files_job *job, struct tt_err *err)
-{
-    struct work *work = job->ctx;
-    return volumes_provision(work->volumes, err);
+    return volumes_refresh(work->volumes, err);
 }
 
 static void log_refresh_failed(const struct sync_pod *sp, const struct tt_err *err)
@@ -81,7 +75,6 @@ static void applied(struct files_job *job, const struct tt_err *err)
 {
     struct work *work = job->ctx;
     struct sync_pod *sp = work->sp;
-    sync_report_volumes(sp, work->volumes);
     if (err != NULL) { /* e.g. a full disk: retry even if no object changes */
         log_refresh_failed(sp, err);
         sp->volumes_stale = true;
@@ -135,9 +128,7 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct work *work = work_new(sp);
     work->volumes = volumes;
     work->job.work = apply;
-    work->job.lane_work = provision;
     work->job.done = applied;
-    (void)snprintf(work->job.namespace, sizeof work->job.namespace, "%s", sp->pod->namespace);
     files_run(&sp->sync->files, &work->job);
 }
 

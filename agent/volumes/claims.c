@@ -46,6 +46,7 @@ struct removal {
     struct claims *claims; /* borrowed */
     char *name;            /* volume name; owned */
     char *directory;       /* owned */
+    bool is_image_removed; /* written in the lane */
 };
 
 /* ---- volume cache ---- */
@@ -352,14 +353,16 @@ static void report_removal(struct removal *removal)
 static int remove_directory(struct files_job *job, struct tt_err *err)
 {
     const struct removal *removal = job->ctx;
-    return disk_image_has_files(removal->directory) ? TT_EPENDING
-                                                    : tt_dir_remove_tree(removal->directory, err);
+    /* Always wait for the lane, in which the creation of the image may still be queued. */
+    return removal->is_image_removed ? tt_dir_remove_tree(removal->directory, err) : TT_EPENDING;
 }
 
 static int remove_image(struct files_job *job, struct tt_err *err)
 {
-    const struct removal *removal = job->ctx;
-    return disk_image_remove(removal->directory, err);
+    struct removal *removal = job->ctx;
+    int r = disk_image_remove(removal->directory, err);
+    removal->is_image_removed = r == TT_OK;
+    return r;
 }
 
 static void removed(struct files_job *job, const struct tt_err *err)

@@ -113,14 +113,6 @@ bool disk_image_exists(const char *path)
     return exists;
 }
 
-bool disk_image_has_files(const char *path)
-{
-    struct image image = image_of(path);
-    bool has_files = tt_path_exists(image.home);
-    image_fini(&image);
-    return has_files;
-}
-
 /* Creates the symlink, unless it exists. */
 static int link_image(const struct image *image, struct tt_err *err)
 {

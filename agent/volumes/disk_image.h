@@ -28,8 +28,6 @@ struct disk_image_spec {
 };
 /* Reports whether the volume has a complete image, even if `path` itself is missing. */
 bool disk_image_exists(const char *path);
-/* Reports whether disk_image_remove has anything to remove. */
-bool disk_image_has_files(const char *path);
 /* Returns the bytes that all images below the directory `volumes` occupy. */
 int64_t disk_image_reserved(const char *volumes);
 /* Creates and mounts a volume. Returns TT_EEXISTS if `path` or its image exists, TT_ENOSPACE if the

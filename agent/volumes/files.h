@@ -7,7 +7,8 @@
  *
  * Ownership: the submitter owns a job and keeps it valid until `done`.
  * Thread: the loop thread, except `work` and `lane_work`, which must touch only what the job owns.
- * Errors: those of `work` and `lane_work` are passed to `done`, which runs once and never within files_run. */
+ * Errors: those of `work` and `lane_work` are passed to `done`, which runs once and never within
+ * files_run. */
 #ifndef AGENT_VOLUMES_FILES_H
 #define AGENT_VOLUMES_FILES_H
 

@@ -581,6 +581,19 @@ int volumes_apply(struct volumes *plan, struct tt_err *err)
     return r;
 }
 
+int volumes_refresh(struct volumes *plan, struct tt_err *err)
+{
+    int r = volumes_apply(plan, err);
+    while (r == TT_EPENDING) {
+        if (err != NULL) {
+            tt_err_init(err);
+        }
+        plan->applied_count++;
+        r = volumes_apply(plan, err);
+    }
+    return r;
+}
+
 int volumes_provision(struct volumes *plan, struct tt_err *err)
 {
     TT_ASSERT(plan->applied_count < plan->item_count);

@@ -49,7 +49,10 @@ TT_DEFINE_AUTO(volumes)
  * provisioned volume that must be created or mounted: call volumes_provision, and then this
  * function again, which continues with the next volume. */
 int volumes_apply(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
-/* Creates or mounts the volume at which volumes_apply has stopped. Run it in the lane of files.h. */
+/* Works like volumes_apply, but skips the provisioned volumes that are not mounted, so that it
+ * never waits for the lane of files.h. */
+int volumes_refresh(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
+/* Creates or mounts the volume at which volumes_apply has stopped. Run it in the lane. */
 int volumes_provision(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Returns the reason why volumes_apply had to create a volume without a size limit, or NULL. */
 const struct tt_err *volumes_unenforced(const struct volumes *plan);

@@ -1,6 +1,6 @@
 /* Tests that volumes with secrets are kept in memory, updated atomically and removed completely,
- * and that provisioned volumes keep their data. Tests that mount are skipped without root, a private
- * mount namespace and a disk-backed directory. */
+ * and that provisioned volumes keep their data. Tests that mount are skipped without root, a
+ * private mount namespace and a disk-backed directory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -377,6 +377,24 @@ static const char claim_pod_json[] =
     "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"data\","
     "\"persistentVolumeClaim\":{\"claimName\":\"own\"}}]}}";
 
+static void refresh_skips_a_volume_that_needs_the_lane(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO_FREE char *directory = tt_xasprintf("%s/volumes/v1", f->root);
+    struct fake_claim claim = {
+        .claimed = {.type = "", .is_provisioned = true, .is_new = true, .directory = directory},
+        .is_known = true};
+    struct pod *pod;
+    assert_int_equal(pod_new(tt_str_c(claim_pod_json), &pod, NULL), TT_OK);
+    const struct env_context context = {.pod = pod, .claims = {find_claim, &claim}};
+    struct volumes *plan = NULL;
+    assert_int_equal(volumes_plan(f->root, &context, &plan, NULL), TT_OK);
+    assert_int_equal(volumes_refresh(plan, NULL), TT_OK);
+    assert_false(tt_path_exists(directory));
+    volumes_free(plan);
+    pod_unref(pod);
+}
+
 static void claimed_volume_outlives_pod(void **state)
 {
     struct fixture *f = *state;
@@ -719,6 +737,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(mounts_on_the_node_are_limited),
         TEST(secrets_are_kept_in_memory),
+        TEST(refresh_skips_a_volume_that_needs_the_lane),
         TEST(claimed_volume_outlives_pod),
         TEST(volume_holds_its_capacity_even_on_a_full_disk),
         TEST(image_is_mounted_again),
