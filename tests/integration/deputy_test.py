@@ -138,7 +138,7 @@ class Deputies(DeputyTest):
 
     def test_workflow_deletes_bound_of_provider_resource(self):
         bounds = self.path("cost.tutti.dev", "scalingbounds")
-        target = {"kind": "GoogleComputeInstance", "name": "web"}
+        target = {"apiVersion": "terraform.tutti.dev/v1", "kind": "GcpInstance", "name": "web"}
         self.call("POST", bounds, named("off", spec={"targetRef": target, "max": 0}))
         self.grant("flows", rule(FLOW, "statemachines"), rule("cost.tutti.dev", "scalingbounds"))
         bound = named("off", apiVersion="cost.tutti.dev/v1", kind="ScalingBound")
