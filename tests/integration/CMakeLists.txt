@@ -17,12 +17,14 @@ function(tt_integration_test name seconds)
   if(T_ISOLATED)
     list(PREPEND command ${CMAKE_SOURCE_DIR}/tests/support/isolate.sh)
   endif()
+  set(hang_s 1500)
   if(T_FULL)
     list(APPEND labels full)
+    set(hang_s 4500)
   endif()
   add_test(NAME integration/${name} COMMAND ${command})
   set_tests_properties(integration/${name} PROPERTIES LABELS "integration;${labels}" COST ${seconds}
-    TIMEOUT 1500 SKIP_RETURN_CODE 77 ENVIRONMENT TUTTI_BUILD=${CMAKE_BINARY_DIR})
+    TIMEOUT ${hang_s} SKIP_RETURN_CODE 77 ENVIRONMENT TUTTI_BUILD=${CMAKE_BINARY_DIR})
 endfunction()
 
 # The API and the command line

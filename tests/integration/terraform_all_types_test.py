@@ -15,6 +15,7 @@ from published import PROVIDERS, START_S, cluster_with, condition
 from real_providers import terraform_mirror
 
 BATCH_MAX = 600
+SCHEMA_S = 5 * START_S  # terraform hashes a provider of more than a gigabyte, and prints its schema
 
 
 def types_of(name):
@@ -28,7 +29,7 @@ def types_of(name):
                            TF_CLI_CONFIG_FILE=terraform_mirror(f"{directory}/mirror", name))
         for command in (["init"], ["providers", "schema", "-json"]):
             output = subprocess.run(["terraform", *command], cwd=directory, env=environment,
-                                    stdout=subprocess.PIPE, check=True, timeout=START_S).stdout
+                                    stdout=subprocess.PIPE, check=True, timeout=SCHEMA_S).stdout
     (schema,) = json.loads(output)["provider_schemas"].values()
     return list(schema["resource_schemas"]), [f"data.{n}" for n in schema["data_source_schemas"]]
 
