@@ -200,10 +200,11 @@ static bool parse_size(const char *text, uint64_t *ret_bytes)
 
 static int parse_sandbox(struct server_options *o, struct tt_err *err)
 {
-    o->sandbox = (struct tt_sandbox){
-        .is_best_effort = strcmp(o->provider_sandbox, "best-effort") == 0,
-        .hidden = {o->data_dir, o->key, o->ca_key, o->encryption_key, o->encryption_passphrase,
-                   o->encryption_salt, o->config.path, o->backup.dir, o->backup.s3_credentials}};
+    o->sandbox =
+        (struct tt_sandbox){.is_best_effort = strcmp(o->provider_sandbox, "best-effort") == 0,
+                            .hidden = {o->data_dir, o->key, o->ca_key, o->encryption_key,
+                                       o->encryption_passphrase, o->encryption_salt, o->config.path,
+                                       o->backup.dir, o->backup.s3_credentials, o->console.key}};
     return o->sandbox.is_best_effort || strcmp(o->provider_sandbox, "required") == 0
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST, "--provider-sandbox must be required or best-effort");

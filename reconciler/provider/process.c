@@ -388,9 +388,10 @@ static size_t write_rules(const struct tt_process_runner *runner,
         rules[count++] = tt_xasprintf("%c%s.sandbox", SANDBOX_PROFILE, request->argv[0]);
     }
     for (size_t i = 0; i < TT_SANDBOX_HIDDEN_MAX; i++) {
-        char real[PATH_MAX]; /* the guard has another working directory */
-        if (sandbox->hidden[i] != NULL && realpath(sandbox->hidden[i], real) != NULL) {
-            rules[count++] = tt_xasprintf("%c%s", SANDBOX_HIDE, real);
+        const char *path = sandbox->hidden[i];
+        char base[PATH_MAX] = ""; /* the guard has another working directory */
+        if (path != NULL && (path[0] == '/' || getcwd(base, sizeof base) != NULL)) {
+            rules[count++] = tt_xasprintf("%c%s/%s", SANDBOX_HIDE, base, path);
         }
     }
     return count;

@@ -81,9 +81,9 @@ static const struct {
 };
 
 struct ruleset {
-    int fd;                          /* -1 without Landlock */
-    uint64_t handled;                /* the rights that this kernel can restrict */
-    char *hidden[SANDBOX_RULES_MAX]; /* owned; canonical paths */
+    int fd;                              /* -1 without Landlock */
+    uint64_t handled;                    /* the rights that this kernel can restrict */
+    char *hidden[2 * SANDBOX_RULES_MAX]; /* owned; canonical, except for the last component */
     size_t hidden_count;
     bool is_best_effort, is_unconfined;
 };
@@ -125,6 +125,19 @@ static int add_rule(const struct ruleset *set, const char *path, uint64_t rights
     return r;
 }
 
+/* Reports whether `path` is `hidden`, or a file whose name adds a suffix to it. Retired encryption
+ * keys and the temporary files of atomic writes have such names. */
+static bool is_hidden(const char *path, const char *hidden)
+{
+    struct stat info;
+    size_t size = strlen(hidden);
+    if (strncmp(path, hidden, size) != 0) {
+        return false;
+    }
+    return path[size] == '\0' || (path[size] == '.' && strchr(path + size, '/') == NULL &&
+                                  lstat(path, &info) == 0 && S_ISREG(info.st_mode));
+}
+
 /* Allows access to the canonical `path`, except to hidden paths. Symbolic links below it are not
  * followed. The depth of the hidden paths bounds the recursion. */
 static int allow_tree(const struct ruleset *set, const char *path, uint64_t rights,
@@ -133,7 +146,7 @@ static int allow_tree(const struct ruleset *set, const char *path, uint64_t righ
     TT_AUTO_FREE char *prefix = tt_xasprintf("%s/", strcmp(path, "/") == 0 ? "" : path);
     bool contains_hidden = false;
     for (size_t i = 0; i < set->hidden_count; i++) {
-        if (strcmp(set->hidden[i], path) == 0) {
+        if (is_hidden(path, set->hidden[i])) {
             return TT_OK;
         }
         contains_hidden = contains_hidden || strncmp(set->hidden[i], prefix, strlen(prefix)) == 0;
@@ -251,12 +264,27 @@ static int create(struct ruleset *set, struct tt_err *err)
     return set->fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "create a Landlock ruleset");
 }
 
-static int fill(struct ruleset *set, char *const *rules, size_t count, struct tt_err *err)
+/* Hides the target of the absolute `path` and its own directory entry, where the server creates or
+ * replaces the file. */
+static void hide(struct ruleset *set, const char *path)
 {
     char real[PATH_MAX];
+    const char *name = strrchr(path, '/');
+    if (realpath(path, real) != NULL) {
+        set->hidden[set->hidden_count++] = tt_xstrdup(real);
+    }
+    TT_AUTO_FREE char *parent = name != NULL ? tt_xstrndup(path, (size_t)(name - path) + 1) : NULL;
+    if (parent != NULL && name[1] != '\0' && realpath(parent, real) != NULL) {
+        set->hidden[set->hidden_count++] =
+            tt_xasprintf("%s%s", strcmp(real, "/") == 0 ? "" : real, name);
+    }
+}
+
+static int fill(struct ruleset *set, char *const *rules, size_t count, struct tt_err *err)
+{
     for (size_t i = 0; i < count; i++) {
-        if (rules[i][0] == SANDBOX_HIDE && realpath(rules[i] + 1, real) != NULL) {
-            set->hidden[set->hidden_count++] = tt_xstrdup(real);
+        if (rules[i][0] == SANDBOX_HIDE) {
+            hide(set, rules[i] + 1);
         }
         set->is_best_effort = set->is_best_effort || rules[i][0] == SANDBOX_BEST_EFFORT;
     }

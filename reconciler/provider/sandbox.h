@@ -21,8 +21,9 @@ enum { TT_SANDBOX_HIDDEN_MAX = 10, SANDBOX_RULES_MAX = 18 };
 /* A server's settings for all sandboxes. */
 struct tt_sandbox {
     bool is_best_effort; /* run providers unconfined if the kernel lacks Landlock */
-    /* Keys and data, which stay inaccessible even if a rule covers a parent directory. Entries may
-     * be NULL or relative to the server's working directory. */
+    /* Keys and data, which stay inaccessible even if a rule covers a parent directory. That
+     * includes the files PATH.*, such as retired keys. Entries may be NULL, not exist yet, or be
+     * relative to the server's working directory. */
     const char *hidden[TT_SANDBOX_HIDDEN_MAX];
 };
 

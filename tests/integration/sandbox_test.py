@@ -10,7 +10,8 @@ import sys
 import tempfile
 import unittest
 
-from cluster import HANG_S, ROOT, Cluster, landlock_abi, run_tests, wait_for, write_profile
+from cluster import (HANG_S, ROOT, Cluster, free_ports, landlock_abi, run_tests, wait_for,
+                     write_profile)  # fmt: skip
 
 API = "/apis/infra.tutti.dev/v1/namespaces/default"
 # Evaluates each setting as an expression, and fails with the names of those that succeed.
@@ -137,6 +138,21 @@ class Confined(SandboxTest):
         wide = {name: probes[name] for name in ("key", "data", "link", "root", "work", "sibling")}
         wide["other"] = read(f"{self.cluster.pki}/ca.crt")
         self.assertEqual(self.allowed("wide", **wide), ["other"])
+
+    def test_profile_does_not_expose_retired_or_console_keys(self):
+        pki = self.cluster.pki
+        files = {"retired": f"{pki}/seal.key.0123456789abcdef", "console": f"{pki}/console.pem"}
+        shutil.copy(f"{pki}/seal.key", files["retired"])
+        shutil.copy(self.key, files["console"])
+        port = free_ports(1)[0]
+        self.server.stop()
+        self.server.options = [
+            "--console-listen", f"127.0.0.1:{port}", "--console-url", f"https://127.0.0.1:{port}",
+            "--console-cert", f"{pki}/s1.crt", "--console-key", files["console"]]  # fmt: skip
+        self.server.start(wait=True)
+        write_profile(f"{self.dir}/probe", f"read = {pki}")
+        probes = {name: read(path) for name, path in files.items()}
+        self.assertEqual(self.allowed("keys", other=read(f"{pki}/ca.crt"), **probes), ["other"])
 
     def test_profile_must_be_valid_and_trusted(self):
         probe = f"{self.dir}/probe"
