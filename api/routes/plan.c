@@ -13,6 +13,7 @@
 #include "api/serve/audit/audit.h"
 #include "model/audit/secrets.h"
 
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
@@ -42,10 +43,11 @@ struct pending {
     bool is_submitted;
 };
 struct planning {
-    struct api_request *rq;        /* borrowed */
-    struct tt_admission admission; /* reused for each object */
-    struct pending *pending;       /* borrowed */
-    struct tt_arena *arena;        /* borrowed; holds this round's plan */
+    struct api_request *rq;           /* borrowed */
+    struct tt_admission admission;    /* reused for each object */
+    struct pending *pending;          /* borrowed */
+    struct tt_arena *arena;           /* borrowed; holds this round's plan */
+    const struct tt_subject *account; /* the identity of the current Stack; NULL: the user */
 };
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -87,6 +89,18 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
     return authorize_verb(ctx, ref, "get", err);
 }
 
+/* Returns the ServiceAccount as which `object` runs, if it is a Stack and the user may use that
+ * account, otherwise NULL. */
+static const struct tt_subject *account_of(struct planning *planning,
+                                           const struct tt_object *object, struct tt_str ns)
+{
+    struct tt_str name = tt_json_mut_get_str(object->root, "spec.serviceAccountName");
+    return tt_kind_is_stack(object->kind) && name.len > 0 &&
+                   tt_authorize_account(&planning->admission, ns, name, NULL) == TT_OK
+               ? tt_deputy_account(planning->arena, ns, name)
+               : NULL;
+}
+
 /* Authorizes a planned write, including the extra permissions that roles and stacks require. An
  * unchanged object is shown to users who may create or update it. */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
@@ -98,13 +112,13 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                                       kind->namespaced ? tt_object_namespace(&object) : TT_STR(""),
                                       tt_object_name(&object)};
     const char *verb = write->is_changing && write->old ? "update" : "create";
+    planning->account = account_of(planning, &object, ref.ns);
     bool is_allowed =
         !write->is_changing && authorize_verb(planning, &ref, "update", NULL) == TT_OK;
     int r = is_allowed ? TT_OK : authorize_verb(planning, &ref, verb, err);
     if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
         r = admission_roles_plugin.on_create(&planning->admission, &object, err);
     }
-    /* A preview passes the Secrets that the object names to its provider. */
     if (!r && write->is_changing &&
         admission_plugin_applies(&admission_infrastructure_plugin, kind)) {
         r = write->old
@@ -184,6 +198,18 @@ static int audit_preview(void *ctx, const struct tt_preview_item *item, struct t
     return r;
 }
 
+/* Authorizes the Secrets that a preview passes to the provider. Admitting a Stack does not cover
+ * them, because a resource can compute their names or keep those of its stored object. */
+static int authorize_preview(const struct planning *planning, const struct tt_stack_change *step,
+                             struct tt_err *err)
+{
+    struct tt_admission admission = planning->admission;
+    struct tt_object object = step->desired;
+    admission.compare_count = 0; /* no write depends on the compares */
+    admission.subject = planning->account != NULL ? planning->account : admission.subject;
+    return admission_infrastructure_plugin.on_create(&admission, &object, err);
+}
+
 /* Returns the result of the change's preview from an earlier round, or adds the preview. */
 static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val **ret_plan,
                        struct tt_err *err)
@@ -197,6 +223,14 @@ static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val
                                                .ref = ref,
                                                .stored = step->stored,
                                                .desired = step->desired.root};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (authorize_preview(planning, step, &cause) != TT_OK) {
+        const struct tt_preview_item denied = {
+            .has_response = true, .code = TT_EFORBIDDEN, .text = tt_str_c(tt_err_cause(&cause))};
+        *ret_plan = plan_of(planning->arena, &denied);
+        return *ret_plan ? TT_OK : api_no_memory(err);
+    }
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_JSON_SIZE_MAX);
     yyjson_mut_val *spec = yyjson_mut_obj_get(step->desired.root, "spec");

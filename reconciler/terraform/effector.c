@@ -422,20 +422,21 @@ static void describe(struct work *work, const struct tt_err *rejection)
 
 /* ---- arguments and state ---- */
 
-/* Sets each listed `argument` from a key of a Secret. */
+/* Sets each listed `argument` from a key of a Secret. Only a Provider's Secrets can be in another
+ * namespace. */
 static int add_secrets(struct work *work, yyjson_val *list, yyjson_mut_val *to, struct tt_err *err)
 {
     size_t i, n;
     yyjson_val *item;
     struct tt_str own_ns = tt_json_get_str(work->call->request, "namespace"), text = TT_STR("");
+    bool is_argument = list == yyjson_obj_get(work->call->request, "argumentSecrets");
     yyjson_arr_foreach(list, i, n, item)
     {
-        struct tt_str ns = tt_json_get_str(item, "namespace");
+        struct tt_str ns = is_argument ? own_ns : tt_json_get_str(item, "namespace");
         struct tt_str argument = tt_json_get_str(item, "argument");
         int r =
             tt_effect_secret(work->call, ns.len > 0 ? ns : own_ns, tt_json_get_str(item, "secret"),
                              tt_json_get_str(item, "entry"), &text, err);
-        bool is_argument = list == yyjson_obj_get(work->call->request, "argumentSecrets");
         if (r == TT_OK) {
             tf_secrets_add(&work->secrets, is_argument ? TF_FROM_ARGUMENT : TF_FROM_PROVIDER, text);
         } else if (is_argument && work->is_preview && work->op.state_json.len == 0) {
@@ -545,6 +546,7 @@ static int start_operation(struct work *work, struct tt_err *err)
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
+    work->secrets.has_user_input = true;
     int r = load_state(work, err);
     if (r == TT_OK && op->goal == TF_APPLY) { /* create nothing whose state cannot be encrypted */
         struct tt_str unused;

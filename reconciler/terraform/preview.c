@@ -57,6 +57,18 @@ static int read_run(const struct tt_preview_subject *subject,
     return TT_OK;
 }
 
+/* Removes the namespaces from the request's argumentSecrets, so that the audit log names the
+ * Secrets that are read. A planned object with unknown values has not been pruned by its schema. */
+static void remove_secret_namespaces(yyjson_mut_val *request)
+{
+    yyjson_mut_val *item;
+    size_t i, count;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(request, "argumentSecrets"), i, count, item)
+    {
+        (void)yyjson_mut_obj_remove_key(item, "namespace"); /* usually absent */
+    }
+}
+
 /* Parses the planned object into a view, like a stored one. */
 static int read_desired(const struct tt_preview_subject *subject, struct tt_arena *arena,
                         struct resource_pass *res, struct tt_err *err)
@@ -122,6 +134,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
               tt_json_set_str(doc, request, "do", TT_STR("preview")) &&
               add_state(&res, state, request) &&
               tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
+    remove_secret_namespaces(request);
     query->request = request;
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");
 }

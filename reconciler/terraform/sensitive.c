@@ -1,18 +1,25 @@
 /* An attribute is hidden if it contains a whole secret value. A message is redacted wherever it
  * shares WINDOW bytes with one, because messages are quoted, wrapped and truncated. Recursion is
- * bounded by the depth of the values. */
+ * bounded by the depth of the values.
+ *
+ * A redaction also confirms a guess. A user who chooses part of a message and knows WINDOW - 1
+ * bytes of a value could therefore learn all of it, one byte at a time. Values that the user may be
+ * unable to read are matched in aligned blocks instead, so that one block does not help to guess
+ * the next. */
 #include "reconciler/terraform/sensitive.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "base/elided.h"
+#include "base/intmath.h"
 #include "lib/http/uri.h"
 #include "model/stack/interpolate.h"
 
 enum {
     WINDOW = sizeof(uint64_t), /* shorter values match only as whole words */
-    WORD_SIZE_MIN = 4,         /* shorter values hide only the attributes that equal them */
+    BLOCK_SIZE = 16,
+    WORD_SIZE_MIN = 4, /* shorter values hide only the attributes that equal them */
     /* Shorter values of a Provider or a result hide no attribute: they are often a region or a
      * user name, which most attributes contain. */
     CREDENTIAL_SIZE_MIN = 16,
@@ -108,6 +115,7 @@ void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained)
     {
         add_text(secrets, TF_FROM_ARGUMENT, tt_json_str_of(item));
     }
+    secrets->restored_count = yyjson_mut_arr_size(secrets->values[TF_FROM_ARGUMENT]);
 }
 
 /* ---- searching ---- */
@@ -361,9 +369,40 @@ static void mark(struct message *message, struct tt_str secret)
     }
 }
 
-void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, struct tt_buf *buf)
+/* Hides each aligned block of `secret`, or all of a shorter one. The adjacent bytes, which may be
+ * part of another block, are hidden whether or not they match. */
+static void mark_blocks(struct message *message, struct tt_str secret)
+{
+    size_t size = tt_u64_min(secret.len, BLOCK_SIZE);
+    for (size_t from = 0; from + size <= secret.len; from += size) {
+        size_t after = tt_u64_min(secret.len - from - size, size - 1);
+        ptrdiff_t at = -1;
+        while ((at = find_secret(message->text, (size_t)(at + 1),
+                                 tt_str(secret.ptr + from, size))) >= 0) {
+            size_t start = (size_t)at - tt_u64_min(tt_u64_min(from, size - 1), (size_t)at);
+            size_t end = tt_u64_min((size_t)at + size + after, message->text.len);
+            memset(message->is_hidden + start, true, end - start);
+        }
+    }
+}
+
+static void mark_all(struct message *message, const struct tf_secrets *secrets)
 {
     yyjson_mut_val *item;
+    size_t i, n;
+    for (unsigned origin = 0; origin < TF_ORIGIN_COUNT; origin++) {
+        yyjson_mut_arr_foreach(secrets->values[origin], i, n, item)
+        {
+            bool is_foreign = origin == TF_FROM_PROVIDER ||
+                              (origin == TF_FROM_ARGUMENT && i < secrets->restored_count);
+            (is_foreign && secrets->has_user_input ? mark_blocks : mark)(message,
+                                                                         tt_json_mut_str_of(item));
+        }
+    }
+}
+
+void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, struct tt_buf *buf)
+{
     size_t i, n;
     if (text.len == 0 || secrets->is_full) {
         tt_buf_c(buf, text.len > 0 ? "the resource has too many sensitive values" : "");
@@ -375,12 +414,7 @@ void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, str
                           .windows = tt_xcalloc(text.len + 1, sizeof(struct window)),
                           .is_hidden = tt_xcalloc(text.len + 1, sizeof(bool))};
     index_windows(message);
-    for (unsigned origin = 0; origin < TF_ORIGIN_COUNT; origin++) {
-        yyjson_mut_arr_foreach(secrets->values[origin], i, n, item)
-        {
-            mark(message, tt_json_mut_str_of(item));
-        }
-    }
+    mark_all(message, secrets);
     for (i = 0; i + WINDOW <= text.len; i++) {
         if (find_window(message, text.ptr + i)->is_secret) {
             memset(message->is_hidden + i, true, WINDOW);

@@ -20,7 +20,9 @@ enum tf_origin {
 struct tf_secrets {
     yyjson_mut_doc *doc;                     /* borrowed */
     yyjson_mut_val *values[TF_ORIGIN_COUNT]; /* lists of strings, with their encodings, or NULL */
-    bool is_full;                            /* a value could not be recorded or searched for */
+    size_t restored_count; /* the first TF_FROM_ARGUMENT values, which were retained */
+    bool has_user_input;   /* messages may quote text that the resource's author chose */
+    bool is_full;          /* a value could not be recorded or searched for */
 };
 
 /* Records a copy of `value`, without surrounding whitespace, as a secret. If that has at least 4
@@ -35,11 +37,14 @@ void tf_secrets_add_results(struct tf_secrets *secrets, const struct tf_type *ty
  * integers, each truncated to 2 KiB. They are stored with the encrypted state, so that they stay
  * hidden after their Secret changes. Returns NULL if the arena is full. */
 yyjson_mut_val *tf_secrets_retained(struct tf_secrets *secrets, yyjson_mut_val *state);
-/* Records the values in a list that tf_secrets_retained returned. */
+/* Records the values in a list that tf_secrets_retained returned. Call it before adding any
+ * TF_FROM_ARGUMENT value. */
 void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained);
 /* Appends up to 256 KiB of `message` to `buf`, with "(sensitive value)" in place of each secret
  * value and of each part of one that has at least 8 bytes. Shorter values match only as whole
- * words. Appends a fixed error message instead if secrets->is_full is set. */
+ * words. With secrets->has_user_input, a part of a Provider's or a restored value is certain to be
+ * replaced only if it has at least 31 bytes. Appends a fixed error message instead if
+ * secrets->is_full is set. */
 void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str message, struct tt_buf *buf);
 
 struct tf_attributes {

@@ -360,6 +360,65 @@ class Providers(ProvidersTest):
             self.assertRegex(self.cluster.ctl("audit", f"secret/{name}", "--user", "admin"),
                              "admin +get .*passed to a provider")
 
+    def plan_computed(self, entry, user="admin", **stack_spec):
+        """Plans a resource with an unknown argument, whose argumentSecrets an expression computes.
+        Returns the plan's note and the requests that the provider received.
+        """
+        def part(name, content, **spec):
+            return {"name": name, "object": {
+                "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+                "spec": {"provider": "fixture", "arguments": {"name": name, "content": content},
+                         **spec}}}  # fmt: skip
+
+        entries = json.dumps([{"argument": "secret", "key": "word", **entry}])
+        stack = {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": "later"},
+                 "spec": {**stack_spec, "resources": [
+                     {"name": "list", "object": {"apiVersion": "v1", "kind": "ConfigMap",
+                                                 "data": {"text": entries}}},
+                     part("first", "one"),
+                     part("second", "${first.status.attributes.id}",
+                          argumentSecrets="${jsondecode(list.data.text)}")]}}  # fmt: skip
+        self.write("plans", "")
+        with self.cluster.client(user=user) as client:
+            changes = client.call("POST", "/tutti/v1/plan", {"objects": [stack]}).json["changes"]
+        requests = self.read("plans")
+        os.unlink(f"{self.files}/plans")
+        self.assertEqual([change["action"] for change in changes], ["create"] * 4, changes)
+        return changes[-1].get("why", ""), requests
+
+    def test_a_preview_reads_no_secret_of_another_namespace(self):
+        self.cluster.call("POST", "/api/v1/namespaces/kube-system/secrets", {
+            "metadata": {"name": "hidden"}, "stringData": {"word": "foreign"}}, codes=(201,))
+        _, requests = self.plan_computed({"namespace": "kube-system", "secret": "hidden"})
+        self.assertNotIn("foreign", requests)
+        self.assertIn(SECRET, requests)
+
+    def test_a_preview_reads_only_secrets_that_the_stacks_identity_may_get(self):
+        rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+        self.cluster.issue("user", "ann")
+        self.cluster.call("POST", f"{rbac}/roles", {"metadata": {"name": "planner"}, "rules": [{
+            "apiGroups": ["*"], "verbs": ["*"],
+            "resources": ["stacks", "fixturefiles", "configmaps", "serviceaccounts"]}]},
+            codes=(201,))  # fmt: skip
+        for kind, role, subject in (
+            ("Role", "planner", {"kind": "User", "name": "ann"}),
+            ("ClusterRole", "edit", {"kind": "ServiceAccount", "name": "deployer"}),
+        ):
+            self.cluster.call("POST", f"{rbac}/rolebindings", {
+                "metadata": {"name": role}, "roleRef": {"kind": kind, "name": role},
+                "subjects": [subject]}, codes=(201,))  # fmt: skip
+        why, requests = self.plan_computed({"secret": "hidden"}, "ann")
+        self.assertNotIn(SECRET, requests)
+        self.assertIn('permission to get secrets "hidden"', why)
+        _, requests = self.plan_computed({"secret": "hidden"}, "ann", serviceAccountName="deployer")
+        self.assertIn(SECRET, requests)
+
+    def test_redaction_does_not_confirm_a_part_of_the_providers_secret(self):
+        arguments = {"name": "guess", "content": "one"}
+        for guess, shown in (("open ses", "open ses"), ("open sesame", "(sensitive value)")):
+            _, why = self.plan("FixtureFile", "guess", arguments, **{"import": guess})
+            self.assertIn(f"has the ID {shown}", why)
+
     def test_resource_is_deleted_after_its_secret(self):
         secrets = "/api/v1/namespaces/default/secrets"
         self.cluster.call("POST", secrets, {

@@ -32,6 +32,36 @@ static void messages_are_redacted(void **state)
     }
 }
 
+static void redaction_does_not_confirm_single_bytes(void **state)
+{
+    static const char secret[] = "key-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOP";
+    static const char *const cases[][2] = {
+        {"id key-0123", "id key-0123"},
+        {"id 0123456789abcdef", "id 0123456789abcdef"},
+        {"id key-0123456789abc", "id (sensitive value)"},
+        {"id key-0123456789ab?", "id (sensitive value)"},
+        {"0123456789abcdefghijklmnopqrstuvwxyz", "(sensitive value)"},
+        {"<key-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOP>", "<(sensitive value)>"},
+    };
+    (void)state;
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof cases[0]); i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 1 << 20);
+        TT_AUTO_BUF struct tt_buf text;
+        struct tf_secrets secrets = {.doc = tt_json_new(arena), .has_user_input = true};
+        const char *list = tt_arena_printf(arena, "[\"%s\"]", secret);
+        yyjson_doc *retained = NULL;
+        tt_buf_init(&text, 1 << 10);
+        assert_int_equal(tt_json_read(arena, tt_str_c(list), &retained, NULL), TT_OK);
+        if (i % 2 == 0) {
+            tf_secrets_add(&secrets, TF_FROM_PROVIDER, tt_str_c(secret));
+        } else {
+            tf_secrets_restore(&secrets, yyjson_doc_get_root(retained));
+        }
+        tf_secrets_redact(&secrets, tt_str_c(cases[i / 2][0]), &text);
+        assert_string_equal(text.ptr, cases[i / 2][1]);
+    }
+}
+
 static void paths_select_arguments(void **state)
 {
     static const char *const cases[][3] = {
@@ -69,6 +99,7 @@ static void paths_select_arguments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(messages_are_redacted),
+                                       cmocka_unit_test(redaction_does_not_confirm_single_bytes),
                                        cmocka_unit_test(paths_select_arguments)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
