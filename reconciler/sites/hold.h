@@ -3,7 +3,8 @@
  * The count covers the workloads of one namespace at one site that would be deleted, stopped or
  * have their pods replaced. The user confirms a checksum of the site's whole desired state for the
  * namespace, so a change that commits in several passes stays confirmed, and a different change
- * does not.
+ * does not. The confirmation is removed when the change is complete, because a later change can
+ * have the same desired state, such as an empty one.
  *
  * Ownership: plain values.
  * Thread: any.
@@ -39,9 +40,11 @@ void hold_add(struct hold *hold, struct tt_str item);
  * change. The rest of the Stack is omitted because it may be secret and the checksum is public. */
 void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
 /* Adds a binding's type, name and manifest, if it has one, to hold->checksum. The checksum is
- * public, so it excludes the content of encrypted kinds, such as Secrets and Stacks, except a
- * Stack's resource names. Returns false if the object is too large. */
-bool hold_add_object(struct hold *hold, const struct placement_binding *binding);
+ * public, so it excludes the content of encrypted kinds, such as Secrets and Stacks. In its place,
+ * it has a Stack's resource names and the generations of the Stack and of `placement`, the
+ * binding's Placement. Returns false if the object is too large. */
+bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
+                     yyjson_val *placement);
 /* Formats hold->checksum in hold->code and sets hold->is_held, which blocks the change, unless the
  * code equals `confirmed`, the code that the user confirmed. Does not check the size of the change;
  * call it only if hold_is_mass is true. */

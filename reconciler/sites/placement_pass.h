@@ -65,5 +65,8 @@ struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, st
 int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 /* Sets spec.remove in the Deliveries of run->orphans whose site is not held. */
 int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
+/* Removes the namespace's confirmation from each Site at which no disruption is left, so that it
+ * cannot approve a later change. Call it after placement_sweep. */
+int placement_remove_confirmations(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -591,7 +591,11 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
         r = run->bindings.items[i].object != NULL ? compare(run, i, &delivery, err) : TT_OK;
     }
     r = r == TT_OK ? placement_sweep(run, err) : r;
-    return r == TT_OK ? write_changes(run, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    r = write_changes(run, err);
+    return r == TT_OK ? placement_remove_confirmations(run, err) : r;
 }
 
 /* Lists the generations of the selected objects that belong to the Placement's own Stack. That

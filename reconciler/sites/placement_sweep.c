@@ -129,7 +129,8 @@ static int compute_checksum(const struct placement_pass *run, struct hold *hold,
 {
     for (size_t i = 0; i < run->bindings.count; i++) {
         const struct placement_binding *binding = &run->bindings.items[i];
-        if (tt_str_eq(binding->site, hold->site) && !hold_add_object(hold, binding)) {
+        if (tt_str_eq(binding->site, hold->site) &&
+            !hold_add_object(hold, binding, run->rows.placements.items[binding->placement])) {
             return TT_TOO_LARGE(err, "the namespace's placement data");
         }
     }
@@ -159,6 +160,33 @@ static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *e
         tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
     }
     return TT_OK;
+}
+
+static int remove_confirmation(struct placement_pass *run, const struct tt_view *site,
+                               const char *key, struct tt_err *err)
+{
+    struct tt_object object;
+    if (yyjson_obj_get(tt_json_get(site->root, "metadata.annotations"), key) == NULL) {
+        return TT_OK;
+    }
+    int r = tt_pass_edit(run->pass, site, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_obj_remove_key(tt_json_mut_get(object.root, "metadata.annotations"), key);
+    return tt_pass_update(run->pass, site, &object, TT_PART_MAIN, err);
+}
+
+int placement_remove_confirmations(struct placement_pass *run, struct tt_err *err)
+{
+    const char *key = tt_arena_printf(run->pass->arena, CONFIRM "%.*s", TT_STR_ARG(run->ns));
+    int r = key != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
+    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
+        if (run->holds[i].disrupted == 0) {
+            r = remove_confirmation(run, &run->rows.sites.views[i], key, err);
+        }
+    }
+    return r;
 }
 
 int placement_sweep(struct placement_pass *run, struct tt_err *err)

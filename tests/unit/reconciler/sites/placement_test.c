@@ -432,13 +432,6 @@ static int encrypt_stacks(const struct tt_pass_seal *seal, struct tt_str key,
     return TT_OK;
 }
 
-static void include_stacks(struct tt_object *placement)
-{
-    yyjson_mut_val *kinds = yyjson_mut_arr(placement->doc);
-    assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "Stack"));
-    assert_true(tt_json_set(placement->doc, placement->root, "spec.kinds", kinds));
-}
-
 static void undecryptable_stack_fails_the_pass(void **state)
 {
     static const struct tt_pass_seal seal = {fail_decrypt, encrypt_stacks, NULL};
@@ -458,23 +451,6 @@ static void undecryptable_stack_fails_the_pass(void **state)
 
 /* ---- mass changes ---- */
 
-enum { MANY = 11, TOKEN_SIZE = 9 };
-
-static void add_many(struct world *world)
-{
-    for (int i = 0; i < MANY; i++) {
-        char json[512];
-        (void)snprintf(
-            json, sizeof json,
-            "{\"metadata\":{\"name\":\"w%02d\"},\"spec\":{\"selector\":{\"matchLabels\":{"
-            "\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
-            "\"containers\":[{\"name\":\"web\",\"image\":\"web:1\"}]}}}}",
-            i);
-        world_create(world, "apps/v1", "Deployment", "shop", json);
-    }
-    settle(world);
-}
-
 static void change_template(struct tt_object *deployment)
 {
     assert_true(tt_json_set_str(deployment->doc, deployment->root, "spec.template.metadata.name",
@@ -490,32 +466,6 @@ static void change_first(struct world *world, int count)
         world_edit(world, world_ref("apps", "deployments", "shop", name), change_template);
     }
     settle(world);
-}
-
-/* The confirmation token from the Placement's status, which follows "shop=". */
-static char confirm_token[TOKEN_SIZE];
-
-static void read_token(struct world *world)
-{
-    struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
-    struct tt_pass *pass = world_pass(world);
-    struct tt_view view;
-    assert_int_equal(tt_pass_get(pass, &all, &view, NULL), 0);
-    yyjson_val *ready = tt_view_condition(&view, "Ready");
-    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "Held"));
-    struct tt_str message = tt_json_get_str(ready, "message");
-    ptrdiff_t at = tt_str_find_str(message, TT_STR("north shop="));
-    assert_true(at > 0 && message.len == (size_t)at + 11 + TOKEN_SIZE - 1);
-    memcpy(confirm_token, message.ptr + at + 11, TOKEN_SIZE - 1);
-    tt_pass_free(pass);
-}
-
-static void confirm(struct tt_object *site)
-{
-    yyjson_mut_val *annotations = yyjson_mut_obj(site->doc);
-    assert_true(yyjson_mut_obj_add_strcpy(site->doc, annotations, "confirm.site.tutti.dev/shop",
-                                          confirm_token));
-    assert_true(tt_json_set(site->doc, site->root, "metadata.annotations", annotations));
 }
 
 static void more_than_ten_changes_need_confirmation(void **state)

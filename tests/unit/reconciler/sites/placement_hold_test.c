@@ -1,0 +1,128 @@
+/* Tests that the confirmation of a mass change approves no other change. */
+#include "lib/json/build.h"
+#include "tests/unit/reconciler/sites/hub.h"
+
+#define NORTH world_ref("site.tutti.dev", "sites", "", "north")
+#define ALL   world_ref("site.tutti.dev", "placements", "shop", "all")
+
+static void add_stacks(struct world *world)
+{
+    char json[320];
+    world_edit(world, ALL, include_stacks);
+    for (int i = 0; i < MANY; i++) {
+        (void)snprintf(
+            json, sizeof json,
+            "{\"metadata\":{\"name\":\"s%02d\"},\"spec\":{\"parameters\":{\"p\":\"a\"},"
+            "\"resources\":[{\"name\":\"a\",\"when\":\"${parameters.p != \\\"none\\\"}\","
+            "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}]}}",
+            i);
+        world_create(world, "infra.tutti.dev/v1", "Stack", "shop", json);
+    }
+    settle(world);
+}
+
+static void edit_stacks(struct world *world, void (*edit)(struct tt_object *stack))
+{
+    char name[16];
+    for (int i = 0; i < MANY; i++) {
+        (void)snprintf(name, sizeof name, "s%02d", i);
+        world_edit(world, world_ref("infra.tutti.dev", "stacks", "shop", name), edit);
+    }
+    settle(world);
+}
+
+/* Increments the generation as the API would, because world_edit keeps it. */
+static void set_in_spec(struct tt_object *object, const char *path, yyjson_mut_val *value)
+{
+    int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
+    assert_true(tt_json_set(object->doc, object->root, path, value));
+    assert_true(tt_json_set(object->doc, object->root, "metadata.generation",
+                            yyjson_mut_sint(object->doc, generation + 1)));
+}
+
+static void set_harmless(struct tt_object *stack)
+{
+    set_in_spec(stack, "spec.parameters.p", yyjson_mut_str(stack->doc, "b"));
+}
+
+static void set_none(struct tt_object *stack)
+{
+    set_in_spec(stack, "spec.parameters.p", yyjson_mut_str(stack->doc, "none"));
+}
+
+static void override_with_none(struct tt_object *placement)
+{
+    yyjson_mut_val *overrides = TT_JSON_BUILD(
+        placement->doc, "[{sites: {}, spec: {parameters: {p: %}}}]", TT_IN(TT_STR("none")));
+    set_in_spec(placement, "spec.overrides", overrides);
+}
+
+static void confirm_and_check(struct world *world, const char *parameter)
+{
+    world_edit(world, NORTH, confirm);
+    settle(world);
+    check(world, delivery("shop.stacks.s00"), "spec.object.spec.parameters.p", parameter);
+}
+
+static void confirmation_does_not_cover_other_parameters(void **state)
+{
+    struct world *world = *state;
+    add_stacks(world);
+    edit_stacks(world, set_harmless);
+    read_token(world);
+    edit_stacks(world, set_none);
+    confirm_and_check(world, "\"a\"");
+    read_token(world);
+    confirm_and_check(world, "\"none\"");
+}
+
+static void confirmation_does_not_cover_other_overrides(void **state)
+{
+    struct world *world = *state;
+    add_stacks(world);
+    edit_stacks(world, set_harmless);
+    read_token(world);
+    world_edit(world, ALL, override_with_none);
+    confirm_and_check(world, "\"a\"");
+    read_token(world);
+    confirm_and_check(world, "\"none\"");
+}
+
+static void select_nothing(struct tt_object *placement)
+{
+    assert_true(tt_json_set_str(placement->doc, placement->root, "spec.selector.matchLabels.a",
+                                TT_STR("typo")));
+}
+
+static void select_all(struct tt_object *placement)
+{
+    assert_true(tt_json_set(placement->doc, placement->root, "spec.selector",
+                            yyjson_mut_obj(placement->doc)));
+}
+
+static void repeated_removal_needs_a_new_confirmation(void **state)
+{
+    struct world *world = *state;
+    add_many(world);
+    for (int i = 0; i < 2; i++) {
+        world_edit(world, ALL, select_nothing);
+        settle(world);
+        check(world, delivery("shop.deployments.w00"), "spec.remove", "");
+        read_token(world);
+        world_edit(world, NORTH, confirm);
+        settle(world);
+        check(world, delivery("shop.deployments.w00"), "spec.remove", "true");
+        world_edit(world, ALL, select_all);
+        settle(world);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(confirmation_does_not_cover_other_parameters),
+        TEST(confirmation_does_not_cover_other_overrides),
+        TEST(repeated_removal_needs_a_new_confirmation),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
