@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""Tests the audit log with many writes: a join through a snapshot, a flood, and a late retry.
+"""Tests the audit log with many writes: a join through a snapshot, a flood, and retries.
 
 Usage: audit_volume_test.py [--seed N] [unittest arguments]
 """
 import os
+import pathlib
+import tempfile
 import unittest
 
 from audit_storage_test import (FILL_LOG, SNAPSHOT_ALL, create, created, get, problems, records,
@@ -84,6 +86,28 @@ class Retries(unittest.TestCase):
                 if "b" in cluster.call("PATCH", secret, {"data": {"c": "Mw=="}}, keyed)["data"]:
                     break
             self.assertGreater(len(cluster.call("GET", query)["items"]), len(before))
+
+    def test_keys_of_service_accounts_are_stored_by_namespace_but_audited_by_caller(self):
+        def write(account, metadata):
+            headers = {"Impersonate-User": account, "Impersonate-Group": "tutti:admins",
+                       "Tutti-Request-Id": "same"}
+            return cluster.call("POST", PATH, {"metadata": metadata}, headers, codes=(201,))
+
+        shared = "system:serviceaccount:noisy:"
+        # The second retry is rejected by admission, and then finds its key with a probe.
+        requests = {shared + "one": {"generateName": "keyed-"}, shared + "two": {"name": "keyed"}}
+        with Cluster(count=1) as cluster, tempfile.TemporaryDirectory() as directory:
+            wait_enabled(cluster)
+            for account, metadata in requests.items():
+                first = write(account, metadata)
+                self.assertEqual(write(account, metadata), first)
+                query = f"resource=configmaps&name={first['metadata']['name']}"
+                found = records(cluster.servers["s1"], query)
+                self.assertEqual([one["user"] for one in found], [account])
+            cluster.ctl("cluster", "backup", f"{directory}/backup")
+            stored = pathlib.Path(directory, "backup").read_bytes()
+            # An actor is a protobuf string, which starts with its length.
+            self.assertEqual(stored.count(bytes([len(shared)]) + shared.encode()), len(requests))
 
 
 if __name__ == "__main__":

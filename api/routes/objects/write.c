@@ -12,6 +12,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
+#include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "base/egress.h"
@@ -314,6 +315,17 @@ static void write_changes(struct api_request *rq, const struct api_write *op,
     }
 }
 
+/* Adds the request's idempotency key to `txn`, which may borrow from `storage`. Until the upgrade
+ * to the audit log is finalized, an older server may receive the retry and must find the key. */
+static void set_request_id(struct api_request *rq, struct tt_txn *txn,
+                           uint8_t storage[API_REQUEST_ID_SIZE])
+{
+    txn->request_id = rq->http->request_key;
+    if (api_audit_is_enabled(rq->worker)) {
+        api_request_id_share(txn, storage);
+    }
+}
+
 static int submit(struct api_request *rq, const struct api_write *op,
                   const struct tt_version *version, const struct tt_txn *txn, struct tt_err *err)
 {
@@ -424,8 +436,9 @@ static int propose(struct api_request *rq, struct api_write *op, const struct tt
         .actor = rq->subject.actor,
         .impersonator = rq->subject.impersonator,
         .verb = tt_str_c(is_essential ? TT_TXN_VERB_ESSENTIAL : tt_verb_name(rq->verb)),
-        .request_id = rq->http->request_key,
     };
+    uint8_t id[API_REQUEST_ID_SIZE];
+    set_request_id(rq, &txn, id);
     op->attempts++;
     return submit(rq, op, version, &txn, err);
 }
@@ -457,8 +470,9 @@ static int probe(struct api_request *rq, struct api_write *op, const struct tt_e
         .actor = rq->subject.actor,
         .impersonator = rq->subject.impersonator,
         .verb = tt_str_c(tt_verb_name(rq->verb)),
-        .request_id = rq->http->request_key,
     };
+    uint8_t id[API_REQUEST_ID_SIZE];
+    set_request_id(rq, &txn, id);
     tt_err_init(err);
     struct tt_bytes *command = NULL;
     int r = tt_txn_encode(&txn, &command, err);
