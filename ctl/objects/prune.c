@@ -1,6 +1,6 @@
 /* Lists each type in each namespace by label, page by page, and collects the applied objects that
- * no manifest names. Each is then deleted with its UID as a precondition, so that an object
- * recreated in the meantime is kept.
+ * no manifest names and no Stack manages. Each is then deleted with its UID as a precondition, so
+ * that an object recreated in the meantime is kept.
  *
  * An object that is already deleted is not an error. Any other failure ends the run, and the next
  * apply prunes the rest. */
@@ -12,6 +12,7 @@
 #include "ctl/common/targets.h"
 #include "lib/http/uri.h"
 #include "model/object/selector.h"
+#include "model/patch/three_way.h"
 
 enum {
     ARENA_CHUNK = 16 << 10,
@@ -20,7 +21,6 @@ enum {
     KEY_SIZE_MAX = 1024,
     BODY_SIZE_MAX = 512,
 };
-#define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
 struct victim {
     const struct ctl_resource *resource; /* borrowed */
@@ -114,10 +114,12 @@ static int collect(struct ctl_prune *prune, const struct ctl_resource *resource,
     struct tt_str ns = tt_json_get_str(item, "metadata.namespace");
     struct tt_str name = tt_json_get_str(item, "metadata.name");
     struct tt_str uid = tt_json_get_str(item, "metadata.uid");
+    yyjson_val *annotations = tt_json_get(item, "metadata.annotations");
     key_of(resource, ns, name, &key);
     if (tt_map_get(prune->kept, tt_buf_view(&key)) != NULL ||
         tt_json_get(item, "metadata.deletionTimestamp") != NULL ||
-        yyjson_obj_get(tt_json_get(item, "metadata.annotations"), LAST_APPLIED) == NULL) {
+        yyjson_obj_get(annotations, TT_LAST_APPLIED) == NULL ||
+        yyjson_obj_get(annotations, TT_STACK_ANNOTATION) != NULL) { /* Stacks write both */
         return TT_OK;
     }
     struct victim victim = {resource, tt_arena_strndup(prune->arena, ns.ptr, ns.len),

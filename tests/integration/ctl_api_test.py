@@ -278,6 +278,15 @@ class Prune(CtlTest):
         self.assertEqual(json.loads(done.stdout)["metadata"]["name"], "d")
         self.assertEqual(done.stderr, "configmap/b pruned\n")
 
+    def test_objects_of_a_stack_are_not_pruned(self):
+        labels = {"set": "s"}
+        self.ok("apply", "-f", self.manifest("managed", labels=labels))
+        mark = {"infra.tutti.dev/stack": "default/web"}
+        merge(f"{self.CONFIGMAPS}/managed", {"metadata": {"annotations": mark}})
+        out = self.ok("apply", "--prune", "-l", "set=s", "-f", self.manifest("own", labels=labels))
+        self.assertEqual(out, "configmap/own created\n")
+        self.assertIn("managed", self.names())
+
     def test_a_failure_prunes_nothing(self):
         apply = ("apply", "--prune", "-l", "set=r", "-f")
         labels = {"set": "r"}
