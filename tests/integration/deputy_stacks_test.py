@@ -5,8 +5,8 @@ after unapplied edits, and after direct edits of its objects.
 Usage: deputy_stacks_test.py [--seed N] [unittest arguments]
 """
 from cluster import run_tests, wait_for
-from deputy import (INFRA, MISSING_OWNER, RBAC, DeputyTest, config_map, machine, named, rule,
-                    stack)  # fmt: skip
+from deputy import (FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map, config_map, machine,
+                    named, rule, stack)  # fmt: skip
 
 FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
 
@@ -15,10 +15,15 @@ def nested(*resources, **spec):
     return {"name": "inner", "object": stack("inner", *resources, **spec)}
 
 
+def service(**spec):
+    return named("front", apiVersion="v1", kind="Service", spec={"ports": [{"port": 80}], **spec})
+
+
 class Stacks(DeputyTest):
     def setUp(self):
         super().setUp()
         self.web, self.inner = f"{self.stacks}/web", f"{self.stacks}/inner"
+        self.front = f"/api/v1/namespaces/{self.ns}/services/front"
         binding = named("edit", roleRef={"kind": "ClusterRole", "name": "edit"},
                         subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
         self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
@@ -79,6 +84,16 @@ class Stacks(DeputyTest):
                 wait_for("the object", lambda path=path: self.exists(path))
                 self.edit(path, **patch)
                 self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
+
+    def test_repair_approves_only_listed_ports(self):
+        listed = {"name": "http", "port": 80}
+        manifest = service(type="LoadBalancer", ports=[listed])
+        self.call("POST", self.stacks, stack("web", {"name": "front", "object": manifest}))
+        wait_for("the object", lambda: self.exists(self.front))
+        self.edit(self.front, type="ClusterIP", ports=[listed, {"name": "ssh", "port": 22}])
+        wait_for("the repair", lambda: self.call("GET", self.front)["spec"]["type"] != "ClusterIP")
+        annotations = self.call("GET", self.front)["metadata"]["annotations"]
+        self.assertEqual(annotations["tutti.dev/authorized-addresses"], "nodes:80")
 
     def test_deletion_authorizes_unlisted_objects(self):
         self.abandon(config_map("unlisted", "kube-system"))()

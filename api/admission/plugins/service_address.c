@@ -6,11 +6,13 @@
  *
  * The plugin records the authorized claims in TT_CLAIMS_ANNOTATION, and nothing else takes effect.
  * A writer authorizes only what they add, or list in the annotation, so that an administrator's
- * unrelated update does not approve a tenant's claim. */
+ * unrelated update does not approve a tenant's claim. A Stack authorizes only the ports in its
+ * manifest, because its updates preserve the ports that others have added. */
 #include "model/kinds/network/service_address.h"
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/patch/three_way.h"
 
 enum { CLAIMS_SIZE_MAX = 8 << 10 };
 
@@ -80,6 +82,36 @@ static bool may_claim(struct tt_admission *admission, struct tt_str claim, bool 
     return admission_writer_may(admission, "use", &ref);
 }
 
+/* Reports whether a Stack writes the Service and its manifest lacks the port of `claim`. */
+static bool is_foreign_port(const struct tt_admission *admission, const struct tt_object *service,
+                            struct tt_str claim)
+{
+    yyjson_mut_val *applied = NULL, *item;
+    size_t index, count;
+    uint64_t port = 0;
+    if (admission->deputy == NULL || admission->deputy->stack_name.len == 0 ||
+        !tt_str_to_u64(tt_str_skip(claim, sizeof TT_NODE_CLAIM_PREFIX - 1), &port)) {
+        return false;
+    }
+    tt_applied_get(admission->arena, service->root, &applied);
+    yyjson_mut_arr_foreach(tt_json_mut_get(applied, "spec.ports"), index, count, item)
+    {
+        if (tt_json_mut_get_i64(item, "port", 0) == (int64_t)port) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reports whether the writer asks for the claim. `is_new`: the stored Service lacks it. */
+static bool is_requested(const struct tt_admission *admission, const struct tt_object *service,
+                         struct tt_str claim, bool is_new)
+{
+    return (is_new || tt_claims_have(annotation_of(service), claim)) &&
+           !(tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX)) &&
+             is_foreign_port(admission, service, claim));
+}
+
 static int authorize_claims(struct tt_admission *admission, struct tt_object *service,
                             const struct tt_object *old, struct tt_err *err)
 {
@@ -93,12 +125,12 @@ static int authorize_claims(struct tt_admission *admission, struct tt_object *se
     while (rest.len > 0 && tt_str_cut(&rest, ',', &claim)) {
         bool is_port = tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX));
         bool is_new = !tt_claims_have(tt_buf_view(&old_claims), claim);
-        bool is_requested = is_new || tt_claims_have(annotation_of(service), claim);
         if (tt_claims_have(tt_buf_view(&granted), claim)) {
             continue;
         }
         if ((!is_new && tt_claims_have(annotation_of(old), claim)) ||
-            (is_requested && may_claim(admission, claim, is_port))) {
+            (is_requested(admission, service, claim, is_new) &&
+             may_claim(admission, claim, is_port))) {
             tt_buf_printf(&granted, "%s%.*s", granted.len > 0 ? "," : "", TT_STR_ARG(claim));
         } else if (is_new && !is_port) {
             return TT_FAIL(err, TT_EFORBIDDEN,
