@@ -39,18 +39,59 @@ static struct tt_str skip_expression(struct tt_str pattern)
     return TT_STR("");
 }
 
-/* Reports whether `text` can result from `pattern`, in which each reference stands for any text. */
-static bool is_rendered_text(struct tt_str pattern, struct tt_str text)
+/* How strictly a part of a Stack's resource must match a stored value. */
+enum {
+    MATCH_LITERAL = 1 << 0, /* the Stack does not resolve the references in it */
+    MATCH_CLOSED = 1 << 1,  /* objects have no additional members */
+    MATCH_JSON = 1 << 2,    /* a reference must not add members to JSON text */
+};
+
+static bool may_stand_for(struct tt_str text, unsigned match)
+{
+    return !(match & MATCH_JSON) || (tt_str_find(text, '"') < 0 && tt_str_find(text, '\\') < 0);
+}
+
+/* Applies may_stand_for to every string in `value`. The document depth limit bounds the
+ * recursion. */
+static bool may_stand_for_value(yyjson_val *value, unsigned match)
+{
+    yyjson_val *key, *item;
+    size_t i, count;
+    bool is_allowed = !yyjson_is_str(value) || may_stand_for(tt_json_str_of(value), match);
+    yyjson_arr_foreach(value, i, count, item)
+    {
+        is_allowed = is_allowed && may_stand_for_value(item, match);
+    }
+    yyjson_obj_foreach(value, i, count, key, item)
+    {
+        is_allowed =
+            is_allowed && may_stand_for_value(key, match) && may_stand_for_value(item, match);
+    }
+    return is_allowed;
+}
+
+/* Reports whether `value`, which is not a string, can result from the string `pattern`. */
+static bool is_rendered_value(struct tt_str pattern, yyjson_val *value, unsigned match)
+{
+    return !(match & MATCH_LITERAL) && tt_str_starts(pattern, TT_STR("${")) &&
+           may_stand_for_value(value, match);
+}
+
+/* Reports whether `text` can result from `pattern` by replacing its references. */
+static bool is_rendered_text(struct tt_str pattern, struct tt_str text, unsigned match)
 {
     for (bool is_first = true;; is_first = false) {
-        ptrdiff_t open = tt_str_find_str(pattern, TT_STR("${"));
+        ptrdiff_t open = match & MATCH_LITERAL ? -1 : tt_str_find_str(pattern, TT_STR("${"));
         if (open < 0) {
-            return is_first ? tt_str_eq(text, pattern) : tt_str_ends(text, pattern);
+            return is_first ? tt_str_eq(text, pattern)
+                            : tt_str_ends(text, pattern) &&
+                                  may_stand_for(tt_str_head(text, text.len - pattern.len), match);
         }
         struct tt_str literal = tt_str_head(pattern, (size_t)open);
         ptrdiff_t at = literal.len > 0 ? tt_str_find_str(text, literal) : 0;
         pattern = tt_str_skip(pattern, (size_t)open);
-        if (at < 0 || (is_first && at > 0)) {
+        if (at < 0 || (is_first && at > 0) ||
+            !may_stand_for(tt_str_head(text, (size_t)at), match)) {
             return false;
         }
         text = tt_str_skip(text, (size_t)at + literal.len);
@@ -58,47 +99,85 @@ static bool is_rendered_text(struct tt_str pattern, struct tt_str text)
     }
 }
 
-/* Reports whether `value` can result from `pattern`, a part of a Stack's resource. Objects may have
- * additional members, because of defaults. The document depth limit bounds the recursion. */
-static bool is_rendered(yyjson_val *pattern, yyjson_val *value)
+static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match);
+
+static bool is_rendered_object(yyjson_val *pattern, yyjson_val *value, unsigned match)
 {
+    yyjson_obj_iter members = yyjson_obj_iter_with(value);
     yyjson_val *key, *part;
     size_t i, count;
-    if (yyjson_is_str(pattern)) {
-        struct tt_str text = tt_json_str_of(pattern);
-        return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value))
-                                    : tt_str_starts(text, TT_STR("${"));
-    }
-    if (!yyjson_is_ctn(pattern)) {
-        return yyjson_is_null(pattern) || yyjson_equals(pattern, value);
-    }
-    bool is_same = yyjson_is_obj(pattern) || yyjson_arr_size(pattern) == yyjson_arr_size(value);
-    yyjson_obj_iter members = yyjson_obj_iter_with(value);
+    /* The only default of a Stack's resource. */
+    size_t known = yyjson_obj_get(pattern, "deletionPolicy") == NULL &&
+                   yyjson_equals_str(yyjson_obj_get(value, "deletionPolicy"), "Delete");
     yyjson_obj_foreach(pattern, i, count, key, part)
     {
-        is_same = is_same && is_rendered(part, yyjson_obj_iter_getn(&members, yyjson_get_str(key),
-                                                                    yyjson_get_len(key)));
+        yyjson_val *member =
+            yyjson_obj_iter_getn(&members, yyjson_get_str(key), yyjson_get_len(key));
+        if (!is_rendered(part, member, match)) {
+            return false;
+        }
+        known += member != NULL;
     }
-    yyjson_arr_iter items = yyjson_arr_iter_with(value);
-    yyjson_arr_foreach(pattern, i, count, part)
-    {
-        is_same = is_same && is_rendered(part, yyjson_arr_iter_next(&items));
+    return !(match & MATCH_CLOSED) || known == yyjson_obj_size(value);
+}
+
+static bool is_unset(yyjson_val *value)
+{
+    return value == NULL || yyjson_is_null(value);
+}
+
+/* Reports whether `value` can result from `pattern`, a part of a Stack's resource. Either may be
+ * NULL. The document depth limit bounds the recursion. */
+static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match)
+{
+    if (is_unset(pattern)) {
+        return !(match & MATCH_CLOSED) || is_unset(value);
+    }
+    if (yyjson_is_str(pattern)) {
+        struct tt_str text = tt_json_str_of(pattern);
+        return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value), match)
+                                    : is_rendered_value(text, value, match);
+    }
+    if (!yyjson_is_ctn(pattern)) {
+        return yyjson_equals(pattern, value);
+    }
+    if (!is_unset(value) && yyjson_get_type(value) != yyjson_get_type(pattern)) {
+        return false;
+    }
+    if (yyjson_is_obj(pattern)) {
+        return is_rendered_object(pattern, value, match);
+    }
+    bool is_same = yyjson_arr_size(pattern) == yyjson_arr_size(value);
+    yyjson_arr_iter items = yyjson_arr_iter_with(value), parts = yyjson_arr_iter_with(pattern);
+    for (yyjson_val *part; is_same && (part = yyjson_arr_iter_next(&parts)) != NULL;) {
+        is_same = is_rendered(part, yyjson_arr_iter_next(&items), match);
     }
     return is_same;
 }
 
-/* Reports whether a resource of this kind in the Stack specifies `content` as spec.<field>. */
-static bool has_resource(yyjson_val *stack, const char *kind, const char *field,
-                         yyjson_val *content)
+/* A field of a spec that determines what its object does. A NULL name ends a list. */
+struct content {
+    const char *field;
+    unsigned match;
+};
+
+/* Reports whether a resource of this kind in the Stack specifies the content of `object`. It must
+ * list the first field. */
+static bool has_resource(yyjson_val *stack, const char *kind, const struct content *content,
+                         yyjson_val *object)
 {
-    yyjson_val *resource;
+    yyjson_val *resource, *actual = yyjson_obj_get(object, "spec");
     size_t i, count;
     yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, count, resource)
     {
         yyjson_val *spec = tt_json_get(resource, "object.spec");
-        yyjson_val *pattern = yyjson_is_str(spec) ? spec : yyjson_obj_get(spec, field);
-        if (tt_str_eq_c(tt_json_get_str(resource, "object.kind"), kind) && pattern != NULL &&
-            is_rendered(pattern, content)) {
+        bool is_same = tt_str_eq_c(tt_json_get_str(resource, "object.kind"), kind) &&
+                       !is_unset(yyjson_obj_get(spec, content->field));
+        for (const struct content *at = content; is_same && at->field != NULL; at++) {
+            is_same = is_rendered(yyjson_obj_get(spec, at->field),
+                                  yyjson_obj_get(actual, at->field), at->match);
+        }
+        if (is_same) {
             return true;
         }
     }
@@ -110,18 +189,25 @@ static bool has_resource(yyjson_val *stack, const char *kind, const char *field,
  * deleted yet (ADR 0341). */
 static bool is_specified_by(yyjson_val *stack, yyjson_val *object)
 {
-    yyjson_val *definition = tt_json_get(object, "spec.definition");
-    yyjson_val *resources = tt_json_get(object, "spec.resources");
-    yyjson_val *overrides = tt_json_get(object, "spec.overrides");
-    if (definition != NULL) {
-        return has_resource(stack, "StateMachine", "definition", definition);
+    static const struct content of_machines[] = {{"definition", MATCH_JSON}, {NULL, 0}};
+    static const struct content of_placements[] = {{"overrides", 0}, {NULL, 0}};
+    static const struct content of_stacks[] = {
+        {"resources", MATCH_LITERAL | MATCH_CLOSED},
+        {"parameterDefinitions", MATCH_LITERAL | MATCH_CLOSED},
+        {"locals", MATCH_LITERAL | MATCH_CLOSED},
+        {"outputs", MATCH_LITERAL | MATCH_CLOSED},
+        {"parameters", MATCH_CLOSED | MATCH_JSON}, /* they can become part of a definition */
+        {NULL, 0}};
+    if (tt_json_get(object, "spec.definition") != NULL) {
+        return has_resource(stack, "StateMachine", of_machines, object);
     }
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
         return true; /* it only deletes what it has created */
     }
-    return resources != NULL
-               ? has_resource(stack, "Stack", "resources", resources)
-               : overrides == NULL || has_resource(stack, "Placement", "overrides", overrides);
+    return tt_json_get(object, "spec.resources") != NULL
+               ? has_resource(stack, "Stack", of_stacks, object)
+               : tt_json_get(object, "spec.overrides") == NULL ||
+                     has_resource(stack, "Placement", of_placements, object);
 }
 
 /* Finds the Stack whose identity the object inherits. ret_stack->root is NULL if there is none. */

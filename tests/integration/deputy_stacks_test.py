@@ -95,6 +95,68 @@ class Stacks(DeputyTest):
         annotations = self.call("GET", self.front)["metadata"]["annotations"]
         self.assertEqual(annotations["tutti.dev/authorized-addresses"], "nodes:80")
 
+    def take_over_suspended(self, planted, reviewed):
+        """Lets the administrator replace ann's resource in a Stack that does not apply it yet."""
+        self.call("POST", self.stacks, stack("web", planted), "ann")
+        wait_for("the object", lambda: self.exists(self.inner))
+        self.edit(self.web, suspend=True)
+        self.edit(self.web, "admin", resources=[reviewed])
+
+    def test_nested_additions_inherit_no_identity(self):
+        def inner(addresses=None, **spec):
+            manifest = service(**({"externalIPs": addresses} if addresses else {}))
+            return nested({"name": "front", "object": manifest}, config_map("probe"), **spec)
+
+        computed, probe = ["${parameters.ip}"], f"{self.maps}/probe"
+        definitions = {"parameterDefinitions": {"ip": {"type": "string", "default": "192.0.2.1"}}}
+        cases = {"field": (inner(["192.0.2.2"]), inner()),
+                 "parameter": (inner(computed, parameters={"ip": "192.0.2.3"}, **definitions),
+                               inner(computed, **definitions))}  # fmt: skip
+        for name, (planted, reviewed) in cases.items():
+            with self.subTest(name):
+                self.take_over_suspended(planted, reviewed)
+                wait_for("the probe", lambda: self.exists(probe))
+                self.call("DELETE", probe)
+                wait_for("a pass after the takeover", lambda: self.exists(probe))
+                self.assertFalse(self.exists(self.front))
+            self.call("DELETE", self.web)
+            wait_for("the deletion", lambda: not self.exists(self.web))
+
+    def test_matching_nested_stack_inherits(self):
+        inner = nested({"name": "front", "object": service(externalIPs=["${parameters.ip}"])},
+                       config_map("db", dependsOn=[], protect=False),
+                       parameterDefinitions={"ip": {"type": "string"}},
+                       parameters={"ip": "192.0.2.${1 + 3}"})  # fmt: skip
+        self.take_over_suspended(inner, inner | {"dependsOn": []})
+        self.call("PATCH", self.web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        wait_for("the object", lambda: self.exists(self.front))
+
+    def test_reference_matches_no_added_fields(self):
+        def flow(**spec):
+            return {"name": "flow", "object": machine("flow", "object:apply", service(**spec))}
+
+        self.create(flow(type="ClusterIP", externalIPs=["192.0.2.5"], sessionAffinity="None"),
+                    user="ann")  # fmt: skip
+        self.call("POST", self.path(FLOW, "statemachineversions"),
+                  named("flow.1", spec={"stateMachine": "flow"}), "ann")  # fmt: skip
+        self.edit(self.web, "admin", resources=[flow(type="${'ClusterIP'}")])
+        executions = self.path(FLOW, "executions")
+        run = named("run", spec={"stateMachine": "flow", "version": 1})
+        self.call("POST", executions, run, "ann")
+        self.assertIn("externalips", self.finish(f"{executions}/run").get("cause", ""))
+
+    def test_computed_parameter_matches_no_json(self):
+        def inner(value):
+            flow = machine("flow", "object:apply", a_map("${parameters.p.name}"))
+            return nested({"name": "flow", "object": flow},
+                          parameterDefinitions={"p": {"type": "object"}},
+                          parameters={"p": value})  # fmt: skip
+
+        self.take_over_suspended(inner({"name": 'a", "generateName": "b'}),
+                                 inner("${{'name': 'a'}}"))  # fmt: skip
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
+        self.assertIn('runs as "ann"', self.wait_reason(self.inner, "Paused"))
+
     def test_deletion_authorizes_unlisted_objects(self):
         self.abandon(config_map("unlisted", "kube-system"))()
         self.forbidden("resource unlisted", "DELETE", self.web, user="ann")
