@@ -5,6 +5,7 @@
  * Also implements deletions by controllers, which respect deletion protection. */
 #include "reconciler/engine/deputy.h"
 
+#include "lib/json/build.h"
 #include "lib/json/stored.h"
 #include "model/patch/three_way.h"
 #include "reconciler/engine/pass_convert.h"
@@ -304,33 +305,72 @@ static int find_source(struct tt_pass *pass, yyjson_val **object, struct tt_str 
     return TT_FAIL(err, TT_EFORBIDDEN, "its stacks are nested too deeply");
 }
 
-int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
-                     yyjson_val *object, struct tt_identity *ret_identity, struct tt_err *err)
+static struct tt_identity no_identity(const struct tt_pass *pass)
 {
-    *ret_identity = (struct tt_identity){.admission = {.version = pass->version,
-                                                       .arena = pass->arena,
-                                                       .kinds = pass->kinds,
-                                                       .now_ms = pass->now_ms}};
-    int r = find_source(pass, &object, &ns, err);
-    struct tt_str account = tt_json_get_str(object, "spec.serviceAccountName");
-    yyjson_val *author = author_of(object);
-    if (r != TT_OK || (account.len == 0 && author == NULL)) {
-        return r;
-    }
+    return (struct tt_identity){.admission = {.version = pass->version,
+                                              .arena = pass->arena,
+                                              .kinds = pass->kinds,
+                                              .now_ms = pass->now_ms}};
+}
+
+/* Gives `identity` the subject, which is NULL if the arena is full. `author` is as in
+ * check_valid. */
+static int assume(struct tt_pass *pass, struct tt_rbac **rbac, const struct tt_subject *subject,
+                  yyjson_val *author, struct tt_identity *identity, struct tt_err *err)
+{
     struct tt_deputy *deputy = tt_arena_alloc(pass->arena, sizeof *deputy);
-    const struct tt_subject *subject = account.len > 0 ? tt_deputy_account(pass->arena, ns, account)
-                                                       : read_author(pass->arena, author);
     if (deputy == NULL || subject == NULL) {
         return TT_TOO_LARGE(err, "the pass");
     }
-    ret_identity->is_restricted = tt_auth_uses_rbac(subject);
-    *deputy = (struct tt_deputy){
-        .subject = *subject,
-        .rbac = ret_identity->is_restricted ? current_rbac(pass->version, rbac) : NULL};
-    ret_identity->deputy = deputy;
-    ret_identity->admission.subject = &deputy->subject;
-    ret_identity->admission.rbac = deputy->rbac;
-    return check_valid(pass, &deputy->subject, account.len > 0 ? NULL : author, err);
+    identity->is_restricted = tt_auth_uses_rbac(subject);
+    *deputy = (struct tt_deputy){.subject = *subject,
+                                 .rbac = identity->is_restricted ? current_rbac(pass->version, rbac)
+                                                                 : NULL};
+    identity->deputy = deputy;
+    identity->author = author;
+    identity->admission.subject = &deputy->subject;
+    identity->admission.rbac = deputy->rbac;
+    return check_valid(pass, &deputy->subject, author, err);
+}
+
+int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
+                     yyjson_val *object, struct tt_identity *ret_identity, struct tt_err *err)
+{
+    *ret_identity = no_identity(pass);
+    int r = find_source(pass, &object, &ns, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_str account = tt_json_get_str(object, "spec.serviceAccountName");
+    return account.len > 0 ? assume(pass, rbac, tt_deputy_account(pass->arena, ns, account), NULL,
+                                    ret_identity, err)
+                           : tt_pass_author(pass, rbac, author_of(object), ret_identity, err);
+}
+
+int tt_pass_author(struct tt_pass *pass, struct tt_rbac **rbac, yyjson_val *author,
+                   struct tt_identity *ret_identity, struct tt_err *err)
+{
+    *ret_identity = no_identity(pass);
+    return author != NULL
+               ? assume(pass, rbac, read_author(pass->arena, author), author, ret_identity, err)
+               : TT_OK;
+}
+
+yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_doc *doc)
+{
+    if (identity->author != NULL) {
+        return yyjson_val_mut_copy(doc, identity->author);
+    }
+    const struct tt_subject *account = &identity->deputy->subject;
+    yyjson_mut_val *groups = yyjson_mut_arr(doc);
+    bool ok = groups != NULL;
+    for (uint32_t i = 0; ok && i < account->group_count; i++) {
+        ok =
+            yyjson_mut_arr_add_strncpy(doc, groups, account->groups[i].ptr, account->groups[i].len);
+    }
+    return ok ? TT_JSON_BUILD(doc, "{username: %, uid: %, groups: %}", TT_IN(account->user),
+                              TT_IN(account->uid), TT_IN(groups))
+              : NULL;
 }
 
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,

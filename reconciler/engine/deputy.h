@@ -20,6 +20,7 @@ enum { TT_PAUSED_POLL_MS = 2000 }; /* how often a paused object is authorized ag
 struct tt_identity {
     const struct tt_deputy *deputy; /* NULL: none was recorded, so nothing is restricted */
     struct tt_admission admission;  /* authorizes as the identity */
+    yyjson_val *author;             /* its stored record; NULL for a named ServiceAccount */
     bool is_restricted;             /* the caller must authorize its actions with `admission` */
 };
 /* Finds the identity that `object`, a stored object in the namespace `ns`, acts as: its
@@ -30,6 +31,12 @@ struct tt_identity {
 int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
                      yyjson_val *object, struct tt_identity *ret_identity,
                      struct tt_err *err) TT_MUST_USE;
+/* Finds the identity in `author`, a record like status.author or NULL, as tt_pass_identity does. */
+int tt_pass_author(struct tt_pass *pass, struct tt_rbac **rbac, yyjson_val *author,
+                   struct tt_identity *ret_identity, struct tt_err *err) TT_MUST_USE;
+/* Builds the record of `identity`, which must have a deputy, for tt_pass_author. Returns NULL if
+ * the document is full. */
+yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_doc *doc);
 /* Returns the condition message for an object that is paused because `identity` is not authorized
  * (`cause`), and requeues the key after TT_PAUSED_POLL_MS. The caller sets the condition. */
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,

@@ -95,6 +95,45 @@ class Stacks(DeputyTest):
         annotations = self.call("GET", self.front)["metadata"]["annotations"]
         self.assertEqual(annotations["tutti.dev/authorized-addresses"], "nodes:80")
 
+    def test_rollback_runs_as_earlier_identity(self):
+        def set_task(method, path, *task):
+            definition = machine("flow", *task)["spec"]["definition"]
+            self.call(method, path, a_map("source") | {"data": {"a": definition}}, "ann")
+
+        set_task("POST", self.maps, "object:apply", a_map("harmless"))
+        flow = machine("flow", "", {}, definition="${configmap/source:data.a}")
+        self.create({"name": "flow", "object": flow}, user="ann")
+        self.edit(self.web, suspend=True)
+        set_task("PATCH", f"{self.maps}/source", "object:apply", stack("root"))
+        self.call("POST", self.maps, a_map("taken"), "ann")
+        self.edit(self.web, "admin", suspend=None, resources=[config_map("taken")])
+
+        def is_planted():
+            return "root" in self.call("GET", f"{self.machines}/flow")["spec"]["definition"]
+
+        wait_for("the rollback", lambda: is_planted()
+                 or "requires all permissions" in str(self.status(self.web)))  # fmt: skip
+        self.assertFalse(is_planted())
+
+    def test_rollback_pauses_without_earlier_identity(self):
+        self.create(config_map("db"), user="ann")
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
+        self.call("POST", self.maps, a_map("taken"))
+        self.edit(self.web, "admin", resources=[config_map("taken")])
+        wait_for("the pause", lambda: "the rollback" in str(self.status(self.web)["conditions"])
+                 or "RolledBack" in str(self.status(self.web)))  # fmt: skip
+        self.assertIn('runs as "ann"', self.wait_reason(self.web, "Ready"))
+
+    def test_takeover_covers_the_rollback(self):
+        self.create(config_map("db"), user="ann")
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
+        self.wait_reason(self.web, "Paused")
+        self.call("PATCH", self.web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.wait_reason(self.web, "Synced")
+        self.call("POST", self.maps, a_map("taken"))
+        self.edit(self.web, "admin", resources=[config_map("taken")])
+        self.wait_reason(self.web, "RolledBack")
+
     def take_over_suspended(self, planted, reviewed):
         """Lets the administrator replace ann's resource in a Stack that does not apply it yet."""
         self.call("POST", self.stacks, stack("web", planted), "ann")

@@ -56,6 +56,7 @@ struct stack_pass {
     bool *is_cached;             /* cached as ready, by resource index; may be NULL */
     uint64_t *authorized_at;     /* cached RBAC revision that allowed the spec; may be NULL */
     struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
+    struct tt_identity identity; /* writes the objects; no deputy if the pass applies nothing */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
     int64_t generation;      /* of the Stack */

@@ -372,6 +372,32 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     return r;
 }
 
+/* Switches a rollback to the identity of the last ready spec. The identity of the failed spec has
+ * not accepted that content, and must not lend it its permissions. */
+static int authorize_rollback(struct stack_pass *stack, struct tt_identity *identity,
+                              struct tt_err *err)
+{
+    yyjson_val *author = tt_json_get(stack->view.root, "status.lastReadyIdentity");
+    if (stack->failure.len == 0 || author == NULL ||
+        (identity->deputy != NULL &&
+         tt_str_eq(identity->deputy->subject.user, tt_json_get_str(author, "username")))) {
+        return TT_OK;
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_pass_author(stack->pass, stack->rbac, author, identity, &why);
+    if (r == TT_OK && identity->is_restricted) {
+        r = tt_authorize_stack(&identity->admission, &stack->graph,
+                               yyjson_obj_get(stack->spec, "outputs"), &why);
+    }
+    return r == TT_OK ? r
+                      : TT_FAIL(err, r,
+                                "generation %lld failed, and the rollback keeps the identity of "
+                                "generation %lld until the spec changes: %s",
+                                (long long)stack->generation, (long long)stack->last_ready,
+                                tt_err_cause(&why));
+}
+
 /* Removes a request to repair drift once no resource waits for a repair. The removal needs a pass
  * that writes nothing else. */
 static int finish_repair(struct stack_pass *stack, struct tt_err *err)
@@ -406,7 +432,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     stack_load_cache(stack->caches, stack);
     int r = tt_pass_identity(pass, stack->rbac, stack->id.ns, stack->view.root, &identity, &cause);
     r = r == TT_OK && identity.is_restricted ? authorize(stack, &identity, &cause) : r;
-    if (r != TT_OK) {
+    if (r != TT_OK || authorize_rollback(stack, &identity, &cause) != TT_OK) {
         struct tt_str message = tt_pass_pause(pass, &identity, &cause);
         stack->is_paused = true;
         if (!stack_was_paused(stack)) {
@@ -418,6 +444,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     if ((r = stack_check_plan(stack, err)) != TT_OK || stack->plan_reason != NULL) {
         return r;
     }
+    stack->identity = identity;
     if (identity.deputy != NULL) {
         deputy = *identity.deputy;
         deputy.stack_ns = stack->id.ns;

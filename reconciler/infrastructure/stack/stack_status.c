@@ -207,6 +207,18 @@ static int put_outputs(const struct stack_pass *stack, struct tt_object *object,
                : TT_TOO_LARGE(err, "the stack status");
 }
 
+/* Records the identity that has accepted the last ready spec, while that spec is the current one.
+ * A takeover thus covers a later rollback. */
+static bool put_ready_identity(const struct stack_pass *stack, struct tt_object *object)
+{
+    if (stack->identity.deputy == NULL || stack->last_ready != stack->generation) {
+        return true;
+    }
+    yyjson_mut_val *author = tt_deputy_author(&stack->identity, object->doc);
+    return author != NULL &&
+           tt_json_set(object->doc, object->root, "status.lastReadyIdentity", author);
+}
+
 /* Writes the rollback state: the last ready generation, and whether this one has failed. */
 static bool put_history(const struct stack_pass *stack, struct tt_object *object)
 {
@@ -216,7 +228,7 @@ static bool put_history(const struct stack_pass *stack, struct tt_object *object
     if (stack->failure.len == 0) {
         (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* may be absent */
         (void)tt_json_remove_path(object->root, "status.failure");
-        return ok;
+        return ok && put_ready_identity(stack, object);
     }
     return ok &&
            tt_json_set(object->doc, object->root, "status.failedGeneration",
