@@ -8,17 +8,18 @@
  *
  * Each pass reads all volumes and claims and keeps a few fields of each. A claim counts as deleted
  * only if a complete scan did not find its uid; an unreadable object ends the pass before any
- * decision. A claim's strings are borrowed from the store, because users choose their size. */
+ * decision. A claim's strings are borrowed from the store, because users choose their size.
+ * One pass writes either for the claims of one namespace or for the volumes. */
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
-#include "model/schema/quantity.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/storage/external.h"
+#include "reconciler/containers/storage/storage.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
 #define KEY          "*/all"
@@ -30,13 +31,6 @@ enum {
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
 };
 
-struct storage {         /* a claim's request or a volume's capacity */
-    struct tt_str class; /* "": none */
-    struct tt_str node;  /* "": any */
-    tt_i128 size;        /* in nanobytes */
-    unsigned modes;      /* bits of mode_names */
-    bool is_block;       /* volumeMode Block */
-};
 struct claim {
     struct claim *next;         /* in key order */
     const struct tt_item *item; /* borrowed from the version */
@@ -101,34 +95,6 @@ static struct tt_str join(struct volume_pass *rec, struct tt_str ns, struct tt_s
     return key != NULL ? tt_str_c(key) : TT_STR("");
 }
 
-static unsigned modes_of(yyjson_val *list)
-{
-    static const char *const mode_names[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
-                                             "ReadWriteOncePod"};
-    unsigned modes = 0;
-    yyjson_val *mode;
-    size_t i, n;
-    yyjson_arr_foreach(list, i, n, mode)
-    {
-        for (unsigned k = 0; k < sizeof mode_names / sizeof mode_names[0]; k++) {
-            modes |= tt_str_eq_c(tt_json_str_of(mode), mode_names[k]) ? 1u << k : 0;
-        }
-    }
-    return modes;
-}
-
-static struct storage read_storage(const struct tt_view *view, const char *size)
-{
-    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
-    struct tt_quantity quantity = {.nano = 0};
-    (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* validated by the API */
-    return (struct storage){.class = tt_json_find_str(view->item->value.bytes, TT_STR("spec"),
-                                                      TT_STR("storageClassName")),
-                            .size = quantity.nano,
-                            .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
-                            .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
-}
-
 /* Adds an entry to `users` for a claim that is being deleted or is gone. */
 static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err *err)
 {
@@ -161,7 +127,7 @@ static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *e
                        .name = view->ref.name,
                        .uid = tt_json_find_str(text, TT_STR("metadata"), TT_STR("uid")),
                        .volume = tt_json_find_str(text, TT_STR("spec"), TT_STR("volumeName")),
-                       .request = read_storage(view, "resources.requests.storage"),
+                       .request = storage_read(view, "resources.requests.storage"),
                        .is_bound = tt_str_eq_c(tt_view_str(view, "status.phase"), "Bound"),
                        .has_finalizer = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
                        .is_deleting = tt_view_is_deleting(view),
@@ -200,7 +166,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .claim = claim.len > 0 ? join(rec, tt_json_get_str(spec, "claimRef.namespace"), claim)
                                : TT_STR(""),
         .claim_uid = copy(rec, tt_json_get_str(spec, "claimRef.uid")),
-        .capacity = read_storage(view, "capacity.storage"),
+        .capacity = storage_read(view, "capacity.storage"),
         .is_provisioned = tt_volume_is_provisioned(spec, view->ref.name),
         .is_external = external_owns(view),
         .deletes_data =
@@ -315,14 +281,6 @@ static int matches_selector(struct volume_pass *rec, const struct claim *claim,
     return r;
 }
 
-static bool fits(const struct storage *request, const struct storage *capacity)
-{
-    return tt_str_eq(request->class, capacity->class) && request->size <= capacity->size &&
-           request->is_block == capacity->is_block && (request->modes & ~capacity->modes) == 0 &&
-           (request->node.len == 0 || capacity->node.len == 0 ||
-            tt_str_eq(request->node, capacity->node));
-}
-
 /* Reports whether the volume is unclaimed or pre-bound to this claim. */
 static bool is_free_for(const struct volume *volume, const struct claim *claim)
 {
@@ -344,7 +302,8 @@ static int find(struct volume_pass *rec, const struct claim *claim, struct volum
          volume = volume->next_candidate) {
         bool is_better = best == NULL || volume->capacity.size < best->capacity.size;
         bool has_labels = false;
-        if (is_better && is_free_for(volume, claim) && fits(&claim->request, &volume->capacity)) {
+        if (is_better && is_free_for(volume, claim) &&
+            storage_fits(&claim->request, &volume->capacity)) {
             r = matches_selector(rec, claim, volume, &selector, &has_labels, err);
             best = has_labels ? volume : best;
         }
@@ -566,7 +525,7 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
             return volume == NULL ? mark_lost(rec, claim, err) : TT_OK;
         }
         bool is_fine = volume != NULL && is_free_for(volume, claim) &&
-                       fits(&claim->request, &volume->capacity);
+                       storage_fits(&claim->request, &volume->capacity);
         return is_fine ? bind(rec, claim, volume, err) : TT_OK;
     }
     int r = find(rec, claim, claim->reserved, &volume, err);
@@ -608,25 +567,19 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     return r;
 }
 
-/* Reconciles the claims, which are grouped by namespace. Claims that are large, and fail in every
- * pass, must not use up the arena before the next namespace has its turn. */
-static int reconcile_claims(struct volume_pass *rec, struct tt_err *err)
+/* Reconciles the claims of the namespace that begins at `first`. Claims that are large, and fail in
+ * every pass, must not use up the arena before the next namespace has its turn. */
+static int reconcile_claims(struct volume_pass *rec, const struct claim *first, struct tt_err *err)
 {
-    struct tt_str ns = TT_STR("");
-    size_t start = 0;
+    size_t start = tt_arena_used(rec->pass->arena);
     int r = TT_OK;
-    for (const struct claim *claim = rec->claims; r == TT_OK && claim != NULL;
-         claim = claim->next) {
-        size_t used = tt_arena_used(rec->pass->arena);
-        if (!tt_str_eq(claim->ns, ns)) {
-            ns = claim->ns;
-            start = used;
-        }
-        if (used - start < NAMESPACE_SIZE_MAX) {
-            r = reconcile_claim_or_report(rec, claim, err);
-        } else {
+    for (const struct claim *claim = first;
+         r == TT_OK && claim != NULL && tt_str_eq(claim->ns, first->ns); claim = claim->next) {
+        if (tt_arena_used(rec->pass->arena) - start >= NAMESPACE_SIZE_MAX) {
             tt_pass_requeue_after(rec->pass, RETRY_MS);
+            break;
         }
+        r = reconcile_claim_or_report(rec, claim, err);
     }
     return r;
 }
@@ -725,7 +678,39 @@ static int reconcile_volume(struct volume_pass *rec, const struct volume *volume
                                            : write_phase(rec, volume, phase, err);
 }
 
+static int reconcile_each_volume(struct volume_pass *rec, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
+         volume = volume->next) {
+        r = reconcile_volume(rec, volume, err);
+    }
+    return r;
+}
+
 /* ---- the controller ---- */
+
+/* Gives each namespace, and the volumes, a turn in random order until one adds writes. Their commit
+ * enqueues the next pass. A tenant whose claims keep changing thus fails only its own commits. */
+static int take_turns(struct volume_pass *rec, struct tt_err *err)
+{
+    TT_AUTO_FREE const struct claim **turns =
+        tt_xcalloc(tt_map_count(rec->claims_by_key) + 1, sizeof(const struct claim *));
+    size_t count = 1; /* the first entry is NULL, for the volumes */
+    for (const struct claim *claim = rec->claims; claim != NULL; claim = claim->next) {
+        if (count == 1 || !tt_str_eq(claim->ns, turns[count - 1]->ns)) {
+            turns[count++] = claim;
+        }
+    }
+    int r = TT_OK;
+    while (r == TT_OK && count > 0 && rec->pass->write_count == 0) {
+        size_t i = (size_t)tt_rng_below(&rec->pass->rng, count);
+        const struct claim *first = turns[i];
+        turns[i] = turns[--count];
+        r = first != NULL ? reconcile_claims(rec, first, err) : reconcile_each_volume(rec, err);
+    }
+    return r;
+}
 
 static int reconcile_all(struct volume_pass *rec, struct tt_err *err)
 {
@@ -733,14 +718,7 @@ static int reconcile_all(struct volume_pass *rec, struct tt_err *err)
     const struct tt_object_ref volumes = {.resource = TT_STR("persistentvolumes")};
     int r = tt_pass_each(rec->pass, &claims, collect_claim, rec, err);
     r = r == TT_OK ? tt_pass_each(rec->pass, &volumes, collect_volume, rec, err) : r;
-    if (r == TT_OK) {
-        r = reconcile_claims(rec, err);
-    }
-    for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
-         volume = volume->next) {
-        r = reconcile_volume(rec, volume, err);
-    }
-    return r;
+    return r == TT_OK ? take_turns(rec, err) : r;
 }
 
 static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,

@@ -338,6 +338,33 @@ static void many_claims_do_not_block_other_namespaces(void **state)
     world_free(world);
 }
 
+/* No pass is committed, as if the claim in "a" changed during each commit. */
+static void conflicts_of_one_namespace_do_not_block_others(void **state)
+{
+    struct world *world = *state;
+    struct tt_controller *controller = tt_volume_controller_new();
+    const char *json = "{\"metadata\":{\"name\":\"c\",\"annotations\":{\"" TT_VOLUME_SELECTED_NODE
+                       "\":\"n1\"}},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                       "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}";
+    bool is_claim_served = false, is_volume_served = false;
+    add_class(world, "Delete");
+    add_volume(world, "v", "1Mi", "\"hostPath\":{\"path\":\"/v\"}");
+    world_create(world, "v1", "PersistentVolumeClaim", "a", json);
+    world_create(world, "v1", "PersistentVolumeClaim", "b", json);
+    for (int i = 0; i < 32; i++) {
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        assert_int_equal(controller->reconcile(controller, pass, TT_STR("all"), NULL), TT_OK);
+        if (!tt_pass_has_written(pass, TT_STR("o/core/persistentvolumeclaims/a/c"))) {
+            is_claim_served |=
+                tt_pass_has_written(pass, TT_STR("o/core/persistentvolumeclaims/b/c"));
+            is_volume_served |= tt_pass_has_written(pass, TT_STR("o/core/persistentvolumes//v"));
+        }
+    }
+    tt_controller_free(controller);
+    assert_true(is_claim_served);
+    assert_true(is_volume_served);
+}
+
 static void duplicate_template(struct tt_object *set)
 {
     yyjson_mut_val *claims = tt_json_mut_get(set->root, "spec.volumeClaimTemplates");
@@ -512,6 +539,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(deleted_claims_are_held_only_by_their_own_pods, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_shared_pass_has_a_cpu_account, setup, teardown),
+        cmocka_unit_test_setup_teardown(conflicts_of_one_namespace_do_not_block_others, setup,
+                                        teardown),
         cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),

@@ -1,0 +1,25 @@
+/* The storage that a PersistentVolumeClaim requests or a PersistentVolume offers.
+ *
+ * Ownership: strings are borrowed from the stored object.
+ * Thread: any.
+ * Errors: none. */
+#ifndef RECONCILER_CONTAINERS_STORAGE_STORAGE_H
+#define RECONCILER_CONTAINERS_STORAGE_STORAGE_H
+
+#include "model/schema/quantity.h"
+#include "reconciler/engine/view.h"
+
+struct storage {         /* a claim's request or a volume's capacity */
+    struct tt_str class; /* "": none */
+    struct tt_str node;  /* "": any */
+    tt_i128 size;        /* in nanobytes */
+    unsigned modes;      /* one bit for each access mode */
+    bool is_block;       /* volumeMode Block */
+};
+
+/* Reads all members but `node` from a claim or volume. `size` is a path below its spec. */
+struct storage storage_read(const struct tt_view *view, const char *size);
+/* Reports whether a volume with `capacity` satisfies `request`. */
+bool storage_fits(const struct storage *request, const struct storage *capacity);
+
+#endif
