@@ -534,6 +534,7 @@ void sched_cache_begin(struct sched_cache *cache, size_t run)
         } else if (pod->nominee != NULL) {
             undo_preemption(pod->nominee);
         }
+        pod->is_conflicted = true;
         push(&cache->active, pod);
     }
 }

@@ -61,6 +61,7 @@ struct pod_info {
     bool is_preempted;          /* by a run whose commit is not observed yet */
     bool is_daemon;             /* a DaemonSet pod, bound by its controller */
     bool is_counted;            /* it holds the selector counts of its required terms */
+    bool is_conflicted;         /* the commit of its last attempt failed */
     uint64_t growth_note;       /* hash of the node autoscaler's last Event about it */
     struct tt_str ns;           /* part of `key` */
     struct tt_str key;          /* the store key, stored after the struct */
@@ -122,7 +123,8 @@ int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns);
  * commit, or 0 if all runs have some. */
 size_t sched_cache_idle_run(const struct sched_cache *cache);
 /* Starts a new pass of `run`, one of the concurrent scheduling batches. Its previous commit has
- * been observed or has failed, so any pods that still await that commit are queued again. */
+ * been observed or has failed, so any pods that still await that commit are queued again, with
+ * is_conflicted set. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
 /* Dequeues and returns the next pod, which the cache still owns, or NULL. Pass a pending pod to
  * sched_cache_assume, sched_cache_park or sched_cache_retry. A pod with pod->node set is already

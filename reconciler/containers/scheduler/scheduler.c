@@ -8,7 +8,9 @@
  * it schedules. An unschedulable pod is retried when resources are freed or a node changes. Several
  * runs, one key each, take turns so that none waits for another's commit. An assumed pod is charged
  * immediately, so resources are never given out twice. The commit compares only the bound pods;
- * nodes are hints, and the agent rejects a pod that does not fit.
+ * nodes are hints, and the agent rejects a pod that does not fit. After a failed commit, a pod
+ * shares its next one only with its namespace, so that a tenant whose pods or claims keep changing
+ * cannot block the others.
  *
  * An unschedulable pod gets PodScheduled=False with the node count per reason. If lower-priority
  * pods are in its way, they are preempted (preempt.h), the freed resources are reserved for it, and
@@ -92,6 +94,9 @@ struct schedule_pass {
     size_t budget_ns_start;  /* arena bytes in use before its first budget */
     bool has_budgets;        /* `budgets` was read in this pass */
     size_t work;             /* node evaluations in this pass */
+    struct tt_str ns;        /* of the first pod; "": none yet */
+    bool is_mixed;           /* the pass has pods of several namespaces */
+    bool is_isolated;        /* it has a conflicted pod, so it must not become mixed */
 };
 
 /* A PodDisruptionBudget. */
@@ -504,6 +509,16 @@ static void drop_pod(struct schedule_pass *rec, const struct pod_info *waiting,
     }
 }
 
+/* Adds the pod to the pass, unless a conflicted pod would share it with another namespace. Returns
+ * whether it did. */
+static bool join_pass(struct schedule_pass *rec, const struct pod_info *pod)
+{
+    rec->ns = rec->ns.len > 0 ? rec->ns : pod->ns;
+    rec->is_mixed |= !tt_str_eq(rec->ns, pod->ns);
+    rec->is_isolated |= pod->is_conflicted;
+    return !rec->is_mixed || !rec->is_isolated;
+}
+
 static void update_price_scores(struct scheduler *self, const struct tt_pass *pass)
 {
     uint64_t day = pass->now_ms / DAY_MS;
@@ -537,7 +552,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     while ((pod = sched_cache_pop(self->cache)) != NULL) {
         tt_err_init(&cause);
         tt_cpu_meter_start(&self->meter);
-        int r = schedule_one(&rec, pod, &cause);
+        int r = join_pass(&rec, pod) ? schedule_one(&rec, pod, &cause) : TT_EBUSY;
         uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
         sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns, self->meter.stalled_ns);
         used_ns += cpu_ns;
@@ -549,6 +564,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         if (r != TT_OK) {
             drop_pod(&rec, pod, &cause);
         }
+        pod->is_conflicted = false;
         attempted++;
         if (pass->write_count >= BIND_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be scheduled in the next pass");

@@ -1,4 +1,4 @@
-/* Tests that a namespace whose pods are expensive to schedule delays only itself. */
+/* Tests that a namespace whose pods are slow to schedule or keep changing delays only itself. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
 #include "reconciler/containers/containers.h"
@@ -142,6 +142,37 @@ static void empty_selector_value_needs_the_label(void **state)
     world_free(world);
 }
 
+static void add_annotation(struct tt_object *pod)
+{
+    assert_true(tt_json_set_str(pod->doc, pod->root, "metadata.annotations.a", TT_STR("b")));
+}
+
+/* Every commit that binds the pod in "a" fails, as if its author kept changing it. */
+static void conflicts_of_one_namespace_do_not_block_others(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_node(world, "n0", "");
+    world_create(world, "v1", "Pod", "a",
+                 "{\"metadata\":{\"name\":\"p\"},"
+                 "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
+    add_pod(world, "other", "", "");
+    for (int i = 0; i < 4; i++) {
+        world_observe(world);
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("0"));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+        if (tt_pass_has_written(pass, TT_STR("o/core/pods/a/p"))) {
+            tt_pass_free(pass);
+            world_edit(world, world_ref("", "pods", "a", "p"), add_annotation);
+        } else {
+            world_commit(world, pass);
+        }
+    }
+    assert_string_equal(node_of(world, "other"), "n0");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +180,7 @@ int main(void)
         cmocka_unit_test(short_attempts_use_idle_time_in_priority_order),
         cmocka_unit_test(observed_pods_are_charged_and_anti_affinity_holds),
         cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
+        cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(empty_selector_value_needs_the_label),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
