@@ -94,6 +94,11 @@ void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
     }
 }
 
+uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)
+{
+    return tt_capacity_share(pass->version, ns);
+}
+
 bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts)
 {
     uint64_t usage = tt_usage_in(pass->version, ns), share = tt_capacity_share(pass->version, ns);

@@ -28,6 +28,8 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
  * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
+/* Returns how many bytes the namespace may store, or 0 if only the store's limit applies. */
+uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the namespace uses more than 75% of its share, or the store is more than 75% full
  * and the namespace uses more than the store's limit divided by 2 * `parts`. */
 bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts);

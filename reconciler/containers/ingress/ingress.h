@@ -12,7 +12,7 @@
 #define INGRESS_GROUP      "networking.k8s.io"
 #define VIRTUAL_HOST_GROUP "network.tutti.dev"
 
-enum { INGRESS_HOSTS_MAX = 100 };
+enum { INGRESS_HOSTS_MAX = 100, INGRESS_LIMIT_RETRY_MS = 60000 };
 
 /* An IngressClass that tutti implements. */
 struct ingress_class {
@@ -41,16 +41,19 @@ struct tt_str ingress_wildcard_of(struct tt_str host, char out[TT_VIRTUAL_HOST_N
 int ingress_get_virtual_host(struct tt_pass *pass, struct tt_str host, struct tt_view *ret_view,
                              struct tt_err *err) TT_MUST_USE;
 
-/* The spec of a VirtualHost while it is being resolved. Set the first four members. */
+/* The spec of a VirtualHost while it is being resolved. Set the first five members. */
 struct ingress_routes {
     struct tt_pass *pass;
     struct tt_str host;
     yyjson_mut_doc *doc;
     yyjson_mut_val *routes;    /* an array in `doc` */
+    uint64_t size_left;        /* for further routes, as ingress_route_size counts them */
     struct tt_str secret_name; /* "": no TLS */
     int64_t secret_revision;   /* 0: the Secret is missing or invalid */
-    bool is_full;              /* a route was omitted at the limit */
+    bool is_full;              /* a route was omitted at a limit */
 };
+/* Returns the most bytes that a route with this path takes in a VirtualHost. */
+size_t ingress_route_size(struct tt_str path);
 /* Adds to `routes` the default backend of an Ingress, and its paths and TLS Secret for
  * routes->host. An identical path or a valid Secret that was added earlier takes precedence. A path
  * whose backend cannot be resolved is added without an address. Ignored paths, unresolved backends

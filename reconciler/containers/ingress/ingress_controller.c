@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "reconciler/containers/containers.h"
@@ -25,6 +26,7 @@
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     INDEX_MAX = 1 << 22,
@@ -33,8 +35,8 @@ enum {
     NAMESPACE_CLAIMS_MAX = 10000, /* so that one namespace cannot fill the index */
     USES_MAX = 4,                 /* an index entry takes ten times the memory of its path */
     REFUSED_SIZE_MAX = 4 << 20,   /* of the Ingresses that one pass parses to report a refusal */
-    UNDECIDED_RETRY_MS = 5000,
-    LIMIT_RETRY_MS = 60000
+    SHARE_DIVISOR = 8,            /* see size_for_routes */
+    UNDECIDED_RETRY_MS = 5000
 };
 
 struct ingress_controller {
@@ -58,6 +60,7 @@ struct host_pass {
     struct claim *claims;         /* in order of precedence after read_claims */
     size_t count;
     size_t refused_size;
+    uint64_t others_size; /* of the namespace's other VirtualHosts */
 };
 
 static struct tt_str term_of(char out[TEXT_SIZE], const char *type, struct tt_str value)
@@ -167,7 +170,7 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
     }
     if (tt_index_count(rec->self->claims, term_of(term, "owns", claim->ns)) >=
         NAMESPACE_HOSTS_MAX) {
-        tt_pass_requeue_after(rec->pass, LIMIT_RETRY_MS);
+        tt_pass_requeue_after(rec->pass, INGRESS_LIMIT_RETRY_MS);
         return "the namespace has reached its limit of 1000 hosts";
     }
     return NULL;
@@ -207,10 +210,40 @@ static void report_refusal(struct host_pass *rec, const struct claim *claim, con
     }
 }
 
+static void add_other_size(void *ctx, struct tt_str host)
+{
+    struct host_pass *rec = ctx;
+    char name[TT_VIRTUAL_HOST_NAME_SIZE], key[TEXT_SIZE];
+    if (!tt_str_eq(host, rec->host) && tt_virtual_host_name(host, name)) {
+        const struct tt_item *item =
+            tt_version_get(rec->pass->version,
+                           term_of(key, "o/" VIRTUAL_HOST_GROUP "/virtualhosts/", tt_str_c(name)));
+        rec->others_size += item != NULL ? item->value.bytes.len : 0;
+    }
+}
+
+/* Returns the space for the host's routes. VirtualHosts do not count toward the share of their
+ * namespace, and outlive their source while passes fail, so they are limited to a fraction of that
+ * share. A host keeps the space that it has, so that concurrent passes converge. */
+static uint64_t size_for_routes(struct host_pass *rec)
+{
+    char term[TEXT_SIZE];
+    uint64_t limit = tt_pass_store_share(rec->pass, rec->ns) / SHARE_DIVISOR, held = 0;
+    if (limit == 0) {
+        return UINT64_MAX;
+    }
+    yyjson_arr_iter routes = yyjson_arr_iter_with(tt_json_get(rec->present.root, "spec.routes"));
+    for (yyjson_val *route; (route = yyjson_arr_iter_next(&routes)) != NULL;) {
+        held += ingress_route_size(tt_json_get_str(route, "path"));
+    }
+    tt_index_each(rec->self->claims, term_of(term, "owns", rec->ns), add_other_size, rec);
+    return tt_u64_max(held, limit - tt_u64_min(limit, rec->others_size));
+}
+
 static int resolve_host(struct host_pass *rec, struct tt_err *err)
 {
     struct ingress_routes routes = {rec->pass, rec->host, tt_json_new(rec->pass->arena),
-                                    .secret_name = TT_STR("")};
+                                    .size_left = size_for_routes(rec), .secret_name = TT_STR("")};
     const struct claim *owner = NULL;
     routes.routes = yyjson_mut_arr(routes.doc);
     for (size_t i = 0; i < rec->count; i++) {

@@ -7,7 +7,7 @@
 #include "lib/tls/pem/key_pair.h"
 #include "model/schema/format.h"
 
-enum { ROUTES_MAX = 500, SHOWN_MAX = 128 };
+enum { ROUTES_MAX = 500, SHOWN_MAX = 128, ROUTE_SIZE = 96 /* without the path */ };
 
 struct route {
     const char *match;
@@ -77,15 +77,37 @@ static bool has_route(const struct ingress_routes *routes, const struct route *r
     return false;
 }
 
+size_t ingress_route_size(struct tt_str path)
+{
+    return ROUTE_SIZE + path.len;
+}
+
+/* Takes the space for a route. Returns why the route is ignored instead, or NULL. */
+static const char *reserve_route(struct ingress_routes *routes, const struct route *route)
+{
+    if (yyjson_mut_arr_size(routes->routes) == ROUTES_MAX) {
+        routes->is_full = true;
+        return "the host has reached its limit of 500 paths";
+    }
+    if (!tt_virtual_host_path_is_valid(route->path)) {
+        return "it is not a URL path of at most 512 characters";
+    }
+    if (has_route(routes, route)) {
+        return "an earlier rule has the same path";
+    }
+    if (ingress_route_size(route->path) > routes->size_left) {
+        routes->is_full = true;
+        tt_pass_requeue_after(routes->pass, INGRESS_LIMIT_RETRY_MS);
+        return "the routes of the namespace have reached their size limit";
+    }
+    routes->size_left -= ingress_route_size(route->path);
+    return NULL;
+}
+
 static int add_route(struct ingress_routes *routes, const struct tt_view *ingress,
                      const struct route *route, struct tt_err *err)
 {
-    routes->is_full = yyjson_mut_arr_size(routes->routes) == ROUTES_MAX;
-    const char *problem = routes->is_full ? "the host has reached its limit of 500 paths"
-                          : !tt_virtual_host_path_is_valid(route->path)
-                              ? "it is not a URL path of at most 512 characters"
-                          : has_route(routes, route) ? "an earlier rule has the same path"
-                                                     : NULL;
+    const char *problem = reserve_route(routes, route);
     if (problem != NULL) {
         tt_pass_event(routes->pass, ingress, TT_EVENT_WARNING, "PathIgnored",
                       "The %s route \"%.*s\" of host %.*s is ignored: %s", route->match,

@@ -1,6 +1,7 @@
 /* Tests the limits that keep one namespace from exhausting the ingress controller. */
 #include "model/kinds/network/virtual_host.h"
 #include "reconciler/containers/containers.h"
+#include "store/usage.h"
 #include "tests/unit/reconciler/settle.h"
 
 static void add_ingress(struct world *world, const char *ns, int number, const char *rules)
@@ -113,10 +114,56 @@ static void an_ingress_with_many_backends_depends_on_all_services(void **state)
     world_free(world);
 }
 
+static size_t route_count(struct world *world, const char *host)
+{
+    const struct tt_object_ref ref = world_ref("network.tutti.dev", "virtualhosts", "", host);
+    struct tt_view view;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    return yyjson_arr_size(tt_json_get(view.root, "spec.routes"));
+}
+
+/* Adds the host "hNUMBER", whose 200 routes take about 100 KiB. */
+static void add_large_host(struct world *world, const char *ns, int number)
+{
+    TT_AUTO_BUF struct tt_buf rule;
+    tt_buf_init(&rule, 1 << 20);
+    tt_buf_printf(&rule, "{\"host\":\"h%d\",\"http\":{\"paths\":[", number);
+    for (int i = 0; i < 200; i++) {
+        tt_buf_printf(&rule,
+                      "%s{\"path\":\"/%0450d\",\"pathType\":\"Exact\","
+                      "\"backend\":{\"service\":{\"name\":\"s\",\"port\":{\"number\":80}}}}",
+                      i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&rule, "]}}");
+    add_ingress(world, ns, number, rule.ptr);
+    world_settle(world);
+}
+
+static void routes_are_limited_to_a_fraction_of_the_share(void **state)
+{
+    struct world *world = ingress_world();
+    (void)state;
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1 << 20});
+    add_large_host(world, "a", 0);
+    add_large_host(world, "a", 1);
+    add_large_host(world, "b", 2);
+    assert_int_equal(route_count(world, "h0"), 200);
+    assert_in_range(route_count(world, "h1"), 1, 99);
+    assert_int_equal(route_count(world, "h2"), 200);
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "a", "i0"));
+    world_run(world);
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(route_count(world, "h1"), 200);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(claims_of_one_namespace_are_limited),
+        cmocka_unit_test(routes_are_limited_to_a_fraction_of_the_share),
         cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
         cmocka_unit_test(a_refused_namespace_takes_a_released_host),
         cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
