@@ -1,5 +1,5 @@
 /* Orders the replacements of managed resources across nested Stacks. The outermost Stack (the root)
- * plans all of them (stack_replace.c) and then:
+ * plans all of them (stack_replace.c), orders the deletions (stack_order.h) and then:
  *
  *   holds each affected nested Stack → deletes the old objects, dependents first → applies its spec
  *

@@ -17,8 +17,9 @@
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
+#include "reconciler/infrastructure/stack/stack_order.h"
 
-enum { RETRY_MS = 10000, REMOVED_CHAIN_MAX = 32, WHY_SIZE_MAX = 200 };
+enum { RETRY_MS = 10000, WHY_SIZE_MAX = 200 };
 
 enum outlook {
     OUTLOOK_PLANNED,  /* its planned values are final */
@@ -29,7 +30,6 @@ enum outlook {
 struct impact {
     enum outlook outlook;
     bool is_torn_down; /* it or a dependency is deleted first */
-    uint32_t level;    /* greater than that of each dependency */
 };
 /* The planning of one Stack: the reconciled one or, below it, a nested one. */
 struct planning {
@@ -39,13 +39,10 @@ struct planning {
     struct impact *impacts;          /* by resource index */
     struct impact inputs;            /* of the Stack's parameters */
     struct impact total;             /* of all resources so far */
-    yyjson_val *root;                /* a nested Stack as planned, or NULL */
     unsigned depth;                  /* 0 for the reconciled Stack */
     bool is_unedited;                /* nested, and its stored spec is the desired one */
-    yyjson_mut_doc *doc;             /* holds the members below */
-    yyjson_mut_val *decisions;       /* by resource name */
-    yyjson_mut_val *deletions;       /* of all Stacks; see stack_tear_down */
-    yyjson_mut_val *held;            /* of all Stacks: {namespace, name, row} */
+    yyjson_mut_doc *doc;             /* holds the decisions */
+    struct stack_plan *plan;         /* the result */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
@@ -191,7 +188,7 @@ static bool decide(struct planning *planning, const struct tt_stack_change *chan
     struct tt_str imported = tt_json_get_str(change->stored, "status.imported");
     imported = imported.len > 0 ? imported : tt_managed_annotation(change->stored, TT_IMPORTED);
     return tt_json_put(
-        planning->doc, planning->decisions, change->resource->name,
+        planning->doc, planning->plan->decisions, change->resource->name,
         TT_JSON_BUILD(planning->doc,
                       "{created: %, deletesFirst: %, why: %, applies: %, imported: %?}",
                       TT_IN(yyjson_mut_uint(planning->doc, change->item->create_revision)),
@@ -253,7 +250,7 @@ static bool carry_decision(struct planning *planning, const struct tt_stack_chan
     bool is_open = own->is_due || change->item == NULL || change->kind == TT_STACK_DELETING;
     yyjson_mut_val *copy = is_open ? yyjson_val_mut_copy(planning->doc, own->decision) : NULL;
     return !is_open || own->decision == NULL ||
-           tt_json_put(planning->doc, planning->decisions, change->resource->name, copy);
+           tt_json_put(planning->doc, planning->plan->decisions, change->resource->name, copy);
 }
 
 /* Loads the decisions of `row` into `items`. Those for another spec are not due. */
@@ -278,92 +275,12 @@ static void merge(struct impact *impact, const struct impact *need)
 {
     impact->outlook = need->outlook > impact->outlook ? need->outlook : impact->outlook;
     impact->is_torn_down |= need->is_torn_down;
-    impact->level = need->level >= impact->level ? need->level + 1 : impact->level;
 }
 
-/* Adds the object of the resource `name` to the deletions. */
-static int add_deletion(struct planning *planning, struct tt_str name, const struct tt_item *item,
-                        uint32_t level, struct tt_err *err)
+static struct stack_plan_item *plan_item_of(const struct planning *planning,
+                                            const struct tt_stack_resource *resource)
 {
-    yyjson_mut_doc *doc = planning->doc;
-    yyjson_mut_val *deletion = TT_JSON_BUILD(
-        doc, "{namespace: %, stack: %, resource: %, created: %, level: %}",
-        TT_IN(planning->world.stack.ns), TT_IN(planning->world.stack.name), TT_IN(name),
-        TT_IN(yyjson_mut_uint(doc, item->create_revision)), TT_IN(yyjson_mut_uint(doc, level)));
-    return yyjson_mut_arr_append(planning->deletions, deletion) ? TT_OK
-                                                                : TT_TOO_LARGE(err, "the stack");
-}
-
-/* Computes the impact of removed->items[at] from those of its dependencies. */
-static struct impact impact_of_removed(const struct planning *planning,
-                                       const struct tt_inventory *removed,
-                                       const struct impact *impacts, size_t at)
-{
-    const struct tt_graph *graph = planning->world.graph;
-    struct impact impact = planning->inputs;
-    yyjson_val *need;
-    size_t i, n;
-    yyjson_arr_foreach(removed->items[at].needs, i, n, need)
-    {
-        const struct tt_stack_resource *listed = tt_graph_find(graph, tt_json_str_of(need));
-        if (listed != NULL) {
-            merge(&impact, &planning->impacts[listed - graph->resources]);
-        }
-        for (size_t k = 0; listed == NULL && k < removed->count; k++) {
-            if (tt_str_eq(removed->items[k].name, tt_json_str_of(need))) {
-                merge(&impact, &impacts[k]);
-            }
-        }
-    }
-    return impact;
-}
-
-/* Reports whether a removed resource is a managed one or a Stack, and pruning would delete it. */
-static bool may_delete(const struct planning *planning, struct tt_inventory_entry *entry)
-{
-    tt_retention_apply(planning->stack->view.root, entry);
-    tt_retention_apply(planning->root, entry);
-    return !entry->is_retained && !entry->is_protected &&
-           !(planning->world.is_rollback && (entry->flags & TT_INVENTORY_ADOPTED)) &&
-           (tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) || stack_is_stack(&entry->ref));
-}
-
-/* Adds the managed resources and Stacks that the spec no longer lists to the deletions, if they
- * depend on a resource that is deleted first. */
-static int plan_removed(struct planning *planning, struct tt_err *err)
-{
-    const struct tt_stack_world *world = &planning->world;
-    struct tt_arena *arena = planning->stack->pass->arena;
-    struct tt_inventory removed = {0};
-    int r = tt_inventory_unlisted(world->version, arena, &world->stack,
-                                  &(struct tt_listed){.graph = world->graph}, &removed, err);
-    struct impact *impacts = alloc_zeroed(arena, (removed.count + 1) * sizeof *impacts);
-    r = r == TT_OK && impacts == NULL ? TT_TOO_LARGE(err, "the stack") : r;
-    bool has_grown = r == TT_OK;
-    for (unsigned round = 0; has_grown && round < REMOVED_CHAIN_MAX; round++) {
-        has_grown = false;
-        for (size_t i = 0; i < removed.count; i++) {
-            struct impact next = impact_of_removed(planning, &removed, impacts, i);
-            has_grown |=
-                next.level != impacts[i].level || next.is_torn_down != impacts[i].is_torn_down;
-            impacts[i] = next;
-        }
-    }
-    for (size_t i = 0; r == TT_OK && i < removed.count; i++) {
-        struct tt_inventory_entry *entry = &removed.items[i];
-        const struct tt_item *item = NULL;
-        yyjson_val *object = NULL;
-        if (!impacts[i].is_torn_down || !may_delete(planning, entry)) {
-            continue;
-        }
-        r = tt_world_get(world, &entry->ref, &item, &object, err);
-        if (r == TT_OK && item != NULL && tt_is_marked_by(object, &world->stack)) {
-            merge(&planning->total, &impacts[i]);
-            r = add_deletion(planning, entry->name, item, impacts[i].level, err);
-        }
-        tt_arena_reset(world->arena);
-    }
-    return r;
+    return &planning->plan->items[resource - planning->world.graph->resources];
 }
 
 static int plan_resources(struct planning *planning, struct tt_err *err);
@@ -396,7 +313,6 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
     struct stack_pass *stack = nested->stack;
     const struct tt_stack_id *id = &nested->world.stack;
     const struct tt_graph *graph = nested->world.graph;
-    size_t before = yyjson_mut_arr_size(nested->deletions) + yyjson_mut_arr_size(nested->held);
     yyjson_val *row = stack_replacements_row(stack, id);
     nested->items =
         alloc_zeroed(stack->pass->arena, (graph->resource_count + 1) * sizeof *nested->items);
@@ -407,6 +323,10 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
         tt_json_get_i64(row, "generation", 0) == tt_json_get_i64(root, "metadata.generation", -1);
     load_decisions(&nested->world, row, nested->is_unedited && is_current, nested->items);
     int r = plan_resources(nested, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    nested->plan->root = root;
     for (uint32_t i = 0; own->problem.len == 0 && i < graph->resource_count; i++) {
         if (nested->items[i].problem.len > 0) {
             own->problem = stack_printf(stack, "%.*s: %.*s", TT_STR_ARG(graph->resources[i].name),
@@ -414,17 +334,9 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
         }
     }
     /* The nested Stack cannot repeat a decision that follows from an outer replacement. */
-    bool is_forced =
-        nested->inputs.outlook == OUTLOOK_REPLACED && yyjson_mut_obj_size(nested->decisions) > 0;
-    size_t after = yyjson_mut_arr_size(nested->deletions) + yyjson_mut_arr_size(nested->held);
-    if (r != TT_OK || (after == before && !is_forced)) {
-        return r;
-    }
-    yyjson_mut_val *held = TT_JSON_BUILD(
-        nested->doc, "{namespace: %, name: %, row: {held: %, rootSpec: %, decisions: %}}",
-        TT_IN(id->ns), TT_IN(id->name), TT_IN(yyjson_mut_true(nested->doc)),
-        TT_IN(stack_spec_id(stack)), TT_IN(nested->decisions));
-    return yyjson_mut_arr_append(nested->held, held) ? TT_OK : TT_TOO_LARGE(err, "the stack");
+    nested->plan->is_held |= nested->inputs.outlook == OUTLOOK_REPLACED &&
+                             yyjson_mut_obj_size(nested->plan->decisions) > 0;
+    return TT_OK;
 }
 
 /* Plans an existing nested Stack with its planned parameters. Resets the world's arena. */
@@ -454,9 +366,7 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
         return TT_OK;
     }
     nested.depth++;
-    nested.root = root;
-    const struct impact level_only = {.level = impact->level};
-    nested.inputs = nested.is_unedited ? level_only : *impact;
+    nested.inputs = nested.is_unedited ? (struct impact){0} : *impact;
     nested.world.graph = &graph;
     nested.world.stack = (struct tt_stack_id){resource->ref.ns, resource->ref.name};
     const struct tt_graph_source source = {.arena = pass->arena,
@@ -474,9 +384,15 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
         return TT_OK;
     }
     r = plan_graph(&nested, root, own, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    plan_item_of(planning, resource)->nested = nested.plan;
+    planning->plan->has_nested = true;
+    planning->plan->is_held |= nested.plan->is_held;
     nested.total.is_torn_down |= impact->is_torn_down;
     *impact = nested.total;
-    return r ? r : publish_outputs(planning, &nested, resource, root, err);
+    return publish_outputs(planning, &nested, resource, root, err);
 }
 
 /* Refines the change with a decision that its nested Stack has recorded. */
@@ -526,7 +442,7 @@ static int plan_change(struct planning *planning, struct tt_stack_change *change
     if (r == TT_OK && change->kind != TT_STACK_REJECTED &&
         (is_due ? !change->resource->creates_first : tt_stack_change_deletes_first(change))) {
         impact->is_torn_down = true;
-        r = add_deletion(planning, change->resource->name, change->item, impact->level, err);
+        plan_item_of(planning, change->resource)->deleted = change->item;
     }
     return r == TT_OK ? publish(planning, change, err) : r;
 }
@@ -562,11 +478,17 @@ static int plan_resources(struct planning *planning, struct tt_err *err)
     size_t count = graph->resource_count + (size_t)1;
     planning->impacts = alloc_zeroed(stack->pass->arena, count * sizeof *planning->impacts);
     planning->world.planned = alloc_zeroed(stack->pass->arena, count * sizeof(yyjson_val *));
-    planning->decisions = yyjson_mut_obj(planning->doc);
+    planning->plan = alloc_zeroed(stack->pass->arena,
+                                  sizeof *planning->plan + count * sizeof(struct stack_plan_item));
+    yyjson_mut_val *decisions = yyjson_mut_obj(planning->doc);
+    if (!planning->impacts || !planning->world.planned || !planning->plan || !decisions) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    planning->plan->id = planning->world.stack;
+    planning->plan->graph = *graph;
+    planning->plan->decisions = decisions;
     planning->total = planning->inputs;
-    int r = planning->impacts && planning->world.planned && planning->decisions
-                ? TT_OK
-                : TT_TOO_LARGE(err, "the stack");
+    int r = TT_OK;
     for (uint32_t i = 0; r == TT_OK && i < graph->resource_count; i++) {
         uint32_t at = graph->order[i];
         r = plan_resource(planning, &graph->resources[at], &planning->impacts[at], err);
@@ -579,41 +501,33 @@ static int plan_resources(struct planning *planning, struct tt_err *err)
             stack->is_cached[at] = false;
         }
     }
-    bool is_nested = planning->depth > 0 || yyjson_mut_arr_size(planning->held) > 0;
-    return r == TT_OK && is_nested && planning->total.is_torn_down ? plan_removed(planning, err)
-                                                                   : r;
+    return r;
 }
 
 /* Plans all resources and records the decisions, if they are complete and new. */
 static int plan_all(struct stack_pass *stack, struct tt_err *err)
 {
-    size_t read_size = 0, i, n;
+    size_t read_size = 0;
     yyjson_mut_doc *doc = tt_json_new(stack->pass->arena);
-    yyjson_mut_val *held;
-    struct planning planning = {.stack = stack,
-                                .world = stack->world,
-                                .items = stack->replacements->items,
-                                .doc = doc,
-                                .deletions = yyjson_mut_arr(doc),
-                                .held = yyjson_mut_arr(doc)};
+    yyjson_mut_val *deletions = yyjson_mut_arr(doc);
+    struct planning planning = {
+        .stack = stack, .world = stack->world, .items = stack->replacements->items, .doc = doc};
     bool is_written = false;
     planning.world.read_size = &read_size;
-    int r = planning.deletions && planning.held ? plan_resources(&planning, err)
-                                                : TT_TOO_LARGE(err, "the stack");
+    int r = deletions != NULL ? plan_resources(&planning, err) : TT_TOO_LARGE(err, "the stack");
     if (r != TT_OK || stack->replacements->is_planning) {
         return r;
     }
-    yyjson_mut_arr_foreach(planning.held, i, n, held)
-    {
-        const struct tt_stack_id id = {tt_json_mut_get_str(held, "namespace"),
-                                       tt_json_mut_get_str(held, "name")};
-        r = r ? r : stack_hold(stack, &id, yyjson_mut_obj_get(held, "row"), &is_written, err);
+    if (planning.total.is_torn_down) {
+        r = stack_order_deletions(stack, planning.plan, doc, deletions, err);
     }
-    /* Without a held Stack, stack_up.c orders the deletions. */
-    yyjson_mut_val *row = TT_JSON_BUILD(
-        doc, "{spec: %, generation: %, decisions: %, deletions: %}", TT_IN(stack_spec_id(stack)),
-        TT_IN(yyjson_mut_sint(doc, stack->generation)), TT_IN(planning.decisions),
-        TT_IN(n > 0 ? planning.deletions : yyjson_mut_arr(doc)));
+    if (r == TT_OK) {
+        r = stack_hold_nested(stack, planning.plan, doc, &is_written, err);
+    }
+    yyjson_mut_val *row =
+        TT_JSON_BUILD(doc, "{spec: %, generation: %, decisions: %, deletions: %}",
+                      TT_IN(stack_spec_id(stack)), TT_IN(yyjson_mut_sint(doc, stack->generation)),
+                      TT_IN(planning.plan->decisions), TT_IN(deletions));
     r = r ? r : stack_put_replacements(stack, &stack->id, row, &is_written, err);
     return r || !is_written ? r
                             : TT_FAIL(err, TT_EBUSY,

@@ -116,6 +116,29 @@ static int inherit_object(struct stack_pass *stack, const struct tt_stack_resour
                : r;
 }
 
+static bool is_planning(const struct stack_pass *stack)
+{
+    return stack->replacements != NULL && stack->replacements->is_planning;
+}
+
+/* Serializes the row that follows `old`. The row keeps its dependencies while replacements are
+ * planned, because they determine the order of the deletions (stack_order.h). */
+static void serialize_row(const struct stack_pass *stack, const struct tt_stack_resource *resource,
+                          const struct tt_inventory_entry *old, unsigned flags, struct tt_buf *id,
+                          struct tt_buf *json)
+{
+    bool keeps_needs = old->item != NULL && is_planning(stack);
+    struct tt_stack_resource written = *resource;
+    written.need_count = keeps_needs ? 0 : resource->need_count;
+    tt_inventory_write(&stack->id, &stack->graph, &written, flags, id, json);
+    if (keeps_needs && old->needs != NULL && tt_buf_ok(json)) {
+        json->len--; /* reopens the object */
+        tt_buf_c(json, ",\"needs\":");
+        tt_json_write(json, old->needs);
+        tt_buf_c(json, "}");
+    }
+}
+
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. */
 static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
@@ -138,7 +161,7 @@ static int write_row(struct stack_pass *stack, const struct tt_stack_resource *r
         r = r == TT_OK ? inherit_object(stack, resource, &before, err) : r;
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
-    tt_inventory_write(&stack->id, &stack->graph, resource, flags, &id, &json);
+    serialize_row(stack, resource, &entry, flags, &id, &json);
     if (entry.item != NULL && tt_str_eq(entry.item->value.bytes, tt_buf_view(&json))) {
         return TT_OK;
     }
@@ -170,7 +193,7 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
             tt_graph_find(&stack->graph, entry->name) != NULL) {
             continue;
         }
-        tt_inventory_write(&stack->id, &stack->graph, resource, entry->flags, &id, &json);
+        serialize_row(stack, resource, entry, entry->flags, &id, &json);
         if (tt_str_eq(entry->item->value.bytes, tt_buf_view(&json))) {
             return TT_OK;
         }
@@ -531,9 +554,9 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     }
     r = write_row(stack, resource, 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
-        stack->is_cached[resource - stack->graph.resources] = is_ready && !change->is_kept &&
-                                                              !resource->has_external_refs &&
-                                                              has_stored_needs(stack, resource);
+        stack->is_cached[resource - stack->graph.resources] =
+            is_ready && !change->is_kept && !is_planning(stack) && !resource->has_external_refs &&
+            has_stored_needs(stack, resource);
     }
     return r;
 }
@@ -669,9 +692,8 @@ static int resume_nested(struct stack_pass *stack, const struct tt_stack_change 
                          struct stack_state *state, struct tt_err *err)
 {
     bool is_current = change->kind == TT_STACK_UNCHANGED || change->is_drift;
-    bool is_planning = stack->replacements != NULL && stack->replacements->is_planning;
     return tt_kind_is_stack(change->resource->kind) && is_current && state->blocker.len == 0 &&
-                   change->unknown_count == 0 && !is_planning && !state->is_drifted
+                   change->unknown_count == 0 && !is_planning(stack) && !state->is_drifted
                ? stack_resume(stack, &change->resource->ref, err)
                : TT_OK;
 }

@@ -1,0 +1,220 @@
+/* Tests the order in which a Stack and its modules delete managed resources for a replacement. The
+ * test acts as the provider of the kind Part, which requires a replacement for every change. */
+#include "model/stack/provider/plan.h"
+#include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
+
+enum { ROUNDS = 40, TEXT_SIZE = 8192 };
+
+/* The JSON in this file uses single quotes. */
+#define OPEN "{'type':'object','x-kubernetes-preserve-unknown-fields':true}"
+#define STATUS                                                                                     \
+    "{'type':'object','x-kubernetes-preserve-unknown-fields':true,'properties':{"                  \
+    "'attributes':{'type':'object','properties':{'id':{'type':'string'}}}}}"
+#define DEFINITION                                                                                 \
+    "{'apiVersion':'apiextensions.k8s.io/v1','kind':'CustomResourceDefinition','metadata':{"       \
+    "'name':'parts." TT_MANAGED_GROUP "'},'spec':{'group':'" TT_MANAGED_GROUP "','scope':"         \
+    "'Namespaced','names':{'plural':'parts','singular':'part','kind':'Part','listKind':"           \
+    "'PartList'},'versions':[{'name':'v1','served':true,'storage':true,'subresources':{"           \
+    "'status':{}},'schema':{'openAPIV3Schema':{'type':'object','properties':{'status':" STATUS     \
+    ",'spec':{'type':'object','properties':{'replace':{'type':'string'},'arguments':" OPEN         \
+    "}}}}}}]}}"
+#define PART(name, on)                                                                             \
+    "{'name':'" name "','object':{'apiVersion':'" TT_MANAGED_GROUP "/v1','kind':'Part',"           \
+    "'metadata':{'finalizers':['test.dev/provider']},'spec':{'replace':'WhenNeeded',"              \
+    "'arguments':{'on':'" on "'}}}}"
+#define MODULE(name, in, resources, out)                                                           \
+    "{'name':'" name "','object':{'apiVersion':'" STACK "','kind':'Stack','spec':{"                \
+    "'parameters':{'in':'" in "'},'resources':[" resources "],'outputs':{'out':'" out "'}}}}"
+#define MAP(name, text)                                                                            \
+    "{'name':'" name "','object':{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'map'}," \
+    "'data':{'text':'" text "'}}}"
+#define ID(name)  "${" name ".status.attributes.id}"
+#define OUT(name) "${" name ".status.outputs.out}"
+#define IN        "${parameters.in}"
+#define OLD_A     PART("a", "1")
+#define NEW_A     PART("a", "2")
+#define KEPT      PART("k", "1")
+
+static const char *double_quoted(char *text)
+{
+    for (char *at = text; (at = strchr(at, '\'')) != NULL;) {
+        *at = '"';
+    }
+    return text;
+}
+
+static void set_json(struct tt_object *part, const char *path, char *text)
+{
+    yyjson_doc *doc = yyjson_read(double_quoted(text), strlen(text), 0);
+    assert_true(tt_json_set(part->doc, part->root, path,
+                            yyjson_val_mut_copy(part->doc, yyjson_doc_get_root(doc))));
+    yyjson_doc_free(doc);
+}
+
+/* Marks a Part as ready and responds to its plan request. */
+static void provide(struct tt_object *part)
+{
+    char text[TEXT_SIZE];
+    yyjson_mut_val *annotations = tt_json_mut_get(part->root, "metadata.annotations");
+    struct tt_str request = tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_PLAN_REQUEST));
+    (void)snprintf(text, sizeof text,
+                   "{'observedGeneration':%d,'attributes':{'id':'%.*s'},"
+                   "'conditions':[{'type':'Ready','status':'True'}]}",
+                   (int)tt_json_mut_get_i64(part->root, "metadata.generation", 0),
+                   TT_STR_ARG(tt_json_mut_get_str(part->root, "metadata.uid")));
+    set_json(part, "status", text);
+    if (request.len > 0) {
+        yyjson_doc *doc = yyjson_read(request.ptr, request.len, 0);
+        (void)snprintf(text, sizeof text, "{'id':'%.*s','plan':{'action':'replace','why':'on'}}",
+                       TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "id")));
+        yyjson_doc_free(doc);
+        assert_true(tt_json_remove(annotations, TT_STR(TT_PLAN_REQUEST)));
+        assert_true(tt_json_put_str(part->doc, annotations, TT_STR(TT_PLAN_RESPONSE),
+                                    tt_str_c(double_quoted(text))));
+    }
+}
+
+static struct tt_object_ref part_ref(const char *name)
+{
+    return world_ref(TT_MANAGED_GROUP, "parts", "default", name);
+}
+
+/* Applies `resources` and returns the deleted Parts in order, such as "c ab". Parts in one word
+ * were being deleted at the same time. */
+static const char *apply(struct world *world, const char *resources)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "k"};
+    static char order[TEXT_SIZE];
+    char spec[TEXT_SIZE];
+    size_t size = 0;
+    (void)snprintf(spec, sizeof spec, "{'spec':{'failurePolicy':'Keep','resources':[%s]}}",
+                   resources);
+    update_spec(world, double_quoted(spec));
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        size_t first = size;
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            if (text_at(world, part_ref(names[i]), "metadata.deletionTimestamp")[0] != '\0') {
+                order[size++] = names[i][0];
+            } else if (exists(world, part_ref(names[i]))) {
+                world_edit(world, part_ref(names[i]), provide);
+            }
+        }
+        for (size_t i = first; i < size; i++) {
+            finish_deletion(world, part_ref((char[]){order[i], '\0'}));
+        }
+        if (size > first) {
+            order[size++] = ' ';
+        }
+        world->now_ms += 5000;
+        world_run(world);
+    }
+    assert_string_equal(not_ready_reason(world), "");
+    order[size > 0 ? size - 1 : 0] = '\0';
+    return order;
+}
+
+static const char *deletions(void **state, const char *before, const char *after)
+{
+    struct world *world = *state;
+    char json[] = DEFINITION;
+    const struct tt_definition parts = {TT_STR("parts." TT_MANAGED_GROUP),
+                                        tt_str_c(double_quoted(json)), 1};
+    tt_registry_define(world->registry, &parts, 1, 1);
+    world_create(world, "apiextensions.k8s.io/v1", "CustomResourceDefinition", "", json);
+    world_create(world, STACK, "Stack", "default",
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" CONFIG "]}}");
+    assert_string_equal(apply(world, before), "");
+    return apply(world, after);
+}
+
+static void removed_dependent_in_a_module_is_deleted_first(void **state)
+{
+    const char *before = OLD_A "," MODULE("m", ID("a"), KEPT "," PART("b", IN), "");
+    const char *after = NEW_A "," MODULE("m", "", KEPT, "");
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+static void removed_dependent_below_a_module_is_deleted_first(void **state)
+{
+    const char *before =
+        MODULE("m", "",
+               OLD_A "," MODULE("n", ID("a"), MODULE("o", IN, KEPT "," PART("b", IN), ""), ""), "");
+    const char *after =
+        MODULE("m", "", MODULE("n", "", MODULE("o", "", KEPT, ""), "") "," NEW_A, "");
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+static void removed_chain_through_sibling_modules_is_deleted_in_reverse(void **state)
+{
+    const char *before = MODULE("m", "", OLD_A, ID("a")) "," PART("b", OUT("m")) "," MODULE(
+        "n", ID("b"), PART("c", IN), ID("c")) "," MODULE("o", OUT("n"), PART("d", IN), "");
+    const char *after =
+        MODULE("o", "", KEPT, "") "," MODULE("n", "", "", "") "," MODULE("m", "", NEW_A, "");
+    assert_string_equal(deletions(state, before, after), "d c b a");
+}
+
+static void removed_dependent_of_a_forwarded_parameter_is_deleted_first(void **state)
+{
+    const char *before = OLD_A "," MODULE("m", ID("a"), KEPT, IN) "," PART("b", OUT("m"));
+    const char *after = NEW_A "," MODULE("m", "", KEPT, "");
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+/* The ConfigMap is updated while the provider's plan is pending. */
+static void dependency_through_an_updated_object_orders_the_deletions(void **state)
+{
+    const char *before =
+        OLD_A "," MAP("x", ID("a")) "," MODULE("m", "${x.data.text}", KEPT "," PART("b", IN), "");
+    const char *after = NEW_A "," MAP("x", "") "," MODULE("m", "", KEPT, "");
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+static void dependency_through_a_renamed_resource_orders_the_deletions(void **state)
+{
+    const char *before = OLD_A
+        "," MAP("x", "${a.spec.replace}") "," MODULE("m", "${x.data.text}", PART("b", IN), "");
+    const char *after = NEW_A
+        "," MAP("y", "${a.spec.replace}") "," MODULE("m", "${y.data.text}-" ID("a"), KEPT, "");
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+static void replaced_dependent_is_deleted_before_its_removed_dependency(void **state)
+{
+    const char *before =
+        OLD_A "," MODULE("m", ID("a"), KEPT "," PART("b", IN), ID("b")) "," PART("c", OUT("m"));
+    const char *after = NEW_A "," MODULE("m", "", KEPT, "") "," PART("c", "1");
+    assert_string_equal(deletions(state, before, after), "c b a");
+}
+
+static void reversed_reference_keeps_the_order_of_the_existing_objects(void **state)
+{
+    const char *before = OLD_A "," MODULE("m", ID("a"), KEPT "," PART("b", IN), ID("k"));
+    const char *after = PART("a", OUT("m")) "," MODULE("m", "", KEPT, ID("k"));
+    assert_string_equal(deletions(state, before, after), "b a");
+}
+
+static void independent_removed_resource_is_pruned_last(void **state)
+{
+    const char *before = OLD_A "," MODULE("m", ID("a"), PART("b", IN),
+                                          "") "," MODULE("n", "", KEPT "," PART("c", "1"), "");
+    const char *after = NEW_A "," MODULE("m", "", "", "") "," MODULE("n", "", KEPT, "");
+    assert_string_equal(deletions(state, before, after), "b a c");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(removed_dependent_in_a_module_is_deleted_first),
+        TEST(removed_dependent_below_a_module_is_deleted_first),
+        TEST(removed_chain_through_sibling_modules_is_deleted_in_reverse),
+        TEST(removed_dependent_of_a_forwarded_parameter_is_deleted_first),
+        TEST(dependency_through_an_updated_object_orders_the_deletions),
+        TEST(dependency_through_a_renamed_resource_orders_the_deletions),
+        TEST(replaced_dependent_is_deleted_before_its_removed_dependency),
+        TEST(reversed_reference_keeps_the_order_of_the_existing_objects),
+        TEST(independent_removed_resource_is_pruned_last),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
