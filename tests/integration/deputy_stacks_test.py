@@ -4,6 +4,9 @@ after unapplied edits, and after direct edits of its objects.
 
 Usage: deputy_stacks_test.py [--seed N] [unittest arguments]
 """
+import base64
+import json
+
 from cluster import run_tests, wait_for
 from deputy import (FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map, config_map, machine,
                     named, rule, stack)  # fmt: skip
@@ -13,6 +16,14 @@ FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
 
 def nested(*resources, **spec):
     return {"name": "inner", "object": stack("inner", *resources, **spec)}
+
+
+def quoting(namespace, **resource):
+    """Returns resources whose plan fails with a message that quotes the Secret `namespace`/db."""
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": namespace}}
+    inner = nested(parameters={"word": "${db.data.word}"},
+                   parameterDefinitions={"word": {"type": "string", "enum": ["none"]}})  # fmt: skip
+    return {"name": "db", "object": secret, **resource}, {**inner, **resource}
 
 
 def service(**spec):
@@ -49,6 +60,46 @@ class Stacks(DeputyTest):
         self.create(resource, user="ann")
         self.edit(self.web, suspend=True, resources=[])
         return lambda: self.call("DELETE", binding)
+
+    def foreign_secret(self):
+        """Creates the Secret db in another namespace, and returns that and the encoded value."""
+        other, word = f"{self.ns}-other", base64.b64encode(b"swordfish").decode()
+        self.call("POST", "/api/v1/namespaces", named(other))
+        self.call("POST", f"/api/v1/namespaces/{other}/secrets", named("db", data={"word": word}))
+        return other, word
+
+    def test_planned_write_rejects_duplicate_fields(self):
+        other, word = self.foreign_secret()
+        first = json.dumps(stack("web", *quoting(other)))
+        body = first[:-1] + ', "spec": {"resources": []}}'
+        response = self.send("POST", f"{self.stacks}?plannedAt=1&dryRun=All", body, "ann")
+        self.assertNotIn(word, response.text)
+        self.assertEqual(response.code, 400, response.text)
+        self.assertIn("duplicate field", response.text)
+
+    def test_planned_merge_reads_no_foreign_secret(self):
+        """The write omits a stored parameter, which the plan's merge keeps."""
+        other, word = self.foreign_secret()
+        self.call("POST", self.stacks, stack("web", parameters={"on": True}), "ann")
+        edited = stack("web", *quoting(other, when="${parameters.on}"),
+                       parameterDefinitions={"on": {"type": "boolean", "default": False}})  # fmt: skip
+        revision = self.plan(a_map("any")).json["revision"]
+        response = self.send("PUT", f"{self.web}?plannedAt={revision}&dryRun=All", edited, "ann")
+        self.assertNotIn(word, response.text)
+        self.assertIn(response.code, (200, 409), response.text)
+
+    def test_planned_tenant_write_detects_stale_plan(self):
+        self.call("POST", self.stacks, stack("web", config_map("a"), driftPolicy="Ignore"), "ann")
+        wait_for("the object exists", lambda: self.exists(f"{self.maps}/a"))
+        edited = stack("web", config_map("a"), config_map("b"), driftPolicy="Ignore")
+
+        def is_stale():
+            revision = self.plan(edited, user="ann").json["revision"]
+            self.call("PATCH", f"{self.maps}/a", {"data": {"at": str(revision)}})
+            path = f"{self.web}?plannedAt={revision}&dryRun=All"
+            return 'configmaps \\"a\\" has changed' in self.send("PUT", path, edited, "ann").text
+
+        wait_for("the write names the changed object", is_stale)
 
     def test_repair_drops_added_parameters(self):
         definitions = {"target": {"type": "string", "default": self.ns}}

@@ -4,9 +4,15 @@
  * The plan is recomputed to obtain its read set. Changes between that revision and the current
  * version are found in the history. Changes between then and the commit are caught by compares, up
  * to their limit, starting with the objects that the plan modifies. Failure: 409 naming the changed
- * object; the client verifies the plan again and retries. */
+ * object; the client verifies the plan again and retries.
+ *
+ * The plan has its own authorization, because its errors can quote what it reads. Admitting the
+ * write does not cover it: the plan merges the body with the stored object, and admission skips a
+ * Stack whose spec is unchanged. */
 #include <stdlib.h>
 
+#include "api/admission/context.h"
+#include "api/admission/plugins/stack.h"
 #include "api/routes/objects/write.h"
 #include "api/serve/convert.h"
 #include "model/object/keys.h"
@@ -40,6 +46,36 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     const struct read_set *reads = ctx;
     return tt_item_text(item, reads->rq->worker->api->config.sealer, arena, ret_text, NULL) ==
            TT_OK;
+}
+
+/* Returns a new admission for the requester, so that the write does not depend on its compares. */
+static struct tt_admission requester_of(const struct read_set *reads)
+{
+    struct api_request *rq = reads->rq;
+    return (struct tt_admission){.version = reads->version,
+                                 .arena = rq->worker->scratch,
+                                 .subject = &rq->subject,
+                                 .rbac = api_rbac_index(rq->worker),
+                                 .kinds = rq->kinds};
+}
+
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    struct tt_admission requester = requester_of(ctx);
+    return admission_allows_verb(&requester, "get", ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "you need permission to get %.*s",
+                         TT_STR_ARG(ref->resource));
+}
+
+/* Authorizes the resources and references of a Stack as it is planned. */
+static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
+{
+    struct tt_admission requester = requester_of(ctx);
+    struct tt_object object = *write->object;
+    return write->edit != NULL
+               ? admission_stack_edit(&requester, &object, write->old, write->edit, err)
+               : TT_OK;
 }
 
 static bool grow_rows(struct read_set *reads)
@@ -91,15 +127,16 @@ static int compute_plan(struct read_set *reads, const struct api_write *op, stru
     if (!doc || !tt_buf_ok(text)) {
         return api_no_memory(err);
     }
-    int r = tt_json_read(scratch, tt_buf_view(text), &objects, err);
+    /* Of two duplicate fields, the write uses the last and the plan would use the first. */
+    int r = tt_json_read_strict(scratch, tt_buf_view(text), &objects, err);
     const struct tt_plan_source source = {.version = reads->version,
                                           .kinds = rq->kinds,
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
                                           .convert = convert,
-                                          /* Already admitted with the write itself. */
-                                          .admit = NULL,
+                                          .may_read = may_read,
+                                          .admit = admit,
                                           .visit = record_read,
                                           .ctx = reads};
     r = r ? r : tt_plan_create(&source, doc, &plan, err);
