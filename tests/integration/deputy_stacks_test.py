@@ -81,8 +81,9 @@ class Stacks(DeputyTest):
         """The write omits a stored parameter, which the plan's merge keeps."""
         other, word = self.foreign_secret()
         self.call("POST", self.stacks, stack("web", parameters={"on": True}), "ann")
+        definitions = {"on": {"type": "boolean", "default": False}}
         edited = stack("web", *quoting(other, when="${parameters.on}"),
-                       parameterDefinitions={"on": {"type": "boolean", "default": False}})  # fmt: skip
+                       parameterDefinitions=definitions)  # fmt: skip
         revision = self.plan(a_map("any")).json["revision"]
         response = self.send("PUT", f"{self.web}?plannedAt={revision}&dryRun=All", edited, "ann")
         self.assertNotIn(word, response.text)
