@@ -144,7 +144,8 @@ bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_out
 bool tt_journal_is_cold(struct tt_str key, struct tt_str json)
 {
     return tt_str_starts(key, TT_STR("t/" TT_HISTORY_TABLE "/")) ||
-           (tt_str_starts(key, TT_STR("o/workflow.tutti.dev/executions/")) &&
+           ((tt_str_starts(key, TT_STR("o/workflow.tutti.dev/executions/")) ||
+             tt_str_starts(key, TT_STR("t/stack-expired/"))) && /* replaces an Execution */
             tt_str_find_str(json, TT_STR("\"completionTime\":\"")) >= 0);
 }
 

@@ -337,6 +337,7 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
     if (queue == NULL) {
         return TT_OK;
     }
+    pass->ns = key; /* for the final states that Stacks keep */
     restore_taken(queue, pass);
     promote_young(queue, pass->now_ms);
     if (is_stale(expiry, queue)) {

@@ -172,6 +172,7 @@ static void finished_executions_are_cold(void **state)
     assert_true(tt_journal_phase(&b->journal, &fails));
     tt_json_mut_write(&b->output, b->object.root);
     assert_true(tt_journal_is_cold(key, tt_buf_view(&b->output)));
+    assert_true(tt_journal_is_cold(TT_STR("t/stack-expired/default.s"), tt_buf_view(&b->output)));
     assert_false(tt_journal_is_cold(TT_STR("o/batch/jobs/default/e"), tt_buf_view(&b->output)));
     assert_true(tt_journal_is_cold(TT_STR("t/histories/u.000000000001"), TT_STR("{}")));
     assert_false(tt_journal_is_cold(TT_STR("t/executions/1.u.state"), TT_STR("{}")));

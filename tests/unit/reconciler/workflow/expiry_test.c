@@ -181,6 +181,22 @@ static void protected_execution_expires_when_its_protection_ends(void **state)
     assert_deleted(world);
 }
 
+static void final_state_of_a_stack_counts_toward_the_share(void **state)
+{
+    struct world *world = *state;
+    run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60");
+    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), add_to_stack);
+    set_protection(world, false);
+    world->now_ms += 62000;
+    world_settle(world);
+    assert_deleted(world);
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    const struct tt_item *row =
+        tt_version_get(version, TT_STR("t/stack-expired/shop.s.executions.shop.e"));
+    assert_non_null(row);
+    assert_true(tt_str_eq_c(tt_usage_namespace_of(row->key, &row->value), "shop"));
+}
+
 static void the_limit_follows_the_memory(void **state)
 {
     (void)state;
@@ -192,6 +208,8 @@ int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test(the_limit_follows_the_memory),
+        cmocka_unit_test_setup_teardown(final_state_of_a_stack_counts_toward_the_share, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(expired_executions_are_deleted_in_one_commit, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(oldest_executions_are_evicted_over_the_limit, setup,
