@@ -71,7 +71,7 @@ static int reconcile_pool(const struct autoscaler *scaler, const struct tt_objec
     for (size_t i = 0; r == TT_OK && i < pool.count; i++) {
         r = drain_reconcile(&pool, &pool.nodes[i], err);
     }
-    return r;
+    return r == TT_OK && scaler->pass->write_count == 0 ? drain_evict(&pool, err) : r;
 }
 
 int autoscaler_reconcile(const struct autoscaler *scaler, struct tt_str key, struct tt_err *err)

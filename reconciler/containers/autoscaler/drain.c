@@ -5,6 +5,7 @@
  * A member is drained when it is Leaving, is chosen for consolidation, or stops while others run.
  * An interrupted member is only cordoned until it is Leaving or the interruption is imminent.
  * Evictions that a PodDisruptionBudget forbids are retried; the pool controller bounds the wait. */
+#include "base/siphash.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
@@ -42,7 +43,8 @@ static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_n
                                                                        : GOAL_CORDONED;
 }
 
-static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct tt_err *err)
+static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct tt_str ns,
+                      struct tt_err *err)
 {
     for (struct tt_list *at = node->pods.next;
          at != &node->pods && pass->write_count < EVICTIONS_MAX && !tt_pass_is_full(pass) &&
@@ -51,7 +53,8 @@ static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct
         struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, on_node);
         struct movable pod;
         bool is_evicted = false;
-        if (info->is_daemon || info->is_deleting || !tt_list_empty(&info->link)) {
+        if (!tt_str_eq(info->ns, ns) || info->is_daemon || info->is_deleting ||
+            !tt_list_empty(&info->link)) {
             continue; /* a linked pod's binding is not committed yet */
         }
         int r = movable_load(pass, info, &pod, err);
@@ -67,6 +70,31 @@ static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct
         }
     }
     return TT_OK;
+}
+
+/* Visits the node's namespaces in random order, until one has pods that can be evicted. */
+static int evict_namespace(struct tt_pass *pass, const struct node_info *node, struct tt_err *err)
+{
+    uint64_t seed = tt_rng_below(&pass->rng, UINT64_MAX) | 1, done = 0;
+    int r = TT_OK;
+    while (r == TT_OK && pass->write_count == 0) {
+        const struct pod_info *next = NULL;
+        uint64_t next_rank = UINT64_MAX;
+        for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+            const struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, on_node);
+            uint64_t rank = (tt_keyed_hash(info->ns) | 1) * seed; /* odd, so never 0 */
+            if (rank > done && rank <= next_rank) {
+                next = info;
+                next_rank = rank;
+            }
+        }
+        if (next == NULL) {
+            break;
+        }
+        done = next_rank;
+        r = evict_pods(pass, node, next->ns, err);
+    }
+    return r;
 }
 
 static yyjson_mut_val *metadata_map(struct tt_object *object, const char *path)
@@ -138,10 +166,28 @@ int drain_reconcile(const struct node_pool *pool, const struct pool_node *member
     if (!is_current || (goal != GOAL_SCHEDULABLE && !is_empty)) {
         tt_pass_requeue_after(pool->scaler->pass, DRAIN_PERIOD_MS);
     }
-    if (!is_current) {
-        return update_node(pool, member, state, err);
+    return is_current ? TT_OK : update_node(pool, member, state, err);
+}
+
+int drain_evict(const struct node_pool *pool, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    size_t first = pool->count > 0 ? tt_rng_below(&pass->rng, pool->count) : 0;
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct pool_node *member = &pool->nodes[(first + i) % pool->count];
+        if (member->node == NULL || !member->node->is_cordoned ||
+            goal_of(pool, member) != GOAL_DRAINED) {
+            continue;
+        }
+        int r = evict_namespace(pass, member->node, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (pass->write_count > 0) {
+            return TT_FAIL(err, TT_EBUSY, "more pods will be evicted in the next pass");
+        }
     }
-    return goal == GOAL_DRAINED ? evict_pods(pool->scaler->pass, node, err) : TT_OK;
+    return TT_OK;
 }
 
 int drain_collect(const struct autoscaler *scaler, struct tt_str name, struct tt_err *err)

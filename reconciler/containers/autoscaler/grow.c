@@ -26,7 +26,7 @@ enum {
     NEW_NODES_MAX = 512,
     NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
     WORK_MAX = 4000000,       /* node evaluations per pass */
-    GROWN_MAX = 4,            /* pools per pass */
+    CHOICES_MAX = 4,          /* pools from which a pass picks one to grow */
     /* The budget of a namespace whose nodes are not shared: */
     TENANT_DAEMONS_MAX = 32,
     TENANT_NEW_NODES_MAX = 128,  /* that are being created and are dedicated to it */
@@ -550,46 +550,56 @@ static void choose(struct growth *growth)
     }
 }
 
-static int grow(struct growth *growth, struct tt_err *err)
+struct choice {
+    struct node_pool *pool;
+    struct growth_option option;
+    int64_t location;
+};
+
+static int grow(struct growth *growth, const struct choice *choice, struct tt_err *err)
 {
-    struct node_pool *pool = growth->best_pool;
-    int64_t size = pool->size + growth->best.nodes;
+    struct node_pool *pool = choice->pool;
+    int64_t size = pool->size + choice->option.nodes;
     int r = node_pool_edit(pool, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_doc *doc = pool->object.doc;
     if (!node_pool_set(pool, "replicas", yyjson_mut_sint(doc, size)) ||
-        !node_pool_set(pool, "location", yyjson_mut_sint(doc, growth->best_location))) {
+        !node_pool_set(pool, "location", yyjson_mut_sint(doc, choice->location))) {
         return TT_TOO_LARGE(err, "the pool status");
     }
     tt_pass_event(growth->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledUp",
                   "growing from %lld to %lld members at location %lld for %lld unschedulable pods",
-                  (long long)pool->size, (long long)size, (long long)growth->best_location,
-                  (long long)growth->best.pods);
+                  (long long)pool->size, (long long)size, (long long)choice->location,
+                  (long long)choice->option.pods);
     return tt_pass_update_status(growth->scaler->pass, &pool->view, &pool->object, err);
 }
 
-/* Grows the best pool. If it serves only one namespace, repeats this for the other namespaces, so
- * that a pool that is always the cheapest does not keep the others from growing. */
+/* Chooses the best pool and, while that serves only one namespace, the best for the others. Grows
+ * one of them at random, so that a pool that is always the cheapest, or that keeps changing and
+ * fails the commit, does not keep the others from growing. The commit enqueues the next pass. */
 static int grow_best(struct growth *growth, struct tt_err *err)
 {
-    for (int i = 0; i < GROWN_MAX; i++) {
+    struct choice choices[CHOICES_MAX];
+    size_t count = 0;
+    while (count < CHOICES_MAX) {
         choose(growth);
-        if (growth->best_pool == NULL && i == 0) {
-            explain(growth);
-        }
         if (growth->best_pool == NULL) {
             break;
         }
-        struct tt_str ns = growth->best_pool->view.ref.ns;
-        int r = grow(growth, err);
-        if (r != TT_OK || tenant_of(growth, ns)->is_trusted) {
-            return r;
+        choices[count++] = (struct choice){growth->best_pool, growth->best, growth->best_location};
+        struct tenant *tenant = tenant_of(growth, growth->best_pool->view.ref.ns);
+        if (tenant->is_trusted) {
+            break;
         }
-        tenant_of(growth, ns)->is_done = true;
+        tenant->is_done = true;
     }
-    return TT_OK;
+    if (count == 0) {
+        explain(growth);
+        return TT_OK;
+    }
+    return grow(growth, &choices[tt_rng_below(&growth->scaler->pass->rng, count)], err);
 }
 
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)

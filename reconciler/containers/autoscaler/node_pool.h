@@ -116,7 +116,7 @@ bool simulation_place(struct sched_cache *cache, const struct movable *pod,
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err) TT_MUST_USE;
 /* Advances the removal of one underused node (less than half of its CPU and memory requested) in
  * pool->next: selects it as `draining`, lowers `replicas` once it is empty, or cancels the drain.
- * Call node_pool_edit first; drain_reconcile evicts the pods. */
+ * Call node_pool_edit first; drain_evict evicts the pods. */
 int consolidate_reconcile(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of pods on the node, except DaemonSet pods, or 0 if `node` is NULL. */
 size_t drain_count(const struct node_info *node);
@@ -126,6 +126,10 @@ size_t drain_count(const struct node_info *node);
  * Stopped. Performs one step and requeues the key; DaemonSet pods stay. */
 int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
                     struct tt_err *err) TT_MUST_USE;
+/* Evicts pods of one random namespace from one of the nodes that drain_reconcile is draining, and
+ * returns TT_EBUSY if it did. The pass must have no other writes, so that a tenant whose pods keep
+ * changing fails only its own evictions. */
+int drain_evict(const struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Deletes the Node `name` if it belonged to a pool member whose Server has been deleted. Keeps a
  * Node that is Ready and has no drain annotation. */
 int drain_collect(const struct autoscaler *scaler, struct tt_str name,
