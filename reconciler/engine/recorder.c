@@ -1,9 +1,10 @@
 /* Events pass through the aggregator and are written FLUSH_MS later, up to BATCH per transaction.
  *
- * A conflict (a namespace began terminating, or an Event was changed or deleted) defers the whole
- * batch to the next flush. An Event whose write cannot be built is dropped. The engine records the
- * Events of a successful pass only after its commit, so they never describe a change that did not
- * happen. */
+ * A batch of several namespaces that conflicts or cannot be built is written again, one namespace
+ * after another, so that a tenant whose Events keep changing or are large affects only its own. A
+ * conflict within one namespace defers its Events to the next flush, and an Event whose write cannot
+ * be built is dropped. The engine records the Events of a successful pass only after its commit, so
+ * they never describe a change that did not happen. */
 #include "reconciler/engine/recorder.h"
 
 #include "base/cell.h"
@@ -18,21 +19,22 @@ struct tt_recorder {
     struct tt_cell *stats;                  /* owned; aggregator statistics for other threads */
     struct tt_timer timer;                  /* one-shot, FLUSH_MS after an Event is queued */
     struct tt_propose_op op;                /* one at a time */
-    /* Events of the commit in flight, borrowed from the aggregator until settled. */
+    /* The batch, borrowed from the aggregator until settled. */
     const struct tt_event *batch[BATCH];
-    size_t batch_count; /* > 0: a commit is in flight */
-    bool is_running;    /* between start and stop */
-    bool is_armed;      /* the timer is started and has not fired */
+    size_t batch_count;
+    size_t part_count; /* the first Events of the batch, which are written together */
+    bool is_running;   /* between start and stop */
+    bool is_armed;     /* the timer is started and has not fired */
 };
 
 static void flush(struct tt_recorder *recorder);
 
 static void arm(struct tt_recorder *recorder)
 {
-    if (recorder->is_running && !recorder->is_armed && recorder->batch_count == 0 &&
-        tt_event_aggregator_has_pending(recorder->aggregator)) {
+    if (recorder->is_running && !recorder->is_armed && recorder->part_count == 0 &&
+        (recorder->batch_count > 0 || tt_event_aggregator_has_pending(recorder->aggregator))) {
         recorder->is_armed = true;
-        tt_timer_start(&recorder->timer, FLUSH_MS, 0);
+        tt_timer_start(&recorder->timer, recorder->batch_count > 0 ? 1 : FLUSH_MS, 0);
     }
 }
 
@@ -51,12 +53,36 @@ void tt_recorder_record(struct tt_recorder *recorder, const struct tt_pass *pass
     arm(recorder);
 }
 
+/* Completes the Event at `index` of the current part, and removes it from the batch. */
+static void complete(struct tt_recorder *recorder, size_t index, enum tt_event_outcome outcome)
+{
+    tt_event_aggregator_complete(recorder->aggregator, recorder->batch[index], outcome);
+    recorder->part_count--;
+    recorder->batch_count--;
+    for (size_t i = index; i < recorder->batch_count; i++) {
+        recorder->batch[i] = recorder->batch[i + 1];
+    }
+}
+
+static bool is_mixed(const struct tt_recorder *recorder)
+{
+    for (size_t i = 1; i < recorder->part_count; i++) {
+        if (!tt_str_eq(recorder->batch[i]->ns, recorder->batch[0]->ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Completes the current part. A failed part of several namespaces stays in the batch instead. */
 static void settle(struct tt_recorder *recorder, enum tt_event_outcome outcome)
 {
-    for (size_t i = 0; i < recorder->batch_count; i++) {
-        tt_event_aggregator_complete(recorder->aggregator, recorder->batch[i], outcome);
+    if (outcome != TT_EVENT_WRITTEN && is_mixed(recorder)) {
+        recorder->part_count = 0;
     }
-    recorder->batch_count = 0;
+    while (recorder->part_count > 0) {
+        complete(recorder, 0, outcome);
+    }
     publish_stats(recorder);
     arm(recorder);
 }
@@ -132,44 +158,67 @@ static void committed(struct tt_propose_op *op)
     settle(recorder, op->code == TT_OK ? TT_EVENT_WRITTEN : TT_EVENT_RETRY);
 }
 
-/* Adds an Event to the batch, or drops it if its write cannot be built. */
-static void add_to_batch(struct tt_recorder *recorder, struct tt_pass *pass,
-                         const struct tt_event *event)
+/* Selects a new batch as the next part, or else the rest of the batch's first namespace. */
+static void select_part(struct tt_recorder *recorder)
 {
-    struct tt_err err;
-    bool is_added;
-    tt_err_init(&err);
-    if (tt_recorder_add_write(pass, recorder->aggregator, event, &is_added, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "reconciler", "cannot write an Event", TT_F_C("name", event->name),
-               TT_F_ERR(&err));
+    const struct tt_event **batch = recorder->batch, *event;
+    for (size_t i = 0; i < recorder->batch_count; i++) {
+        event = batch[i];
+        if (tt_str_eq(event->ns, batch[0]->ns)) {
+            batch[i] = batch[recorder->part_count];
+            batch[recorder->part_count++] = event;
+        }
     }
-    if (is_added) {
-        recorder->batch[recorder->batch_count++] = event;
-    } else {
-        tt_event_aggregator_complete(recorder->aggregator, event, TT_EVENT_DROPPED);
+    if (recorder->part_count > 0) {
+        return;
     }
-}
-
-static struct tt_pass *build_batch(struct tt_recorder *recorder)
-{
-    TT_AUTO(tt_version) version = tt_store_version(recorder->config.store);
-    TT_AUTO(tt_kinds) kinds = tt_registry_get(recorder->config.registry);
-    struct tt_pass *pass =
-        tt_pass_new(version, kinds, recorder->config.clock, recorder->config.seed);
-    const struct tt_event *event = NULL;
     while (recorder->batch_count < BATCH &&
            (event = tt_event_aggregator_take(recorder->aggregator)) != NULL) {
-        add_to_batch(recorder, pass, event);
+        batch[recorder->batch_count++] = event;
     }
-    return pass;
+    recorder->part_count = recorder->batch_count;
+}
+
+/* Adds the part to the pass, and drops the Events whose write cannot be built. Returns false
+ * instead if another namespace may be the cause. */
+static bool add_part(struct tt_recorder *recorder, struct tt_pass *pass)
+{
+    bool is_shared = is_mixed(recorder);
+    for (size_t i = 0; i < recorder->part_count;) {
+        const struct tt_event *event = recorder->batch[i];
+        struct tt_err err;
+        bool is_added;
+        tt_err_init(&err);
+        if (tt_recorder_add_write(pass, recorder->aggregator, event, &is_added, &err) != TT_OK) {
+            if (is_shared) {
+                return false;
+            }
+            TT_LOG(TT_LOG_WARN, "reconciler", "cannot write an Event", TT_F_C("name", event->name),
+                   TT_F_ERR(&err));
+        }
+        if (is_added) {
+            i++;
+        } else {
+            complete(recorder, i, TT_EVENT_DROPPED);
+        }
+    }
+    return true;
 }
 
 static void flush(struct tt_recorder *recorder)
 {
     struct tt_err err;
     tt_err_init(&err);
-    TT_AUTO(tt_pass) pass = build_batch(recorder);
+    TT_AUTO(tt_version) version = tt_store_version(recorder->config.store);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(recorder->config.registry);
+    TT_AUTO(tt_pass)
+    pass = tt_pass_new(version, kinds, recorder->config.clock, recorder->config.seed);
     struct tt_bytes *command = NULL;
+    select_part(recorder);
+    if (!add_part(recorder, pass)) {
+        settle(recorder, TT_EVENT_RETRY);
+        return;
+    }
     if (pass->write_count == 0) {
         settle(recorder, TT_EVENT_WRITTEN); /* the stored Events are up to date */
         return;
@@ -192,7 +241,7 @@ static void timer_fired(struct tt_timer *timer)
 {
     struct tt_recorder *recorder = TT_CONTAINER_OF(timer, struct tt_recorder, timer);
     recorder->is_armed = false;
-    if (recorder->batch_count == 0) {
+    if (recorder->part_count == 0) {
         flush(recorder);
     }
 }

@@ -1,7 +1,7 @@
 /* Two maps: Events by their deduplication key, and token buckets by object.
  * Events are kept in LRU order. The least recently recorded idle Event is evicted first; queued and
  * taken Events are never evicted. An occurrence of a taken Event requeues it on completion. Each
- * object may cause a burst of BURST writes, then one per REFILL_MS. */
+ * object may cause a burst of BURST writes, then one per REFILL_MS. Namespaces share the queue. */
 #include "model/kinds/core/event_aggregator.h"
 
 #include <stdio.h>
@@ -12,29 +12,30 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
+#include "base/share.h"
 
 enum {
     EVENTS_MAX = 1024,
-    WAITING_MAX = 512,
+    PENDING_MAX = 704, /* queued or taken; one namespace can have three quarters */
     OBJECTS_MAX = 4096,
     BURST = 25,
     REFILL_MS = 60000,
     TRIES_MAX = 5,
-    EVICT_SCAN_MAX = 64,
     KEY_SIZE_MAX = 8192,
     NAME_PREFIX_MAX = 236, /* followed by a dot and 16 digits */
 };
 
 struct entry {
-    struct tt_event event; /* returned by tt_event_aggregator_take */
-    struct tt_list age;    /* in by_age */
-    struct tt_list wait;   /* in waiting, or unlinked */
-    bool is_waiting;       /* queued; never while taken */
-    bool is_taken;         /* held by the recorder until completed */
-    bool is_dirty;         /* occurred again while taken */
-    unsigned tries;        /* consecutive failures; < TRIES_MAX between calls */
-    size_t key_size;       /* excluding the NUL */
-    char key[];            /* NUL-terminated; backs the event's strings */
+    struct tt_event event;  /* returned by tt_event_aggregator_take */
+    struct tt_list age;     /* in by_age */
+    struct tt_list wait;    /* in waiting, or unlinked */
+    struct tt_share *share; /* owned; set while it is queued or taken */
+    bool is_waiting;        /* queued; never while taken */
+    bool is_taken;          /* held by the recorder until completed */
+    bool is_dirty;          /* occurred again while taken */
+    unsigned tries;         /* consecutive failures; < TRIES_MAX between calls */
+    size_t key_size;        /* excluding the NUL */
+    char key[];             /* NUL-terminated; backs the event's strings */
 };
 struct token_bucket {
     struct tt_list age;   /* in objects_by_age */
@@ -51,6 +52,7 @@ struct tt_event_aggregator {
     struct tt_list by_age;         /* entries, least recently recorded first */
     struct tt_list waiting;        /* queue of entries */
     struct tt_list objects_by_age; /* token buckets, least recently used first */
+    struct tt_share_pool *pending; /* owned; the queued and taken entries of each namespace */
     size_t waiting_count;
     struct tt_event_stats stats;
 };
@@ -170,20 +172,19 @@ static struct entry *entry_new(struct tt_event_aggregator *aggregator, struct tt
     return entry;
 }
 
-static bool evict_if_full(struct tt_event_aggregator *aggregator)
+/* Makes room for one entry. Pending entries move to the end, so that they are skipped only once. */
+static void evict_if_full(struct tt_event_aggregator *aggregator)
 {
-    struct tt_list *node = aggregator->by_age.next;
-    if (tt_map_count(aggregator->events) < EVENTS_MAX) {
-        return true;
-    }
-    for (size_t i = 0; i < EVICT_SCAN_MAX && node != &aggregator->by_age; i++, node = node->next) {
+    _Static_assert(PENDING_MAX < EVENTS_MAX, "some entry must be idle");
+    while (tt_map_count(aggregator->events) == EVENTS_MAX) {
+        struct tt_list *node = tt_list_pop_front(&aggregator->by_age);
         struct entry *entry = TT_CONTAINER_OF(node, struct entry, age);
-        if (!entry->is_waiting && !entry->is_taken) {
-            tt_list_remove(&entry->age);
-            return tt_map_remove(aggregator->events, tt_str(entry->key, entry->key_size));
+        if (entry->share != NULL) {
+            tt_list_push_back(&aggregator->by_age, node);
+        } else {
+            (void)tt_map_remove(aggregator->events, tt_str(entry->key, entry->key_size));
         }
     }
-    return false;
 }
 
 static void queue(struct tt_event_aggregator *aggregator, struct entry *entry)
@@ -197,10 +198,11 @@ static struct entry *entry_of(struct tt_event_aggregator *aggregator, struct tt_
                               uint64_t now_ms)
 {
     struct entry *entry = tt_map_get(aggregator->events, key);
-    if (entry == NULL && evict_if_full(aggregator)) {
+    if (entry == NULL) {
+        evict_if_full(aggregator);
         entry = entry_new(aggregator, key);
         start_event(aggregator, entry, now_ms);
-    } else if (entry != NULL && !entry->is_taken && now_ms > entry->event.last_ms &&
+    } else if (!entry->is_taken && now_ms > entry->event.last_ms &&
                now_ms - entry->event.last_ms >= TT_EVENT_TTL_MS) {
         start_event(aggregator, entry, now_ms); /* the stored Event has expired */
     }
@@ -230,7 +232,7 @@ void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
         aggregator->stats.throttled++;
     } else if (entry->is_taken) {
         entry->is_dirty = true;
-    } else if (aggregator->waiting_count == WAITING_MAX) {
+    } else if ((entry->share = tt_share_take(aggregator->pending, entry->event.ns)) == NULL) {
         aggregator->stats.dropped++;
     } else {
         queue(aggregator, entry);
@@ -290,6 +292,8 @@ void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator,
     }
     if (requeue) {
         queue(aggregator, entry);
+    } else {
+        tt_share_release(TT_TAKE(entry->share));
     }
 }
 
@@ -372,6 +376,7 @@ struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t
     aggregator->seed = seed;
     aggregator->events = tt_map_new(EVENTS_MAX, tt_free);
     aggregator->objects = tt_map_new(OBJECTS_MAX, tt_free);
+    aggregator->pending = tt_share_pool_new(PENDING_MAX);
     tt_list_init(&aggregator->by_age);
     tt_list_init(&aggregator->waiting);
     tt_list_init(&aggregator->objects_by_age);
@@ -385,6 +390,7 @@ void tt_event_aggregator_free(struct tt_event_aggregator *aggregator)
     }
     tt_map_free(aggregator->events);
     tt_map_free(aggregator->objects);
+    tt_share_pool_free(aggregator->pending); /* also frees the shares of pending entries */
     tt_free(aggregator->host);
     tt_free(aggregator);
 }

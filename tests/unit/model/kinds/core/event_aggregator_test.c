@@ -216,10 +216,38 @@ static void long_names_and_messages_are_truncated(void **state)
     assert_int_equal(tt_event_aggregator_stats(aggregator).dropped, 1);
 }
 
+static void a_flood_leaves_room_for_other_namespaces(void **state)
+{
+    TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
+    struct fixture f = {.aggregator = aggregator};
+    const struct tt_event_occurrence other = {.api_version = TT_STR("v1"),
+                                              .kind = TT_STR("Pod"),
+                                              .ns = TT_STR("other"),
+                                              .name = TT_STR("p"),
+                                              .uid = TT_STR("u"),
+                                              .field_path = TT_STR(""),
+                                              .component = "tester",
+                                              .reason = "Created",
+                                              .message = TT_STR("it")};
+    const struct tt_event *last = NULL;
+    (void)state;
+    for (int i = 0; i < 3000; i++) {
+        char text[64];
+        (void)snprintf(text, sizeof text, "object-%d Created it", i);
+        record(&f, tt_str_c(text), 1);
+    }
+    tt_event_aggregator_record(aggregator, &other, 1);
+    while ((f.taken = tt_event_aggregator_take(aggregator)) != NULL) {
+        last = f.taken;
+    }
+    assert_true(last != NULL && tt_str_eq_c(last->ns, "other"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(golden_cases),
+        cmocka_unit_test(a_flood_leaves_room_for_other_namespaces),
         cmocka_unit_test(event_json_matches_kubernetes),
         cmocka_unit_test(long_names_and_messages_are_truncated),
     };
