@@ -2,11 +2,18 @@
  *
  * A summary stays in the metric store until a later pass finds it in its row, so a failed commit
  * loses nothing, and merging it twice changes nothing. Expired rows are deleted in passes of their
- * own, which succeed even when the store is full. */
+ * own, which succeed even when the store is full. The rows do not count toward the share of their
+ * namespace, so they are limited to a fraction of it, and further summaries are discarded. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "model/metrics/usage.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/pass_capacity.h"
+#include "store/usage.h"
 
 enum { POLL_MS = 5000, BATCH_MS = 10, BATCH_COUNT = 32, ROW_SIZE_MAX = 256 << 10 };
+enum { SHARE_DIVISOR = 2, PREFIX_SIZE = 128 };
 
 struct usage_controller {
     struct tt_controller controller;
@@ -18,7 +25,36 @@ struct flush {
     size_t count; /* of the workloads visited */
     int code;
     struct tt_err *err;
+    char prefix[PREFIX_SIZE]; /* of the rows of one day and namespace; "": none yet */
+    uint64_t size;            /* their usage of the store */
 };
+
+/* Returns the usage of the stored rows of a namespace and day. */
+static uint64_t size_of_day(struct flush *flush, struct tt_str ns, uint64_t day)
+{
+    char from[PREFIX_SIZE], to[PREFIX_SIZE + 1];
+    snprintf(from, sizeof from, "t/" TT_USAGE_TABLE "/%06" PRIu64 ":%.*s:", day, TT_STR_ARG(ns));
+    if (strcmp(from, flush->prefix) == 0) {
+        return flush->size;
+    }
+    snprintf(to, sizeof to, "%s\xff", from);
+    memcpy(flush->prefix, from, sizeof from);
+    flush->size = 0;
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(flush->pass->version, tt_str_c(from), tt_str_c(to), 0, &scan, NULL);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        flush->size += tt_usage_of_item(item);
+    }
+    return flush->size;
+}
+
+/* Reports whether the namespace's rows of a day may grow. One pass can exceed the limit. */
+static bool has_room(struct flush *flush, struct tt_str ns, uint64_t day)
+{
+    uint64_t share = tt_pass_store_share(flush->pass, ns);
+    return share == 0 ||
+           size_of_day(flush, ns, day) < share / SHARE_DIVISOR / (TT_USAGE_RETENTION_DAYS + 1);
+}
 
 /* Adds a write of the day's row unless it already contains `hours`. */
 static int write_day(struct flush *flush, const struct tt_workload_ref *workload,
@@ -51,7 +87,8 @@ static int flush_workload(void *ctx, const struct tt_workload_ref *workload,
         while (to < count && hours[to].hour / 24 == hours[from].hour / 24) {
             to++;
         }
-        if (hours[from].hour / 24 + TT_USAGE_RETENTION_DAYS < today) {
+        if (hours[from].hour / 24 + TT_USAGE_RETENTION_DAYS < today ||
+            !has_room(flush, workload->ns, hours[from].hour / 24)) {
             continue;
         }
         flush->code = write_day(flush, workload, &hours[from], to - from);

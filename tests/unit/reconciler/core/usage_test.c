@@ -4,6 +4,7 @@
 
 #include "reconciler/core/core.h"
 #include "reconciler/engine/pass_usage.h"
+#include "store/usage.h"
 #include "tests/unit/reconciler/world.h"
 
 #define MILLI UINT64_C(1000000)
@@ -172,12 +173,38 @@ static void a_repeated_hour_keeps_the_longer_summary_and_both_peaks(void **state
     assert_int_equal(f->hours[0].cpu_peak_nanocores, 900 * MILLI);
 }
 
+static void history_is_limited_to_a_fraction_of_the_share(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_metrics sample = {
+        .window_ms = 1000, .container_count = 1, .containers = {{"app", {MILLI, 1 << 10, 0}}}};
+    tt_store_set_limits(f->world->store, (struct tt_store_limits){.per_namespace = 1 << 20});
+    for (int i = 0; i < 900; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "%d", i);
+        const struct tt_workload_ref workload = {TT_STR("a"), TT_STR("Pod"), tt_str_c(name)};
+        const struct tt_metrics_target target = {workload.ns, workload.name, TT_STR("uid")};
+        assert_int_equal(tt_metric_store_register(f->store, &target, TT_STR("n1"), &workload, NULL),
+                         0);
+        assert_true(tt_metric_store_put(f->store, &target, TT_STR("n1"), &sample));
+    }
+    put(f->store, "a", 100);
+    f->world->now_ms += TT_USAGE_HOUR_MS;
+    size_t rows = 0;
+    for (int i = 0; i < 64; i++) { /* a pass that only discards summaries ends a flush */
+        rows += flush(f);
+    }
+    assert_in_range(rows, 100, 250);
+    assert_int_equal(read_hours(f, "app"), 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(samples_are_averaged_and_become_unknown),
         TEST(series_expire_and_drop_absurd_values),
+        TEST(history_is_limited_to_a_fraction_of_the_share),
         TEST(an_hour_is_summarized_once_and_expires),
         TEST(a_repeated_hour_keeps_the_longer_summary_and_both_peaks),
     };
