@@ -12,9 +12,9 @@
  * The observed state is stored in the watch row: in its result or, while it runs, in its request. A
  * write that causes no observed change is assumed rejected and is retried after REPEAT_MS.
  *
- * Any namespace can create a backend that names the balancer. Rejected backends, which may not join
- * it and have no server, are therefore updated only by passes that write nothing else: they can
- * neither fill the transaction of the others nor make it conflict.
+ * Any namespace can create a backend that names the balancer. A pass therefore writes either the
+ * balancer and its effects or the backends of one random namespace: a tenant can neither fill the
+ * transaction of the others nor make it conflict.
  *
  * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
  * condition of its backends is Unknown. */
@@ -40,10 +40,10 @@ enum {
     COMMAND_SIZE = 400,        /* per command, excluding names */
     COMMAND_NAMES = 4,         /* occurrences of the names in a command */
     ADDRESS_TEXT_SIZE = 64,
-    CONTINUE_MS = 1,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
 #define GROUP       "infra.tutti.dev"
+#define BACKENDS    "loadbalancerbackends"
 #define FINALIZER   "infra.tutti.dev/loadbalancer"
 #define WATCH       "watch"
 #define WRITE       "write"
@@ -61,8 +61,10 @@ struct balancer_pass {
     size_t commands_size;     /* approximate bytes */
     size_t repairing;         /* servers that hold a repair slot */
     size_t attached;          /* backends whose servers may be registered */
-    bool has_rejected;        /* a rejected backend needs an update */
-    bool updates_rejected;    /* the scan updates only rejected backends, not the others */
+    size_t stale_count;       /* namespaces with a backend that needs an update */
+    struct tt_str stale_ns;   /* the last of them */
+    struct tt_str turn;       /* a random one of them */
+    bool updates_backends;    /* the scan updates the backends of `turn`, and adds no command */
 };
 /* One LoadBalancerBackend. */
 struct server {
@@ -74,6 +76,7 @@ struct server {
     bool is_allowed;            /* its namespace and address may use the balancer */
     bool is_attached;           /* it has the finalizer */
     bool is_waiting;            /* it waits for a repair slot */
+    bool is_excess;             /* it is not added, because its namespace has too many */
     struct balancer_state state;
 };
 
@@ -84,6 +87,17 @@ static uint64_t left_ms(const struct balancer_pass *rec, uint64_t at_ms)
 }
 
 /* ---- one server ---- */
+
+/* Reports whether the backend's update must wait, and then enters its namespace for the turn. */
+static bool defer_update(struct balancer_pass *rec, const struct server *server)
+{
+    struct tt_str ns = server->view->ref.ns; /* borrowed from the version */
+    if (!rec->updates_backends && !tt_str_eq(ns, rec->stale_ns)) {
+        rec->stale_ns = ns;
+        rec->turn = tt_rng_below(&rec->pass->rng, ++rec->stale_count) == 0 ? ns : rec->turn;
+    }
+    return !rec->updates_backends;
+}
 
 static bool is_allowed(const struct balancer_pass *rec, struct tt_str ns)
 {
@@ -200,6 +214,8 @@ static void read_state(struct balancer_pass *rec, struct server *server)
         .is_busy = yyjson_is_true(yyjson_obj_get(actual, "busy")),
         .is_applied = tt_drift_is_applied(rec->pass, server->view, start_of(rec)),
         .drift = tt_drift_policy_of(server->view->root)};
+    server->is_excess = balancer_decide(&server->state) == BALANCER_ADD &&
+                        !balancer_has_room(yyjson_obj_get(rec->observed, "servers"), server->name);
     if (server->state.exists && late_ms > 0 && !server->state.is_drain_expired) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, late_ms));
     }
@@ -265,7 +281,9 @@ static struct tt_condition condition_of(const struct balancer_pass *rec,
                                         const struct server *server)
 {
     struct tt_str state = tt_json_get_str(server->actual, "state");
-    struct tt_str error = write_error_of(rec, server);
+    struct tt_str error = server->is_excess
+                              ? TT_STR("the namespace has used its share of the servers")
+                              : write_error_of(rec, server);
     if (rec->view.item == NULL) {
         return (struct tt_condition){"Ready", "False", "LoadBalancerNotFound",
                                      TT_STR("the LoadBalancer does not exist")};
@@ -331,11 +349,11 @@ static bool acquire_slot(struct balancer_pass *rec, struct server *server, struc
     if (tt_view_str(server->view, REPAIR_TIME).len > 0) {
         return true;
     }
-    server->is_waiting = rec->repairing >= TT_DRIFT_LIMIT;
-    if (server->is_waiting) {
+    server->is_waiting = true; /* until the slot is committed */
+    if (rec->repairing >= TT_DRIFT_LIMIT) {
         return true;
     }
-    rec->repairing++;
+    rec->repairing += rec->updates_backends;
     tt_pass_event(rec->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
                   TT_STR_ARG(drift_message(server)));
     return tt_json_set_str(object->doc, object->root, REPAIR_TIME,
@@ -377,7 +395,8 @@ static int write_server_status(struct balancer_pass *rec, struct server *server,
                       yyjson_val_mut_copy(object->doc, stored))) {
         return TT_OK; /* the commit must not depend on every backend */
     }
-    return tt_pass_put_status(rec->pass, server->view, object, err);
+    return defer_update(rec, server) ? TT_OK
+                                     : tt_pass_put_status(rec->pass, server->view, object, err);
 }
 
 /* Reports whether the LoadBalancer is being deleted and its HAProxy has been unreachable long
@@ -394,8 +413,13 @@ static bool is_abandoned(const struct balancer_pass *rec)
 static int sync_server(struct balancer_pass *rec, struct server *server, struct tt_object *object,
                        struct tt_err *err)
 {
+    size_t event_count = rec->pass->event_count;
     int r = write_server_status(rec, server, object, err);
-    return r == TT_OK && rec->observed != NULL && server->is_attached
+    if (rec->updates_backends) {
+        return r;
+    }
+    rec->pass->event_count = event_count; /* they describe a deferred update */
+    return r == TT_OK && rec->observed != NULL && server->is_attached && !server->is_excess
                ? add_command(rec, server, err)
                : r;
 }
@@ -409,7 +433,10 @@ static int reconcile_server(struct balancer_pass *rec, struct server *server, st
                    (rec->observed != NULL && !server->state.exists);
     bool is_detaching = server->state.is_removing && server->is_attached && is_gone;
     bool is_attaching = !server->state.is_removing && !server->is_attached && rec->observed != NULL;
-    rec->attached += is_attaching || (server->is_attached && !is_detaching);
+    rec->attached += is_attaching || server->is_attached;
+    if ((is_detaching || is_attaching) && defer_update(rec, server)) {
+        return TT_OK;
+    }
     /* A backend may be large, so only a change of its finalizers copies all of it. */
     int r = is_detaching || is_attaching
                 ? tt_pass_edit(rec->pass, server->view, &object, err)
@@ -480,13 +507,12 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
         server.is_allowed = server.address_error == NULL;
     }
     if (server.is_allowed || server.actual != NULL) {
-        return rec->updates_rejected ? TT_OK : reconcile_or_report(rec, &server, err);
+        return reconcile_or_report(rec, &server, err);
     }
     if (shows_rejection(rec, &server)) {
         return TT_OK;
     }
-    if (!rec->updates_rejected) {
-        rec->has_rejected = true;
+    if (defer_update(rec, &server)) {
         rec->attached += server.is_attached;
         return TT_OK;
     }
@@ -503,33 +529,42 @@ static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_er
     return TT_OK;
 }
 
-static int reconcile_servers(struct balancer_pass *rec, struct tt_err *err)
+/* Visits the backends in `ns`, or in all namespaces if that is empty. */
+static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_err *err)
 {
-    const struct tt_object_ref all = {.group = TT_STR(GROUP),
-                                      .resource = TT_STR("loadbalancerbackends")};
+    const struct tt_object_ref prefix = {TT_STR(GROUP), TT_STR(BACKENDS), .ns = ns};
     const char *pair = tt_arena_printf(rec->pass->arena, "\"loadBalancer\":\"%.*s\"",
                                        TT_STR_ARG(rec->view.ref.name));
-    const struct tt_pass_search search = {
-        .prefix = &all, .needle = tt_str_c(pair), .each = visit_server, .ctx = rec};
-    const struct tt_pass_search holders = {
-        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = count_slot_holder, .ctx = rec};
-    int r = pair != NULL ? tt_pass_search(rec->pass, &holders, err)
-                         : TT_TOO_LARGE(err, "the load balancer status");
-    return r == TT_OK ? tt_pass_search(rec->pass, &search, err) : r;
+    const struct tt_pass_search search = {&prefix, tt_str_c(pair), visit_server, rec};
+    return pair != NULL ? tt_pass_search(rec->pass, &search, err)
+                        : TT_TOO_LARGE(err, "the load balancer status");
 }
 
-/* Updates the rejected backends, or leaves them to the next pass if this one has other writes. */
-static int reconcile_rejected(struct balancer_pass *rec, struct tt_err *err)
+/* Collects the commands, and the namespaces whose backends need an update. Adds no write. */
+static int survey_servers(struct balancer_pass *rec, struct tt_err *err)
 {
-    if (!rec->has_rejected) {
+    const struct tt_object_ref all = {.group = TT_STR(GROUP), .resource = TT_STR(BACKENDS)};
+    const struct tt_pass_search holders = {
+        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = count_slot_holder, .ctx = rec};
+    int r = tt_pass_search(rec->pass, &holders, err);
+    return r == TT_OK ? visit_servers(rec, TT_STR(""), err) : r;
+}
+
+/* Updates the backends of the namespace that has the turn, unless the pass has other writes. Their
+ * commit enqueues the next pass. */
+static int update_backends(struct balancer_pass *rec, struct tt_err *err)
+{
+    if (rec->stale_count == 0) {
         return TT_OK;
     }
     if (rec->pass->write_count > 0) {
-        tt_pass_requeue_after(rec->pass, CONTINUE_MS);
-        return TT_OK;
+        return TT_FAIL(err, TT_EBUSY, "the backends will be updated in the next pass");
     }
-    rec->updates_rejected = true;
-    return reconcile_servers(rec, err);
+    if (rec->stale_count > 1) {
+        tt_pass_requeue_after(rec->pass, RETRY_MS); /* in case every update of this turn fails */
+    }
+    rec->updates_backends = true;
+    return visit_servers(rec, rec->turn, err);
 }
 
 /* ---- effects ---- */
@@ -615,8 +650,8 @@ static uint64_t retry_ms(const struct balancer_pass *rec)
 static int watch(struct balancer_pass *rec, struct tt_err *err)
 {
     uint64_t again_ms = rec->watch.code != TT_OK ? rec->watch.ended_ms + retry_ms(rec) : 0;
-    if (rec->watch.state == TT_EFFECT_OPEN) {
-        return TT_OK; /* its completion enqueues this key */
+    if (rec->watch.state == TT_EFFECT_OPEN || (is_abandoned(rec) && rec->stale_count > 0)) {
+        return TT_OK; /* its completion, or the release of the backends, enqueues this key */
     }
     if (rec->watch.state == TT_EFFECT_DONE && left_ms(rec, again_ms) > 0) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
@@ -705,7 +740,7 @@ static int sync_balancer(struct balancer_pass *rec, struct tt_err *err)
     bool is_deleting = tt_view_is_deleting(&rec->view);
     read_watch(rec);
     rec->commands = yyjson_mut_arr(rec->object.doc);
-    int r = reconcile_servers(rec, err);
+    int r = survey_servers(rec, err);
     if (r == TT_OK && is_deleting && rec->attached == 0) {
         return finalize(rec, err);
     }
@@ -725,8 +760,8 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     (void)self;                /* the controller has no state */
     pass->is_essential = true; /* a ServerPool drains a member before it deletes it */
     if (view->item == NULL) {
-        rec.updates_rejected = true;
-        return reconcile_servers(&rec, err); /* backends may refer to it */
+        int r = survey_servers(&rec, err); /* backends may refer to it */
+        return r == TT_OK ? update_backends(&rec, err) : r;
     }
     int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
     if (r == TT_OK) {
@@ -738,7 +773,7 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK) {
         r = sync_balancer(&rec, err);
     }
-    return r == TT_OK ? reconcile_rejected(&rec, err) : r;
+    return r == TT_OK ? update_backends(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {
@@ -747,7 +782,7 @@ static const struct tt_controller declaration = {
     .component = "loadbalancer-controller",
     .resource = {.group = GROUP, .plural = "loadbalancers", .is_cluster_scoped = true},
     .watches = {{.group = GROUP,
-                 .plural = "loadbalancerbackends",
+                 .plural = BACKENDS,
                  .enqueue = TT_ENQUEUE_FIELD,
                  .field = "spec.loadBalancer"}},
     .reconcile_object = reconcile_balancer,

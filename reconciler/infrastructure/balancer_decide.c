@@ -2,6 +2,10 @@
 
 #include <stddef.h>
 
+#include "base/share.h"
+
+enum { SERVERS_SIZE_MAX = 256 << 10, SERVER_SIZE = 140 /* in a result, without the name */ };
+
 static enum balancer_action decide_removal(const struct balancer_state *state)
 {
     if (!state->exists || (state->is_busy && !state->is_drain_expired)) {
@@ -35,6 +39,19 @@ enum balancer_action balancer_decide(const struct balancer_state *state)
         return BALANCER_SET;
     }
     return state->is_disabled ? BALANCER_ENABLE : BALANCER_NOTHING;
+}
+
+bool balancer_has_room(yyjson_val *servers, struct tt_str name)
+{
+    struct tt_str prefix = tt_str_head(name, (size_t)(tt_str_find(name, '.') + 1));
+    uint64_t own = SERVER_SIZE + name.len, total = own;
+    yyjson_arr_iter all = yyjson_arr_iter_with(servers);
+    for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        struct tt_str other = tt_json_get_str(one, "name");
+        total += SERVER_SIZE + other.len;
+        own += tt_str_starts(other, prefix) ? SERVER_SIZE + other.len : 0;
+    }
+    return tt_share_fits(own, total, SERVERS_SIZE_MAX);
 }
 
 const char *balancer_command(enum balancer_action action)

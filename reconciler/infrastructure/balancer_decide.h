@@ -38,5 +38,8 @@ enum balancer_action balancer_decide(const struct balancer_state *state);
 /* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
  * "cut"), or NULL for BALANCER_NOTHING. */
 const char *balancer_command(enum balancer_action action);
+/* Reports whether the namespace's share of the observed `servers`, which must fit in one effect
+ * result, has room for the server `name` ("NAMESPACE.NAME"). */
+bool balancer_has_room(yyjson_val *servers, struct tt_str name);
 
 #endif

@@ -122,6 +122,74 @@ static void large_rejected_backends_do_not_block_the_others(void **state)
     world_free(world);
 }
 
+static struct world *shared_world(void)
+{
+    struct world *world = world_new();
+    world_add(world, tt_balancer_controller_new());
+    world_create(world, INFRA "/v1", "LoadBalancer", "",
+                 "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
+                 "\"backend\":\"web\",\"namespaces\":[\"*\"]}}");
+    world_settle(world);
+    return world;
+}
+
+static void add_backends(struct world *world)
+{
+    const char *backend = "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"loadBalancer\":\"lb\","
+                          "\"address\":\"10.0.0.1\",\"port\":80}}";
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a", backend);
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "b", backend);
+}
+
+static void assert_only_b_is_added(struct world *world)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    yyjson_val *commands =
+        yyjson_obj_get(world_effect(pass, balancer_ref(), "write").request, "orders");
+    assert_true(has_reason(world, "b", "x", "Joining"));
+    assert_int_equal(yyjson_arr_size(commands), 1);
+    assert_true(tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(commands), "name"), "b.x"));
+}
+
+/* Every commit that updates the backend in "a" fails, as if its author kept changing it. */
+static void conflicts_of_one_namespace_do_not_block_others(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    add_backends(world);
+    for (int i = 0; i < 64; i++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("lb"));
+        int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        if (tt_pass_has_written(pass, TT_STR("o/" INFRA "/loadbalancerbackends/a/x"))) {
+            tt_pass_truncate(pass, 0);
+        }
+        world_commit(world, pass);
+    }
+    assert_only_b_is_added(world);
+    world_free(world);
+}
+
+static void servers_are_divided_among_namespaces(void **state)
+{
+    struct world *world = shared_world();
+    TT_AUTO_BUF struct tt_buf result;
+    (void)state;
+    tt_buf_init(&result, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_buf_c(&result, "{\"servers\":[");
+    for (int i = 0; i < 510; i++) {
+        tt_buf_printf(&result, "%s{\"name\":\"a.%0250d\"}", i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&result, "]}");
+    world_end_effect(world, balancer_ref(), "watch", 0, result.ptr);
+    add_backends(world);
+    world_settle(world);
+    assert_true(has_reason(world, "a", "x", "Refused"));
+    assert_only_b_is_added(world);
+    world_free(world);
+}
+
 static void assert_address(const char *address, const char *allow_loopback, const char *reason)
 {
     char json[256];
@@ -165,6 +233,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
+        cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
+        cmocka_unit_test(servers_are_divided_among_namespaces),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         TEST(lost_balancer_does_not_block_deletion_forever),
         TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
