@@ -2,9 +2,9 @@
  *
  * A batch of several namespaces that conflicts or cannot be built is written again, one namespace
  * after another, so that a tenant whose Events keep changing or are large affects only its own. A
- * conflict within one namespace defers its Events to the next flush, and an Event whose write cannot
- * be built is dropped. The engine records the Events of a successful pass only after its commit, so
- * they never describe a change that did not happen. */
+ * conflict within one namespace defers its Events to the next flush, and an Event whose write
+ * cannot be built is dropped. The engine records the Events of a successful pass only after its
+ * commit, so they never describe a change that did not happen. */
 #include "reconciler/engine/recorder.h"
 
 #include "base/cell.h"

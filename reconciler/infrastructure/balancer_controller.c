@@ -433,14 +433,14 @@ static int reconcile_server(struct balancer_pass *rec, struct server *server, st
                    (rec->observed != NULL && !server->state.exists);
     bool is_detaching = server->state.is_removing && server->is_attached && is_gone;
     bool is_attaching = !server->state.is_removing && !server->is_attached && rec->observed != NULL;
-    rec->attached += is_attaching || server->is_attached;
-    if ((is_detaching || is_attaching) && defer_update(rec, server)) {
+    bool changes_finalizers = is_detaching || is_attaching;
+    rec->attached += changes_finalizers | server->is_attached;
+    if (changes_finalizers && defer_update(rec, server)) {
         return TT_OK;
     }
     /* A backend may be large, so only a change of its finalizers copies all of it. */
-    int r = is_detaching || is_attaching
-                ? tt_pass_edit(rec->pass, server->view, &object, err)
-                : tt_pass_edit_status(rec->pass, server->view, &object, err);
+    int r = changes_finalizers ? tt_pass_edit(rec->pass, server->view, &object, err)
+                               : tt_pass_edit_status(rec->pass, server->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
