@@ -203,6 +203,7 @@ class PressureTest(unittest.TestCase):
         self.cluster.call("POST", f"{base}/persistentvolumeclaims", claim, codes=(201,))
         self.cluster.call("POST", f"{base}/pods", manifest, codes=(201,))
         wait_for("the volume has outgrown its claim", lambda: glob.glob(f"{volumes}/*/done"))
+        self.addCleanup(self.restart_agent)  # the pressure outlasts its cause, and rejects pods
         self.addCleanup(lan.sh, f"rm -rf {volumes}/.images/other {volumes}/*/old")
         os.makedirs(f"{volumes}/.images/other")
         self.fill_disk(DISK_MIB // 4)  # less than twice the threshold of 15%
