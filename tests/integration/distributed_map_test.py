@@ -161,8 +161,9 @@ class MapRuns(StatesCase):
         self.assertEqual(good("DescribeMapRun", mapRunArn=run)["toleratedFailurePercentage"], 25.5)
         good("SendTaskFailure", taskToken=first["taskToken"], error="E")
         second = good("GetActivityTask", activityArn=activity)
-        self.assertEqual(progress(),
-                         ("RUNNING", {"total": 4, "running": 2, "pending": 1, "failed": 1}))
+        # The higher concurrency can start the second item before the failure is counted.
+        wait_for("the failure is counted", lambda: progress() == (
+            "RUNNING", {"total": 4, "running": 2, "pending": 1, "failed": 1}))  # fmt: skip
         good("SendTaskFailure", taskToken=second["taskToken"], error="E")
         self.assertEqual(self.end(arn, HANG_S)["error"], "States.ExceedToleratedFailureThreshold")
         self.assertEqual(progress(),
