@@ -57,7 +57,8 @@ static void conflicts_of_one_namespace_do_not_block_others(void **state)
     record(&f, "a");
     record(&f, "c");
     while (stats.written + stats.dropped < 3) {
-        (void)uv_run(tt_loop_uv(f.loop), UV_RUN_ONCE);
+        /* UV_RUN_ONCE would block forever after running a timer that was already due. */
+        (void)uv_run(tt_loop_uv(f.loop), UV_RUN_NOWAIT);
         if (f.op != NULL) {
             end_commit(&f);
         }
