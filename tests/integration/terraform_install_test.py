@@ -310,7 +310,9 @@ class Network(unittest.TestCase):
             ready, lock = create(self.cluster, name, f"{self.host}/{path}", **spec)
             self.assertEqual((ready["reason"], lock), ("NotInstalled", None), path)
             self.assertIn(message, ready["message"])
-        self.assertEqual(glob.glob(f"{self.cluster.first[0].data_dir}/providers/.staging*"), [])
+        # The server retries each failed installation, so a staging directory can exist at any time.
+        staging = f"{self.cluster.first[0].data_dir}/providers/.staging*"
+        wait_for("the staging directories are removed", lambda: not glob.glob(staging))
 
     def test_mirror_written_by_terraform(self):
         self.publish("copied", "1.0.0",
