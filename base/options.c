@@ -290,10 +290,12 @@ void tt_options_help(const struct tt_option_set *set, struct tt_buf *buf)
         (void)snprintf(head, sizeof head, "--%s%s%s", option->name,
                        option->metavar != NULL ? " " : "",
                        option->metavar != NULL ? option->metavar : "");
+        /* printf pads by bytes, but a terminal shows characters. */
+        int width = 30 + (int)(strlen(head) - tt_utf8_count(tt_str_c(head)));
         if (option->letter != 0) {
-            tt_buf_printf(buf, "  -%c, %-30s %s\n", option->letter, head, option->help);
+            tt_buf_printf(buf, "  -%c, %-*s %s\n", option->letter, width, head, option->help);
         } else {
-            tt_buf_printf(buf, "      %-30s %s\n", head, option->help);
+            tt_buf_printf(buf, "      %-*s %s\n", width, head, option->help);
         }
     }
 }

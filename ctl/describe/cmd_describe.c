@@ -297,7 +297,10 @@ const struct ctl_command ctl_describe_commands[] = {
         .name = "events",
         .usage = "[TYPE/NAME] [OPTIONS]",
         .summary = "List Kubernetes Events, oldest first.",
-        .help = "Examples:\n"
+        .help = "Subcommands such as \"events publish\" and \"events tail\" work with the events\n"
+                "of Topics instead. \"tuttictl --help\" lists them.\n"
+                "\n"
+                "Examples:\n"
                 "  tuttictl events -A --watch\n"
                 "  tuttictl events pod/web-1",
         .options = events_options,
