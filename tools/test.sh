@@ -108,6 +108,10 @@ install_peer() {
         (terraform_programs "$providers") || log "tests of Terraform providers will be skipped"
         (terraform_cli) || log "comparisons with the terraform CLI will be skipped"
         ;;
+    aws | azurerm | random)
+        python3 tests/integration/real_providers.py "$1" ||
+            log "tests of the provider $1 will be skipped"
+        ;;
     openstack)
         source tools/terraform.sh
         (terraform_openstack "$providers") || log "the test of OpenStack will be skipped"

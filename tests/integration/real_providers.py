@@ -7,6 +7,9 @@
 
 Each function raises unittest.SkipTest if the provider cannot be installed. Use the large providers
 (aws, azurerm, google and kubernetes) only in tests that are marked FULL.
+
+A test that is marked ISOLATED cannot download anything. It declares its providers with NEEDS, and
+tools/test.sh installs them beforehand by running `real_providers.py NAME...`.
 """
 import fcntl
 import glob
@@ -14,6 +17,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import sys
 import unittest
 
 from cluster import ROOT
@@ -96,3 +100,11 @@ def terraform_mirror(directory, *names):
     with open(f"{directory}/rc", "w", encoding="utf-8") as file:
         file.write(f'provider_installation {{ filesystem_mirror {{ path = "{directory}" }} }}\n')
     return file.name
+
+
+if __name__ == "__main__":
+    try:
+        for argument in sys.argv[1:]:
+            provider_path(argument)
+    except unittest.SkipTest as reason:
+        sys.exit(str(reason))
