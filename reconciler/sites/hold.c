@@ -9,27 +9,6 @@
 
 enum { DISRUPTED_MAX = 10, SHARE = 4 };
 
-/* Reports whether a resource in the Stack's list `before` is missing from `now`. */
-static bool is_resource_removed(yyjson_val *before, yyjson_mut_val *now)
-{
-    struct tt_map *names = tt_map_new(yyjson_mut_arr_size(now) + 1, NULL);
-    yyjson_mut_val *desired;
-    yyjson_val *resource;
-    size_t index, count;
-    bool all_exist = true;
-    yyjson_mut_arr_foreach(now, index, count, desired)
-    {
-        all_exist =
-            all_exist && tt_map_set(names, tt_json_mut_get_str(desired, "name"), names, NULL) == 0;
-    }
-    yyjson_arr_foreach(before, index, count, resource)
-    {
-        all_exist = all_exist && tt_map_get(names, tt_json_get_str(resource, "name")) != NULL;
-    }
-    tt_map_free(names);
-    return !all_exist;
-}
-
 static bool is_same_member(yyjson_val *before, yyjson_mut_val *now, const char *name)
 {
     yyjson_val *old = yyjson_obj_get(before, name);
@@ -37,35 +16,40 @@ static bool is_same_member(yyjson_val *before, yyjson_mut_val *now, const char *
     return (old == NULL && current == NULL) || tt_json_same(current, old);
 }
 
-/* Reports whether the edit of a Stack's spec changes the inputs of a loop or a condition. */
+/* Reports whether the edit of a Stack's spec removes a resource, or changes the inputs of its loop
+ * or its condition. Resources are paired by name, because the edit can also reorder them. */
 static bool may_remove_instances(yyjson_val *before, yyjson_mut_val *now)
 {
     bool has_same_values = is_same_member(before, now, "parameters") &&
                            is_same_member(before, now, "parameterDefinitions") &&
                            is_same_member(before, now, "locals");
-    yyjson_arr_iter olds = yyjson_arr_iter_with(yyjson_obj_get(before, "resources"));
-    yyjson_mut_val *resource;
+    yyjson_mut_val *resources = yyjson_mut_obj_get(now, "resources"), *resource;
+    struct tt_map *by_name = tt_map_new(yyjson_mut_arr_size(resources) + 1, NULL);
+    bool may_remove = false;
     size_t index, count;
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(now, "resources"), index, count, resource)
+    yyjson_mut_arr_foreach(resources, index, count, resource)
     {
-        yyjson_val *old = yyjson_arr_iter_next(&olds);
-        bool varies = yyjson_obj_get(old, "forEach") != NULL || yyjson_obj_get(old, "when") != NULL;
-        if (old != NULL &&
-            ((varies && !has_same_values) || !is_same_member(old, resource, "forEach") ||
-             !is_same_member(old, resource, "when"))) {
-            return true;
-        }
+        may_remove |=
+            tt_map_set(by_name, tt_json_mut_get_str(resource, "name"), resource, NULL) != 0;
     }
-    return false;
+    yyjson_val *old;
+    yyjson_arr_foreach(yyjson_obj_get(before, "resources"), index, count, old)
+    {
+        resource = tt_map_get(by_name, tt_json_get_str(old, "name"));
+        bool varies = yyjson_obj_get(old, "forEach") != NULL || yyjson_obj_get(old, "when") != NULL;
+        may_remove |= resource == NULL || (varies && !has_same_values) ||
+                      !is_same_member(old, resource, "forEach") ||
+                      !is_same_member(old, resource, "when");
+    }
+    tt_map_free(by_name);
+    return may_remove;
 }
 
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now)
 {
     bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* defaults to 1 */
     return (had_pods && tt_json_mut_get_i64(now, "spec.replicas", 1) == 0) ||
-           may_remove_instances(yyjson_obj_get(before, "spec"), yyjson_mut_obj_get(now, "spec")) ||
-           is_resource_removed(tt_json_get(before, "spec.resources"),
-                               tt_json_mut_get(now, "spec.resources"));
+           may_remove_instances(yyjson_obj_get(before, "spec"), yyjson_mut_obj_get(now, "spec"));
 }
 
 bool hold_is_mass(const struct hold *hold)

@@ -27,6 +27,10 @@ static void test_loops_and_conditions(void **state)
         {"`forEach`:[`x`,`y`],", "1", "`forEach`:[`x`],", true},
         {"`forEach`:`${f}`,", "1", "`forEach`:`${f}`,", false},
         {"`forEach`:`${f}`,", "2", "`forEach`:`${f}`,", true},
+        /* Another resource is inserted before the existing one. */
+        {"", "1", "`name`:`new`},{`when`:false,", true},
+        {"", "1", "`name`:`new`,`when`:false},{", false},
+        {"`name`:`removed`},{", "1", "", true},
     };
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 1 << 20);
     (void)state;
