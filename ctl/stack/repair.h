@@ -10,8 +10,8 @@
 #include "ctl/stack/drift.h"
 
 /* Requests a repair from each Stack that has changes in `plan`, which may be NULL, and from each
- * object in drift->list. Reports each request on standard error. Continues after a failure, and
- * returns the first one. */
+ * object in drift->list. Reports each request on standard error. Continues after a failed request,
+ * and then returns the first failure's code, with the number of failures in `err`. */
 int ctl_drift_repair(struct ctl_session *session, yyjson_val *plan, const struct ctl_drift *drift,
                      struct tt_err *err) TT_MUST_USE;
 

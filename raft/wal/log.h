@@ -107,8 +107,8 @@ int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err
 int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                           uint64_t keep_from, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a leader's snapshot, whose file is already durable, to the next write batch. All
- * entries are dropped, and the log continues at snapshot->index + 1. Returns TT_EBADREQUEST if
- * snapshot->index is 0 or below the previous snapshot's. */
+ * entries are dropped, and the log continues at snapshot->index + 1. Fails like tt_wal_stage_entry,
+ * and with TT_EBADREQUEST if snapshot->index is 0 or below the previous snapshot's. */
 int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                          struct tt_err *err) TT_MUST_USE;
 /* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next

@@ -18,7 +18,7 @@ struct api_encoded {
 /* Converts a JSON response to YAML if the client requested that. Otherwise compresses it, if the
  * client accepts gzip and it is a JSON response of 32 KiB to 32 MiB to a GET of a Table, a
  * subresource or a non-resource route. Returns true after setting *ret_encoded and releasing
- * `parts`, or false if the caller must send `parts` unchanged. */
+ * `parts`. Returns false if neither applies or encoding fails; the caller then sends `parts`. */
 bool api_encode(struct api_request *rq, const char *content_type, const struct tt_http_part *parts,
                 size_t part_count, struct api_encoded *ret_encoded);
 
