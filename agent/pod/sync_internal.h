@@ -242,8 +242,7 @@ void sync_reject(struct sync_pod *sp, const char *reason);
 bool sync_reject_under_pressure(struct sync_pod *sp);
 /* Moves an evicted pod to the next stage of its eviction. */
 void sync_advance_eviction(struct sync_pod *sp);
-/* Saves the current status as sp->final_status, or NULL if it is too large. Once sp->eviction is
- * PLAN_PURGING, no other status is reported. */
+/* Saves the current status as sp->final_status, the only one reported during PLAN_PURGING. */
 void sync_freeze_status(struct sync_pod *sp);
 /* Starts releasing the in-memory volumes of a finished pod, once. */
 void sync_unmount(struct sync_pod *sp);
