@@ -106,7 +106,7 @@ int server_keys_new(const struct server_options *options, struct server_keys **r
         return r;
     }
     tt_sealer_from_ring(&keys->sealer, keys->ring);
-    keys->pass_seal = (struct tt_pass_seal){decrypt_item, encrypt_value, keys};
+    keys->pass_seal = (struct tt_pass_seal){decrypt_item, encrypt_value, keys, &keys->sealer};
     *ret_keys = keys;
     return TT_OK;
 }

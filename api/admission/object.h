@@ -18,6 +18,7 @@
 
 struct tt_deputy;
 struct tt_reviews;
+struct tt_sealer;
 enum {
     TT_ADMISSION_COMPARES_MAX = 224, /* mostly for the objects that a saved plan read */
     TT_ADMISSION_EXTRA_OPS_MAX = 11, /* 8 ResourceQuotas plus the rows of an Execution */
@@ -30,6 +31,7 @@ struct tt_admission {
     const struct tt_rbac *rbac;       /* borrowed; index for `version`; NULL grants nothing */
     const struct tt_kinds *kinds;     /* borrowed; required by the admission plugins */
     struct tt_reviews *reviews;       /* borrowed (review.h); NULL skips webhooks */
+    const struct tt_sealer *sealer;   /* borrowed (seal.h); NULL: Stacks cannot be read */
     struct tt_auth_grant grant;       /* authorizer's constraints on the body */
     uint64_t now_ms;                  /* wall clock, for deletion timestamps */
     struct tt_compare *compares;      /* rows depended on; in the arena, like most keys */

@@ -5,11 +5,15 @@
 #include "api/admission/protection.h"
 
 #include "api/admission/context.h"
+#include "api/admission/deputy.h"
+#include "api/admission/seal.h"
 #include "base/map.h"
 #include "model/crd/crd.h"
+#include "model/object/renames.h"
 #include "model/stack/inventory.h"
 
 enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20, NESTED_MAX = 1 << 20 };
+enum { STACK_MAX = 64 << 20 }; /* bytes, for one parsed Stack */
 #define ROWS "t/" TT_STACK_TABLE "/"
 
 /* An inventory row whose object exists. */
@@ -19,7 +23,7 @@ struct row {
 };
 struct search {
     struct tt_version *version;      /* borrowed */
-    const struct tt_object_ref *ref; /* borrowed; the object being deleted */
+    const struct tt_object_ref *ref; /* borrowed; the object being deleted; may be NULL */
     struct tt_admission *admission;  /* borrowed; only for authorization */
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
@@ -168,41 +172,46 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
                : TT_OK;
 }
 
-/* Requires permission to delete the row's object, unless it is in the deleted Namespace. */
+/* Reports whether `ref` is a stored Stack with deletionPolicy: Retain. Returns false if the Stack
+ * cannot be read. The write needs no compare, because removing that policy is authorized too. */
+static bool is_retaining_stack(const struct tt_admission *admission,
+                               const struct tt_object_ref *ref)
+{
+    if (!is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)) {
+        return false;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(ROW_CHUNK, STACK_MAX);
+    const struct tt_item *item = tt_version_get(admission->version, admission_key(admission, ref));
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    return item != NULL && tt_item_text(item, admission->sealer, arena, &text, NULL) == TT_OK &&
+           tt_renames_read(arena, text, &doc, NULL) == TT_OK &&
+           tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "spec.deletionPolicy"), "Retain");
+}
+
+/* Requires permission to delete the row's object and what that deletes in turn. Skips the objects
+ * in search->ref, the deleted Namespace, if there is one. */
 static int authorize_row(const struct search *search, const struct row *row, struct tt_err *err)
 {
     const struct tt_object_ref *ref = &row->entry.ref;
-    if (row->entry.is_retained || tt_str_eq(ref->ns, search->ref->name)) {
+    if (row->entry.is_retained || (search->ref != NULL && tt_str_eq(ref->ns, search->ref->name))) {
         return TT_OK;
     }
-    return admission_allows_verb(search->admission, "delete", ref)
-               ? visit_nested(search, row, err)
-               : TT_FAIL(err, TT_ECONFLICT,
-                         "the stack %.*s/%.*s would be deleted with it, which requires permission "
-                         "to delete its resource %.*s",
-                         TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
-                         TT_STR_ARG(row->entry.name));
-}
-
-static int authorize_managed(const struct search *search, const struct row *row, struct tt_err *err)
-{
-    if (row->entry.is_retained) {
-        return TT_OK;
+    if (!admission_writer_may(search->admission, "delete", ref)) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "deleting the stack %.*s/%.*s requires permission to delete its "
+                       "resource %.*s",
+                       TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
+                       TT_STR_ARG(row->entry.name));
     }
-    return admission_allows_verb(search->admission, "delete", &row->entry.ref)
-               ? visit_nested(search, row, err)
-               : TT_FAIL(err, TT_ECONFLICT,
-                         "deleting the stack %.*s/%.*s requires permission to delete its "
-                         "resource %.*s",
-                         TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
-                         TT_STR_ARG(row->entry.name));
+    return is_retaining_stack(search->admission, ref) ? TT_OK : visit_nested(search, row, err);
 }
 
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                            struct tt_err *err)
 {
     const struct search managed = {
-        .version = admission->version, .admission = admission, .visit = authorize_managed};
+        .version = admission->version, .admission = admission, .visit = authorize_row};
     struct tt_err why;
     tt_err_init(&why);
     int r = admission_is_superuser(admission) ? TT_OK : each_nested_row(managed, ns, name, &why);

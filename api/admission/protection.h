@@ -29,8 +29,10 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
  * manages; the Stack plugin does. */
 int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns TT_EFORBIDDEN unless admission->subject may delete every object that the inventories of
- * the Stack and its nested Stacks list without retaining it. The spec may no longer list them. */
+/* Returns TT_EFORBIDDEN unless the writer (admission->subject or admission->deputy) may delete
+ * every object that the inventories of the Stack and its nested Stacks list without retaining it.
+ * The spec may no longer list them. Skips the inventory of a nested Stack that is stored with
+ * deletionPolicy: Retain, but ignores that policy on the named Stack. */
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                            struct tt_err *err) TT_MUST_USE;
 

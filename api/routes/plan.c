@@ -395,6 +395,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
                                               .arena = scratch,
                                               .subject = &rq->subject,
                                               .rbac = api_rbac_index(rq->worker),
+                                              .sealer = rq->worker->api->config.sealer,
                                               .kinds = rq->kinds},
                                 .pending = pending,
                                 .arena = arena};

@@ -307,8 +307,10 @@ static int find_source(struct tt_pass *pass, yyjson_val **object, struct tt_str 
 
 static struct tt_identity no_identity(const struct tt_pass *pass)
 {
+    const struct tt_sealer *sealer = pass->seal != NULL ? pass->seal->sealer : NULL;
     return (struct tt_identity){.admission = {.version = pass->version,
                                               .arena = pass->arena,
+                                              .sealer = sealer,
                                               .kinds = pass->kinds,
                                               .now_ms = pass->now_ms}};
 }

@@ -436,6 +436,7 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .kinds = pass->kinds,
                                      .reviews = pass->reviews,
                                      .deputy = pass->deputy,
+                                     .sealer = pass->seal != NULL ? pass->seal->sealer : NULL,
                                      .causes = &causes,
                                      .now_ms = pass->now_ms,
                                      .extra_op_count = pass->side_write_count};

@@ -37,7 +37,8 @@ struct tt_pass_seal {
     /* Encrypts the JSON value of a put in place if objects under `key` are encrypted at rest. */
     int (*close)(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
                  struct tt_arena *arena, struct tt_err *err) TT_MUST_USE;
-    void *ctx; /* borrowed; belongs to the implementation */
+    void *ctx;                      /* borrowed; belongs to the implementation */
+    const struct tt_sealer *sealer; /* borrowed; for admission; may be NULL */
 };
 /* Returns the JSON text of a stored object, decrypting it if necessary. Decrypted text is wiped
  * when the arena is reset or freed. Returns false if item is NULL or not an object, or if it is

@@ -255,6 +255,44 @@ class Stacks(DeputyTest):
         self.call("DELETE", self.web)
         wait_for("the deletion", lambda: not self.exists(f"{FOREIGN}/unlisted"))
 
+    def test_deletion_skips_retained_objects(self):
+        self.create(nested(config_map("retained", "kube-system"), deletionPolicy="Retain"))
+        wait_for("the object", lambda: self.exists(f"{FOREIGN}/retained"))
+        self.call("DELETE", self.web, user="ann")
+        wait_for("the deletion", lambda: not self.exists(self.web))
+        self.assertTrue(self.exists(f"{FOREIGN}/retained"))
+
+    def test_deletion_ignores_unapplied_retain(self):
+        resource = config_map("unapplied", "kube-system")
+        self.create(nested(resource))
+        wait_for("the object", lambda: self.exists(f"{FOREIGN}/unapplied"))
+        self.edit(self.web, "admin", suspend=True,
+                  resources=[nested(resource, deletionPolicy="Retain")])  # fmt: skip
+        self.forbidden("resource unapplied", "DELETE", self.web, user="ann")
+
+    def test_pruning_skips_retained_objects(self):
+        kept = nested(config_map("kept", "kube-system"), deletionPolicy="Retain")
+        self.create({"name": "middle", "object": stack("middle", kept)})
+        wait_for("the object", lambda: self.exists(f"{FOREIGN}/kept"))
+        self.edit(self.web, resources=[])
+        wait_for("the deletion", lambda: not self.exists(self.inner))
+        self.assertTrue(self.exists(f"{FOREIGN}/kept"))
+
+    def test_removing_retain_is_authorized(self):
+        """Otherwise ann could remove the policy after she has deleted the outer Stack."""
+        binding = self.grant(self.ns, rule("", "configmaps"), is_cluster_wide=True)
+        self.create(nested(config_map("exposed", "kube-system")), user="ann")
+        wait_for("the object", lambda: self.exists(f"{FOREIGN}/exposed"))
+        self.edit(self.web, failurePolicy="Keep",
+                  resources=[nested(suspend=True, deletionPolicy="Retain")])  # fmt: skip
+        wait_for("the update", lambda: self.call("GET", self.inner)["spec"].get("suspend"))
+        self.call("DELETE", binding)
+        self.forbidden("resource exposed", "PATCH", self.inner,
+                       {"spec": {"deletionPolicy": "Delete"}}, user="ann")  # fmt: skip
+        self.edit(self.web, resources=[nested(suspend=True, deletionPolicy="Delete")])
+        wait_for("the rejection", lambda: "resource exposed" in str(self.status(self.web)))
+        self.assertEqual(self.call("GET", self.inner)["spec"]["deletionPolicy"], "Retain")
+
     def test_pruning_authorizes_nested_objects(self):
         self.abandon(nested(config_map("pruned", "kube-system")))()
         self.edit(self.web, suspend=False)

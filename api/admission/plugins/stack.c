@@ -674,6 +674,20 @@ static bool is_retaining(const struct tt_object *stack)
     return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
 }
 
+/* Authorizes an update that lets a controller, which enforces protection, delete the objects later.
+ * The update adds an owner, or removes the policy Retain on which the deletion of an outer stack
+ * may have relied. */
+static int authorize_later_deletion(struct tt_admission *admission, const struct tt_object *object,
+                                    const struct tt_object *old, struct tt_err *err)
+{
+    bool ends_retention = is_retaining(old) && !is_retaining(object);
+    if (admission->subject && (ends_retention || admission_has_new_owners(object, old))) {
+        return admit_deletion(&(struct deletion){admission, old, true}, err);
+    }
+    const struct tt_object_ref ref = admission_ref(old);
+    return ends_retention ? tt_authorize_inventory(admission, ref.ns, ref.name, err) : TT_OK;
+}
+
 /* Rejects a controller's removal of a protected resource, unless the protection came from the outer
  * stack that now writes this one: the edit of that stack has been checked. */
 static int check_deputy_removals(const struct write *write, const struct tt_object *old,
@@ -698,12 +712,9 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
                        "stacks." TT_STACK_GROUP
                        ": the stack is being deleted, so spec.deletionPolicy must remain Retain");
     }
-    if (old && admission->subject && admission_has_new_owners(object, old)) {
-        /* The garbage collector enforces protection. */
-        int r = admit_deletion(&(struct deletion){admission, old, true}, err);
-        if (r) {
-            return r;
-        }
+    int r = old ? authorize_later_deletion(admission, object, old, err) : TT_OK;
+    if (r) {
+        return r;
     }
     if (old && is_unchanged(admission, object, old) &&
         !admission_is_reauthorized(admission, object, old)) {
@@ -714,7 +725,7 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
     struct tt_stack_edit edit = {.graph = &reader.graph};
     yyjson_val *spec = NULL;
     tt_arena_hold_secret(scratch);
-    int r = spec_of(object, scratch, &spec, err);
+    r = spec_of(object, scratch, &spec, err);
     r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
     edit.outputs = yyjson_obj_get(spec, "outputs");
     r = r ? r : admission_stack_edit(admission, object, old, &edit, err);

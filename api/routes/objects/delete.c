@@ -342,6 +342,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
                                      .rbac = api_rbac_index(rq->worker),
                                      .kinds = rq->kinds,
                                      .reviews = batch->reviews,
+                                     .sealer = rq->worker->api->config.sealer,
                                      .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     struct tt_object object;
     enum tt_deletion outcome = TT_DELETION_REMOVE;

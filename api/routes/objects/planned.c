@@ -56,6 +56,7 @@ static struct tt_admission requester_of(const struct read_set *reads)
                                  .arena = rq->worker->scratch,
                                  .subject = &rq->subject,
                                  .rbac = api_rbac_index(rq->worker),
+                                 .sealer = rq->worker->api->config.sealer,
                                  .kinds = rq->kinds};
 }
 

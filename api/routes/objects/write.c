@@ -660,6 +660,7 @@ int api_write_new(struct api_request *rq, struct api_write **ret_op, struct tt_e
     op->admission.arena = rq->arena;
     op->admission.subject = &rq->subject;
     op->admission.kinds = rq->kinds;
+    op->admission.sealer = rq->worker->api->config.sealer;
     op->admission.grant = rq->grant;
     op->admission.now_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
     rq->op = op;

@@ -449,7 +449,7 @@ static int close_masked(const struct tt_pass_seal *seal, struct tt_str key, stru
 
 static int setup_encrypted(void **state)
 {
-    static const struct tt_pass_seal seal = {open_masked, close_masked, NULL};
+    static const struct tt_pass_seal seal = {open_masked, close_masked, NULL, NULL};
     int r = setup(state);
     ((struct world *)*state)->seal = &seal;
     return r;

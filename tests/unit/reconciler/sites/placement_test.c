@@ -434,7 +434,7 @@ static int encrypt_stacks(const struct tt_pass_seal *seal, struct tt_str key,
 
 static void undecryptable_stack_fails_the_pass(void **state)
 {
-    static const struct tt_pass_seal seal = {fail_decrypt, encrypt_stacks, NULL};
+    static const struct tt_pass_seal seal = {fail_decrypt, encrypt_stacks, NULL, NULL};
     struct world *world = *state;
     struct tt_err err;
     tt_err_init(&err);
