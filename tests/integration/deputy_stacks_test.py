@@ -102,6 +102,28 @@ class Stacks(DeputyTest):
 
         wait_for("the write names the changed object", is_stale)
 
+    def test_policy_check_reads_no_foreign_object(self):
+        """The nested Stack keeps a resource whose object ann may no longer read."""
+        foreign, word = f"{FOREIGN}/db", "swordfish"
+        binding = self.grant(self.ns, rule("", "configmaps"), is_cluster_wide=True)
+        self.create(nested(), user="ann", driftPolicy="Ignore")
+        last = quoting("kube-system")[1]["object"] | named("last")
+        self.edit(self.inner, failurePolicy="Keep", resources=[
+            config_map("db", "kube-system"), {"name": "last", "object": last}])  # fmt: skip
+        wait_for("the object", lambda: self.exists(foreign))
+        self.call("DELETE", binding)
+        self.wait_reason(self.inner, "Paused")
+        self.call("PATCH", foreign, {"data": {"word": word}})
+        policies = "/apis/policy.tutti.dev/v1/planpolicies"
+        self.addCleanup(self.send, "DELETE", f"{policies}/{self.ns}")
+        self.call("POST", policies, named(self.ns, spec={
+            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": self.ns}},
+            "validations": [{"expression": "false", "message": "frozen"}]}))  # fmt: skip
+        self.edit(self.web, resources=[nested(), config_map("new")])
+        message = self.wait_reason(self.web, "PlanDenied")
+        self.assertNotIn(word, message)
+        self.assertIn("frozen", message)
+
     def test_repair_drops_added_parameters(self):
         definitions = {"target": {"type": "string", "default": self.ns}}
         self.create(nested(config_map("planted", "${parameters.target}"),

@@ -269,7 +269,7 @@ static int remove_records(struct stack_pass *stack, struct tt_err *err)
 static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
-    int r = stack_check_plan(stack, err);
+    int r = stack_check_plan(stack, NULL, err); /* the plan of a deletion has no field values */
     if (r != TT_OK || stack->plan_reason != NULL || (r = stack_prune(stack, &left, err)) != TT_OK) {
         return r;
     }
@@ -441,7 +441,8 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         }
         return stack_write_status(stack, message, err);
     }
-    if ((r = stack_check_plan(stack, err)) != TT_OK || stack->plan_reason != NULL) {
+    r = stack_check_plan(stack, identity.is_restricted ? &identity.admission : NULL, err);
+    if (r != TT_OK || stack->plan_reason != NULL) {
         return r;
     }
     stack->identity = identity;

@@ -14,6 +14,7 @@
 
 #include <openssl/sha.h>
 
+#include "api/admission/context.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -31,6 +32,7 @@ enum { DIGEST_SIZE = 12, DIGEST_TEXT_SIZE = 2 * DIGEST_SIZE + 1 };
 
 struct gate {
     struct stack_pass *stack;
+    struct tt_admission *reader; /* authorizes the reads of the plan; may be NULL */
     struct tt_plan_subject subject;
     struct tt_plan_policy *policies;
     yyjson_mut_doc *doc;       /* in the subject's arena */
@@ -58,6 +60,34 @@ static void stop(struct gate *gate, const char *reason, struct tt_str message)
 }
 
 /* ---- planning ---- */
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    const struct tt_stack_world *world = &((const struct gate *)ctx)->stack->world;
+    return world->text(world->ctx, item, arena, ret_text);
+}
+
+static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err)
+{
+    const struct tt_stack_world *world = &((const struct gate *)ctx)->stack->world;
+    return world->convert(world->ctx, kind, arena, text, err);
+}
+
+/* Authorizes a read. A stored nested Stack can have resources that this Stack does not specify, and
+ * for which its identity was never authorized. A reference without a name stands for the sensitive
+ * attributes of a readable resource (model/stack/sensitive.h), which the pass uses too. */
+static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    const struct gate *gate = ctx;
+    return gate->reader == NULL || ref->name.len == 0 ||
+                   tt_is_same_object(ref, &gate->stack->view.ref) ||
+                   admission_allows_verb(gate->reader, "get", ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "the stack requires permission to get %.*s",
+                         TT_STR_ARG(ref->resource));
+}
 
 static int allow_deletion(void *ctx, struct tt_object *object, const struct tt_item *item,
                           struct tt_err *err)
@@ -144,12 +174,13 @@ static int compute_plan(struct gate *gate, struct tt_err *err)
         .omits_kept_drift = !tt_repair_is_requested(stack->view.root),
         .prices = tt_price_cache_get(&prices, stack->pass->version),
         .now_ms = stack->pass->now_ms,
-        .text = stack->world.text,
-        .convert = stack->world.convert,
+        .text = text_of,
+        .convert = convert,
+        .may_read = may_read,
         .admit_delete = allow_deletion,
         .mutate = stack->world.mutate,
         .reviewer = stack->world.mutator,
-        .ctx = stack->world.ctx};
+        .ctx = gate};
     if (r != TT_OK || (r = tt_plan_create(&source, gate->doc, &plan, err)) != TT_OK) {
         return r;
     }
@@ -650,10 +681,11 @@ static int finish(struct gate *gate, struct tt_err *err)
     return stack_write_status(stack, gate->message, err);
 }
 
-int stack_check_plan(struct stack_pass *stack, struct tt_err *err)
+int stack_check_plan(struct stack_pass *stack, struct tt_admission *reader, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     struct gate gate = {.stack = stack,
+                        .reader = reader,
                         .subject = {.version = stack->pass->version,
                                     .arena = arena,
                                     .stack = stack->id,
