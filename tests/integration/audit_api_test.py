@@ -125,6 +125,28 @@ class Audit(unittest.TestCase):
         self.assertEqual([(r["verb"], r["detail"]) for r in self.records("secret/db", "-u", "ann")],
                          [("get", "/tutti/v1/plan")])
 
+    def test_failed_plan_records_reads(self):
+        secret = {"apiVersion": "v1", "kind": "Secret", **named("db", stringData={"a": "b"})}
+        body = {"namespace": self.ns, "objects": [secret, {"kind": "Unknown"}]}
+        response = self.send("POST", "/tutti/v1/plan", body, "ann")
+        self.assertEqual(response.code, 400, response.text)
+        self.assertIn("unknown kind", response.text)
+        self.assertEqual({r["verb"] for r in self.records("secret/db", "-u", "ann")}, {"get"})
+
+    def test_planned_write_records_reads(self):
+        stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        for name, query, code in (("stale", "1", 409), ("dry", f"{1 << 60}&dryRun=All", 201),
+                                  ("written", f"{1 << 60}", 201)):
+            with self.subTest(name):
+                self.call("POST", f"{self.core}/secrets", named(name, stringData={"a": VALUE}))
+                secret = {"apiVersion": "v1", "kind": "Secret"}
+                stack = named(name, apiVersion="infra.tutti.dev/v1", kind="Stack",
+                              spec={"resources": [{"name": name, "object": secret}]})
+                response = self.send("POST", f"{stacks}?plannedAt={query}", stack, "ann")
+                self.assertEqual(response.code, code, response.text)
+                reads = self.records(f"secret/{name}", "-u", "ann", "--verb", "get")
+                self.assertIn("check of a saved plan", [r.get("detail") for r in reads])
+
     def test_effect_reads_are_recorded(self):
         self.call("POST", f"{self.core}/secrets",
                   named("key", stringData={"keyname": "k", "secret": ENCODED}))

@@ -14,6 +14,7 @@
 #include "api/admission/context.h"
 #include "api/admission/plugins/stack.h"
 #include "api/routes/objects/write.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "model/object/keys.h"
 #include "model/stack/plan.h"
@@ -44,6 +45,7 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
                     struct tt_str *ret_text)
 {
     const struct read_set *reads = ctx;
+    api_audit_secret_read(reads->rq, item->key, TT_STR("check of a saved plan"));
     return tt_item_text(item, reads->rq->worker->api->config.sealer, arena, ret_text, NULL) ==
            TT_OK;
 }

@@ -22,6 +22,8 @@ struct pending_event {
 struct api_audit {
     struct pending_event *events;
     size_t count, size;
+    bool has_secret_reads;  /* that are not proposed yet; they are recorded even on failure */
+    struct tt_err *failure; /* held back; NULL if none */
     api_handler next;
     struct api_response response; /* held back */
     struct tt_http_part body;
@@ -62,6 +64,11 @@ static void append_pending(const struct api_request *rq, struct tt_buf *buf)
          at = at->next) {
         tt_buf_str(buf, at->encoded);
     }
+}
+
+static bool has_secret_reads(const struct api_request *rq)
+{
+    return rq->audit != NULL && rq->audit->has_secret_reads;
 }
 
 static bool is_sealed(const struct api_request *rq)
@@ -111,6 +118,9 @@ int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
                      struct tt_err *err)
 {
     struct tt_txn audited = *txn;
+    if (rq->lacks_record) {
+        return api_no_memory(err);
+    }
     if (api_audit_is_enabled(rq->worker)) {
         struct tt_audit_event first = event != NULL ? *event : (struct tt_audit_event){.code = 0};
         if (first.key.len > 0 && first.detail.len == 0) {
@@ -121,6 +131,10 @@ int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
             const struct tt_audit_event given = response_read(rq);
             const struct tt_audit_event read = api_audit_event(rq, &given);
             tt_audit_event_encode(buf, &read);
+        }
+        if (has_secret_reads(rq)) {
+            append_pending(rq, buf);
+            rq->audit = NULL; /* after a conflict, the next attempt reads them again */
         }
         append_validations(rq, &first, buf);
         audited.audit = tt_buf_view(buf);
@@ -168,6 +182,9 @@ void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_
                                              .key = is_full ? prefix : key,
                                              .detail = detail};
         api_audit_before_response(rq, &event);
+        if (rq->audit != NULL) {
+            rq->audit->has_secret_reads = true;
+        }
     }
 }
 
@@ -204,6 +221,10 @@ static int on_committed(struct api_request *rq, const struct api_outcome *outcom
                        "(%s): retry, or check the cluster with \"tuttictl doctor\"",
                        tt_err_name(outcome->code));
     }
+    if (audit->failure != NULL) {
+        *err = *audit->failure;
+        return err->code;
+    }
     if (audit->next != NULL) {
         rq->is_recorded = rq->is_up_to_date = true;
         return audit->next(rq, err);
@@ -219,6 +240,7 @@ static int propose(struct api_request *rq, const struct tt_buf *events, struct t
                                .verb = TT_STR(TT_TXN_VERB_ESSENTIAL),
                                .audit = tt_buf_view(events)};
     struct tt_bytes *command = NULL;
+    rq->audit->has_secret_reads = false;
     int r = tt_buf_ok(events) ? tt_txn_encode(&txn, &command, err) : api_no_memory(err);
     if (r == TT_OK) {
         bool has_proposed = rq->has_proposed;
@@ -412,6 +434,25 @@ int api_audit_respond(struct api_request *rq, const struct api_response *respons
     tt_buf_reset(&rq->worker->audit);
     append_pending(rq, &rq->worker->audit);
     return propose(rq, &rq->worker->audit, err);
+}
+
+bool api_audit_hold_failure(struct api_request *rq, struct tt_err *err)
+{
+    if (tt_sm_state(&rq->sm) != API_RUNNING || !(has_secret_reads(rq) || rq->lacks_record)) {
+        return false;
+    }
+    struct tt_err failure = *err;
+    tt_err_init(err);
+    tt_arena_hold_secret(rq->arena);
+    if (rq->lacks_record ||
+        (rq->audit->failure = tt_arena_alloc(rq->arena, sizeof failure)) == NULL) {
+        TT_IGNORE(api_no_memory(err));
+        return false;
+    }
+    *rq->audit->failure = failure;
+    tt_buf_reset(&rq->worker->audit);
+    append_pending(rq, &rq->worker->audit);
+    return propose(rq, &rq->worker->audit, err) == TT_OK;
 }
 
 void api_audit_failure(struct api_request *rq, int http_status)

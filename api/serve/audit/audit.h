@@ -32,7 +32,8 @@ int api_audit_encode(struct api_request *rq, const struct tt_txn *txn,
  * of one transaction, the request fails instead. */
 void api_audit_before_response(struct api_request *rq, const struct tt_audit_event *event);
 /* Calls api_audit_before_response for a read of the object `key`, if it is a Secret. Once the
- * request has too many events, records one list of all Secrets instead. */
+ * request has too many events, records one list of all Secrets instead. The record commits with the
+ * request's write, if it has one. It also precedes a failure, which can depend on the Secret. */
 void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_str detail);
 /* Commits a record of `event`, and then calls `next`, possibly before returning. The commit also
  * serves as a read barrier: api_read_version does not wait for another. The handler must return the
@@ -71,6 +72,10 @@ struct api_response {
  * than GET to an administrator-only or certificate route. */
 int api_audit_respond(struct api_request *rq, const struct api_response *response, api_sender send,
                       struct tt_err *err) TT_MUST_USE;
+/* Holds back the failure `err` of a request that has unrecorded reads (api_audit_secret_read), and
+ * returns true; the request fails once they are committed. Otherwise returns false, and replaces
+ * `err` if the reads cannot be recorded. */
+bool api_audit_hold_failure(struct api_request *rq, struct tt_err *err);
 /* Queues a record, as api_audit_count does, of a request that fails with `http_status`, if it is a
  * denial (401, 403), a rejected write (400, 422), or a request other than GET to an
  * administrator-only or certificate route (except 429). If the request has unrecorded failures of
