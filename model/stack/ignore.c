@@ -136,15 +136,16 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
     return ok ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
 
-/* Reports whether the spec `next` of a Software or ServerPool needs another grant than `spec`. */
-static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjson_mut_val *next)
+/* Reports whether `next`, a spec or a template in a ServerPool, names a provider, playbook or
+ * Secret that `spec` does not. api/admission/plugins/infrastructure.c authorizes these fields. */
+static bool names_other_grant(yyjson_mut_val *spec, yyjson_mut_val *next)
 {
-    static const char *const paths[] = {"provider", "playbook", "server.provider",
-                                        "software.provider", "software.playbook"};
-    if (!tt_str_eq_c(kind->group, TT_STACK_GROUP) ||
-        !(tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "ServerPool"))) {
-        return false;
-    }
+    static const char *const paths[] = {"provider",
+                                        "playbook",
+                                        "credentialsSecretRef.name",
+                                        "aws.credentialsSecretRef.name",
+                                        "tsigSecretRef.name",
+                                        "sshKeySecretRef.name"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct tt_str name = tt_json_mut_get_str(next, paths[i]);
         if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(spec, paths[i]))) {
@@ -152,6 +153,28 @@ static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjs
         }
     }
     return false;
+}
+
+/* Reports whether the spec `next` of a Software or ServerPool needs another grant than `spec`. */
+static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjson_mut_val *next)
+{
+    static const char *const templates[] = {"server", "software", "records"};
+    if (!tt_str_eq_c(kind->group, TT_STACK_GROUP) ||
+        !(tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "ServerPool"))) {
+        return false;
+    }
+    bool is_changed = names_other_grant(spec, next);
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
+        is_changed |= names_other_grant(yyjson_mut_obj_get(spec, templates[i]),
+                                        yyjson_mut_obj_get(next, templates[i]));
+    }
+    yyjson_mut_val *stored = yyjson_mut_obj_get(spec, "additionalLocations"), *location;
+    size_t index, count;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(next, "additionalLocations"), index, count, location)
+    {
+        is_changed |= names_other_grant(yyjson_mut_arr_get(stored, index), location);
+    }
+    return is_changed;
 }
 
 void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,

@@ -159,6 +159,19 @@ class Stacks(DeputyTest):
                 self.edit(path, **patch)
                 self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
 
+    def test_repair_covers_additional_locations(self):
+        self.grant("web", rule(INFRA, "playbooks", "use"),
+                   rule(INFRA, "serverproviders", "use", resourceNames=["none"]))  # fmt: skip
+        spec = {"replicas": 0, "server": {"provider": "none"},
+                "additionalLocations": [{"provider": "secret"}]}  # fmt: skip
+        self.call("POST", self.stacks, stack("web", {"name": "pool", "object": {
+            "apiVersion": f"{INFRA}/v1", "kind": "ServerPool", "spec": spec}}))  # fmt: skip
+        pool = f"{self.path(INFRA, 'serverpools')}/pool"
+        wait_for("the object", lambda: self.exists(pool))
+        self.edit(pool, additionalLocations=[{"provider": "none"}], software={"playbook": "web"})
+        wait_for("the repair", lambda: "secret" in str(self.call("GET", pool)["spec"]))
+        self.assertNotIn("software", self.call("GET", pool)["spec"])
+
     def test_repair_approves_only_listed_ports(self):
         listed = {"name": "http", "port": 80}
         manifest = service(type="LoadBalancer", ports=[listed])
