@@ -6,6 +6,7 @@
 #include "base/elided.h"
 #include "model/patch/three_way.h"
 #include "model/stack/inventory.h"
+#include "model/stack/provider/plan.h"
 
 enum { PATHS_MAX = 64, SHOWN_MAX = 128 };
 
@@ -136,45 +137,81 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
     return ok ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
 
-/* Reports whether `next`, a spec or a template in a ServerPool, names a provider, playbook or
- * Secret that `spec` does not. api/admission/plugins/infrastructure.c authorizes these fields. */
-static bool names_other_grant(yyjson_mut_val *spec, yyjson_mut_val *next)
+/* The fields that name a provider, playbook or Secret, which api/admission/plugins/infrastructure.c
+ * authorizes. NULL ends a list. */
+static const char *const spec_grants[] = {"provider",
+                                          "playbook",
+                                          "credentialsSecretRef.name",
+                                          "aws.credentialsSecretRef.name",
+                                          "tsigSecretRef.name",
+                                          "sshKeySecretRef.name",
+                                          NULL};
+static const char *const terraform_grants[] = {"importSecret", "writeConnectionSecretToRef.name",
+                                               NULL};
+static const char *const argument_grants[] = {"secret", NULL};
+
+/* Reports whether `next` has a name at one of `paths` that `stored` does not have there. */
+static bool names_other_grant(const char *const *paths, yyjson_mut_val *stored,
+                              yyjson_mut_val *next)
 {
-    static const char *const paths[] = {"provider",
-                                        "playbook",
-                                        "credentialsSecretRef.name",
-                                        "aws.credentialsSecretRef.name",
-                                        "tsigSecretRef.name",
-                                        "sshKeySecretRef.name"};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        struct tt_str name = tt_json_mut_get_str(next, paths[i]);
-        if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(spec, paths[i]))) {
+    for (; *paths != NULL; paths++) {
+        struct tt_str name = tt_json_mut_get_str(next, *paths);
+        if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(stored, *paths))) {
             return true;
         }
     }
     return false;
 }
 
-/* Reports whether the spec `next` of a Software or ServerPool needs another grant than `spec`. */
+/* Applies names_other_grant to each pair of items in the member `list` of two specs. */
+static bool lists_other_grant(const char *list, const char *const *paths, yyjson_mut_val *spec,
+                              yyjson_mut_val *next)
+{
+    yyjson_mut_arr_iter stored = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(spec, list));
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(next, list));
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        if (names_other_grant(paths, yyjson_mut_arr_iter_next(&stored), item)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_spec_grants(const struct tt_kind *kind)
+{
+    return tt_str_eq_c(kind->group, TT_STACK_GROUP)
+               ? tt_str_eq_c(kind->kind, "Server") || tt_str_eq_c(kind->kind, "ServerPool") ||
+                     tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "S3Bucket")
+               : tt_str_eq_c(kind->group, "dns.tutti.dev") &&
+                     tt_str_eq_c(kind->kind, "DNSRecordSet");
+}
+
+/* Reports whether the spec `next` needs another grant than `spec`. */
 static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjson_mut_val *next)
 {
     static const char *const templates[] = {"server", "software", "records"};
-    if (!tt_str_eq_c(kind->group, TT_STACK_GROUP) ||
-        !(tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "ServerPool"))) {
+    if (tt_str_eq_c(kind->group, TT_MANAGED_GROUP)) {
+        return names_other_grant(terraform_grants, spec, next) ||
+               lists_other_grant("argumentSecrets", argument_grants, spec, next);
+    }
+    if (!has_spec_grants(kind)) {
         return false;
     }
-    bool is_changed = names_other_grant(spec, next);
+    bool is_changed = names_other_grant(spec_grants, spec, next) ||
+                      lists_other_grant("additionalLocations", spec_grants, spec, next);
     for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
-        is_changed |= names_other_grant(yyjson_mut_obj_get(spec, templates[i]),
+        is_changed |= names_other_grant(spec_grants, yyjson_mut_obj_get(spec, templates[i]),
                                         yyjson_mut_obj_get(next, templates[i]));
     }
-    yyjson_mut_val *stored = yyjson_mut_obj_get(spec, "additionalLocations"), *location;
-    size_t index, count;
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(next, "additionalLocations"), index, count, location)
-    {
-        is_changed |= names_other_grant(yyjson_mut_arr_get(stored, index), location);
-    }
     return is_changed;
+}
+
+/* Reports whether the member `key` of a spec only scales the object or prevents a deletion. */
+static bool needs_no_grant(yyjson_mut_val *key)
+{
+    return yyjson_mut_equals_str(key, "replicas") ||
+           (yyjson_mut_equals_str(key, "deletionPolicy") &&
+            yyjson_mut_equals_str(yyjson_mut_obj_iter_get_val(key), "Retain"));
 }
 
 void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
@@ -190,9 +227,12 @@ void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
     } else if (changes_grant(kind, spec, yyjson_mut_obj_get(manifest, "spec"))) {
         yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(spec);
         for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
-            if (!yyjson_mut_equals_str(key, "replicas")) { /* scaling needs no grant */
+            if (!needs_no_grant(key)) {
                 (void)yyjson_mut_obj_iter_remove(&members);
             }
         }
+        /* A pending plan request passes arguments to the provider, like a spec. */
+        (void)tt_json_remove(tt_json_mut_get(live, "metadata.annotations"),
+                             TT_STR(TT_PLAN_REQUEST));
     }
 }

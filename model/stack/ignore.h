@@ -27,8 +27,8 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
 /* Removes from `live`, a copy of the stored object into which a Stack is about to merge `manifest`,
  * the fields that another user could otherwise have run with the Stack's permissions: the inputs
- * and outputs of a nested Stack, and the spec of a Software or ServerPool whose providers, playbook
- * or credentials change. */
+ * and outputs of a nested Stack, and the spec of an infrastructure object whose providers, playbook
+ * or Secret references change. */
 void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
                             yyjson_mut_val *manifest);
 

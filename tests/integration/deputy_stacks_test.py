@@ -8,10 +8,11 @@ import base64
 import json
 
 from cluster import run_tests, wait_for
-from deputy import (FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map, config_map, machine,
+from deputy import (CRDS, FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map, config_map, machine,
                     named, rule, stack)  # fmt: skip
 
 FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
+TERRAFORM = "terraform.tutti.dev"
 
 
 def nested(*resources, **spec):
@@ -67,6 +68,24 @@ class Stacks(DeputyTest):
         self.call("POST", "/api/v1/namespaces", named(other))
         self.call("POST", f"/api/v1/namespaces/{other}/secrets", named("db", data={"word": word}))
         return other, word
+
+    def terraform_resource(self, **spec):
+        """Returns a resource of a Terraform kind without a provider, and the path of its object."""
+        fields = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        schema = fields | {"properties": {
+            "spec": fields | {"properties": {"replace": {"type": "string"}}}}}  # fmt: skip
+        response = self.send("POST", CRDS, named(f"things.{TERRAFORM}", spec={
+            "group": TERRAFORM, "scope": "Namespaced",
+            "names": {"plural": "things", "kind": "Thing"},
+            "versions": [{"name": "v1", "served": True, "storage": True,
+                          "schema": {"openAPIV3Schema": schema}}]}))  # fmt: skip
+        self.assertIn(response.code, (201, 409), response.text)
+        things = self.path(TERRAFORM, "things")
+        wait_for("the kind", lambda: self.exists(things))
+        self.grant("things", rule(TERRAFORM, "things"))
+        spec = {"provider": "none", **spec}
+        manifest = {"apiVersion": f"{TERRAFORM}/v1", "kind": "Thing", "spec": spec}
+        return {"name": "thing", "object": manifest}, f"{things}/thing"
 
     def test_planned_write_rejects_duplicate_fields(self):
         other, word = self.foreign_secret()
@@ -171,6 +190,36 @@ class Stacks(DeputyTest):
         self.edit(pool, additionalLocations=[{"provider": "none"}], software={"playbook": "web"})
         wait_for("the repair", lambda: "secret" in str(self.call("GET", pool)["spec"]))
         self.assertNotIn("software", self.call("GET", pool)["spec"])
+
+    def test_repair_restores_secrets_alone(self):
+        """Ann replaces a reference to a Secret that she may not read, and adds a field."""
+        def resource(name, group, kind, /, **spec):
+            manifest = {"apiVersion": f"{group}/v1", "kind": kind, "spec": spec}
+            return {"name": name, "object": manifest}, f"{self.path(group, kind.lower())}s/{name}"
+
+        dns, ref = "dns.tutti.dev", {"name": "private"}
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
+        self.grant("own", rule("", "secrets", resourceNames=["own"]), rule(INFRA, "s3buckets"),
+                   rule("", "secrets", "create"), rule(dns, "dnsrecordsets"))  # fmt: skip
+        cases = [
+            (*resource("bucket", INFRA, "S3Bucket", region="eu-west-1", bucket="bucket",
+                       credentialsSecretRef=ref),
+             {"credentialsSecretRef": {"name": "own"}}, {"allowPublic": True}),
+            (*resource("record", dns, "DNSRecordSet", zone="example.com", name="www", type="A",
+                       values=["192.0.2.1"], server="192.0.2.53:53", tsigSecretRef=ref),
+             {"tsigSecretRef": {"name": "own"}}, {"adopt": True}),
+            (*self.terraform_resource(
+                argumentSecrets=[{"argument": "password", "secret": "private", "key": "a"}]),
+             {"argumentSecrets": None}, {"writeConnectionSecretToRef": {"name": "own"}})]
+        self.call("POST", self.stacks, stack("web", *(c[0] for c in cases), failurePolicy="Keep"))
+        for _, path, swap, added in cases:
+            with self.subTest(path):
+                wait_for("the object", lambda path=path: self.exists(path))
+                self.edit(path, **swap, **added, deletionPolicy="Retain")
+                wait_for("the repair", lambda p=path: "private" in str(self.call("GET", p)["spec"]))
+                spec = self.call("GET", path)["spec"]
+                self.assertFalse(added.keys() & spec.keys(), spec)
+                self.assertEqual(spec["deletionPolicy"], "Retain")
 
     def test_repair_approves_only_listed_ports(self):
         listed = {"name": "http", "port": 80}
