@@ -143,6 +143,26 @@ class Stacks(DeputyTest):
         self.assertNotIn(word, message)
         self.assertIn("frozen", message)
 
+    def test_replacement_plan_skips_paused_stack(self):
+        """The nested Stack keeps an output from an object that ann may no longer read."""
+        foreign, word = f"{FOREIGN}/word", "swordfish"
+        inner = nested(outputs={"word": "one"})
+        thing, path = self.terraform_resource(
+            replace="WhenNeeded", arguments={"word": "${inner.status.outputs.word}"})  # fmt: skip
+        binding = self.grant(self.ns, rule("", "configmaps"), is_cluster_wide=True)
+        self.call("POST", self.stacks,
+                  stack("web", inner, thing, driftPolicy="Ignore", failurePolicy="Keep"), "ann")
+        wait_for("the object", lambda: self.exists(path))
+        self.edit(self.inner, resources=[config_map("word", "kube-system")],
+                  outputs={"word": "${word.data.word}"}, failurePolicy="Keep")  # fmt: skip
+        wait_for("the object", lambda: self.exists(foreign))
+        self.call("DELETE", binding)
+        self.wait_reason(self.inner, "Paused")
+        self.call("PATCH", foreign, {"data": {"word": word}})
+        self.edit(self.web, resources=[config_map("probe"), inner, thing])
+        wait_for("the pass", lambda: self.exists(f"{self.maps}/probe"))
+        self.assertNotIn(word, self.send("GET", path).text)
+
     def test_repair_drops_added_parameters(self):
         definitions = {"target": {"type": "string", "default": self.ns}}
         self.create(nested(config_map("planted", "${parameters.target}"),

@@ -339,7 +339,25 @@ static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_re
     return TT_OK;
 }
 
-/* Plans an existing nested Stack with its planned parameters. Resets the world's arena. */
+/* Reports whether the identity of the stored nested Stack `root` may apply its spec. That spec can
+ * differ from the outer Stack's manifest, which is all that the outer Stack has authorized. */
+static bool is_authorized(const struct planning *nested, yyjson_val *root)
+{
+    const struct stack_pass *stack = nested->stack;
+    struct tt_identity identity;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r =
+        tt_pass_identity(stack->pass, stack->rbac, nested->world.stack.ns, root, &identity, &cause);
+    if (r == TT_OK && identity.is_restricted) {
+        r = tt_authorize_stack(&identity.admission, nested->world.graph,
+                               tt_json_get(root, "spec.outputs"), &cause);
+    }
+    return r == TT_OK;
+}
+
+/* Plans an existing nested Stack with its planned parameters, unless it is suspended or paused.
+ * Resets the world's arena. */
 static int plan_nested(struct planning *planning, const struct tt_stack_change *change,
                        struct impact *impact, struct tt_err *err)
 {
@@ -381,6 +399,9 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
                 stack_printf(planning->stack, "cannot plan the replacement of a dependency: %s",
                              tt_err_cause(&cause));
         }
+        return TT_OK;
+    }
+    if (nested.is_unedited && !is_authorized(&nested, root)) {
         return TT_OK;
     }
     r = plan_graph(&nested, root, own, err);
