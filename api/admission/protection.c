@@ -27,7 +27,7 @@ struct search {
     struct tt_admission *admission;  /* borrowed; only for authorization */
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
-    struct tt_map *seen;             /* borrowed; the Stacks reached through other Stacks */
+    struct tt_map *seen;             /* borrowed; the Stacks that visit_stack has reached */
     int (*visit)(const struct search *search, const struct row *row, struct tt_err *err);
 };
 
@@ -80,27 +80,50 @@ static int each_row(const struct search *search, struct tt_str ns, struct tt_str
     return r;
 }
 
-/* Continues the search in the inventory of the row's object, if that is a Stack. Several
- * inventories can list the same Stack, so following every path would take exponential time. */
-static int visit_nested(const struct search *search, const struct row *row, struct tt_err *err)
+/* Reports whether the Stack `ref` is stored with deletionPolicy: Retain. Returns false if it
+ * cannot be read. The write needs no compare, because removing that policy is authorized too. */
+static bool is_retaining_stack(const struct tt_admission *admission,
+                               const struct tt_object_ref *ref)
 {
-    const struct tt_object_ref *ref = &row->entry.ref;
-    struct search nested = *search;
-    if (!is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)) {
-        return TT_OK;
-    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(ROW_CHUNK, STACK_MAX);
+    const struct tt_item *item = tt_version_get(admission->version, admission_key(admission, ref));
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    return item != NULL && tt_item_text(item, admission->sealer, arena, &text, NULL) == TT_OK &&
+           tt_renames_read(arena, text, &doc, NULL) == TT_OK &&
+           tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "spec.deletionPolicy"), "Retain");
+}
+
+/* Visits the rows of the Stack `ref` once. Several inventories can list the same Stack, so
+ * following every path would take exponential time. Authorization skips a retaining Stack. */
+static int visit_stack(const struct search *search, const struct tt_object_ref *ref,
+                       struct tt_err *err)
+{
     TT_AUTO_BUF struct tt_buf id;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_printf(&id, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
     if (tt_map_get(search->seen, tt_buf_view(&id)) != NULL) {
         return TT_OK;
     }
-    return ++nested.depth > NESTING_MAX ||
-                   tt_map_set(search->seen, tt_buf_view(&id), search->seen, NULL) != TT_OK
-               ? TT_FAIL(err, TT_ECONFLICT,
-                         "the stack %.*s/%.*s is nested too deeply to check: delete it first",
-                         TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name))
-               : each_row(&nested, ref->ns, ref->name, err);
+    if (search->depth > NESTING_MAX ||
+        tt_map_set(search->seen, tt_buf_view(&id), search->seen, NULL) != TT_OK) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "the stack %.*s/%.*s is nested too deeply to check: delete it first",
+                       TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    }
+    return search->admission != NULL && is_retaining_stack(search->admission, ref)
+               ? TT_OK
+               : each_row(search, ref->ns, ref->name, err);
+}
+
+/* Continues the search in the inventory of the row's object, if that is a Stack. */
+static int visit_nested(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    struct search nested = *search;
+    nested.depth++;
+    return is_resource(&row->entry.ref, TT_STACK_GROUP, TT_STACK_PLURAL)
+               ? visit_stack(&nested, &row->entry.ref, err)
+               : TT_OK;
 }
 
 /* Visits the rows like each_row, for a search whose visitor follows nested Stacks. */
@@ -172,23 +195,6 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
                : TT_OK;
 }
 
-/* Reports whether `ref` is a stored Stack with deletionPolicy: Retain. Returns false if the Stack
- * cannot be read. The write needs no compare, because removing that policy is authorized too. */
-static bool is_retaining_stack(const struct tt_admission *admission,
-                               const struct tt_object_ref *ref)
-{
-    if (!is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)) {
-        return false;
-    }
-    TT_AUTO(tt_arena) arena = tt_arena_new(ROW_CHUNK, STACK_MAX);
-    const struct tt_item *item = tt_version_get(admission->version, admission_key(admission, ref));
-    struct tt_str text;
-    yyjson_doc *doc = NULL;
-    return item != NULL && tt_item_text(item, admission->sealer, arena, &text, NULL) == TT_OK &&
-           tt_renames_read(arena, text, &doc, NULL) == TT_OK &&
-           tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "spec.deletionPolicy"), "Retain");
-}
-
 /* Requires permission to delete the row's object and what that deletes in turn. Skips the objects
  * in search->ref, the deleted Namespace, if there is one. */
 static int authorize_row(const struct search *search, const struct row *row, struct tt_err *err)
@@ -204,7 +210,18 @@ static int authorize_row(const struct search *search, const struct row *row, str
                        TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
                        TT_STR_ARG(row->entry.name));
     }
-    return is_retaining_stack(search->admission, ref) ? TT_OK : visit_nested(search, row, err);
+    return visit_nested(search, row, err);
+}
+
+/* Authorizes the deletion of the Stack that has the row, which is in the deleted Namespace. */
+static int authorize_contained(const struct search *search, const struct row *row,
+                               struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                      row->stack.ns, row->stack.name};
+    struct search rows = *search;
+    rows.visit = authorize_row;
+    return visit_stack(&rows, &ref, err);
 }
 
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
@@ -234,7 +251,7 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
         const struct search outside = {.version = admission->version,
                                        .ref = &target.ref,
                                        .admission = admission,
-                                       .visit = authorize_row};
+                                       .visit = authorize_contained};
         r = each_nested_row(outside, target.ref.name, TT_STR(""), &why);
     }
     return r == TT_OK ? r

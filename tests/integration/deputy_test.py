@@ -598,7 +598,12 @@ class Deputies(DeputyTest):
         self.call("POST", self.stacks, stack("web", config_map("outside", "default")))
         self.wait_reason(f"{self.stacks}/web", "Synced")
         self.grant("ns", rule("", "namespaces", resourceNames=[self.ns]), is_cluster_wide=True)
-        self.forbidden("resource outside", "DELETE", f"/api/v1/namespaces/{self.ns}", user="ann")
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        self.forbidden("resource outside", "DELETE", namespace, user="ann")
+        self.call("PATCH", f"{self.stacks}/web", {"spec": {"deletionPolicy": "Retain"}})
+        self.call("DELETE", namespace, user="ann")
+        wait_for("the deletion", lambda: not self.exists(f"{self.stacks}/web"))
+        self.assertTrue(self.exists("/api/v1/namespaces/default/configmaps/outside"))
 
 
 class RecreatedStack(unittest.TestCase):
