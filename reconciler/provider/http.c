@@ -3,8 +3,8 @@
  * The request has the fields of Step Functions' `http:invoke`. Workflow authors choose the URL, so
  * the host is checked against a list that only the operator can change; lib/curl handles TLS and
  * forbidden addresses. Credentials are read from a Secret in the workflow's namespace and are not
- * stored elsewhere. Functions use a separate effect class, because they may run for many minutes.
- */
+ * stored elsewhere, so they are redacted from a response that repeats them. Functions use a
+ * separate effect class, because they may run for many minutes. */
 #include <ctype.h>
 
 #include "base/egress.h"
@@ -13,6 +13,7 @@
 #include "model/kinds/workflow/resource.h"
 #include "reconciler/provider/form.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/provider/redact.h"
 #include "reconciler/provider/web_effector.h"
 
 enum {
@@ -32,6 +33,7 @@ struct work {
     struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
     struct tt_web_call *request; /* while in flight */
     struct tt_buf url, body;     /* of the request */
+    struct tt_str user, secret;  /* the credentials, in the call's arena; may be empty */
 };
 
 /* ---- completion ---- */
@@ -45,12 +47,40 @@ static void finish(struct work *work, const struct tt_effect_end *end)
     tt_free(work);
 }
 
+/* Lists the forms in which a response may repeat the credentials. Returns NULL if `arena` is
+ * full. */
+static yyjson_mut_val *list_credentials(const struct work *work, struct tt_arena *arena,
+                                        bool is_error)
+{
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *values = yyjson_mut_arr(doc);
+    struct tt_str user = work->user, secret = work->secret;
+    bool ok = values != NULL && tt_redact_add(doc, values, secret) &&
+              (!is_error || tt_redact_add_blocks(doc, values, secret));
+    if (ok && user.len > 0) {
+        const char *pair =
+            tt_arena_printf(arena, "%.*s:%.*s", TT_STR_ARG(user), TT_STR_ARG(secret));
+        /* Some APIs expect their key as the user name, with an empty or fixed password. */
+        bool is_key = secret.len == 0 ||
+                      (user.len >= TT_REDACT_CREDENTIAL_SIZE_MIN && tt_str_find(user, '@') < 0);
+        ok = pair != NULL && tt_redact_add(doc, values, tt_str_c(pair)) &&
+             (!is_key || tt_redact_add(doc, values, user));
+    }
+    return ok ? values : NULL;
+}
+
 /* Writes the response headers as lists of values under lowercase names. */
 static void write_headers(struct tt_json_writer *w, struct tt_arena *arena,
-                          const struct tt_web_result *end)
+                          yyjson_mut_val *credentials, const struct tt_web_result *end)
 {
     struct tt_web_header headers[RESPONSE_HEADERS_MAX];
     size_t count = end->code == TT_OK ? tt_web_headers(end, headers, RESPONSE_HEADERS_MAX) : 0;
+    for (size_t i = 0; i < count; i++) {
+        headers[i].value = tt_redact_text(arena, credentials, headers[i].value);
+        if (headers[i].name.len >= TT_REDACT_SUBSTRING_SIZE_MIN) {
+            headers[i].name = tt_redact_text(arena, credentials, headers[i].name);
+        }
+    }
     tt_json_object(w, "Headers");
     for (size_t i = 0; i < count; i++) {
         struct tt_str name = headers[i].name;
@@ -80,6 +110,14 @@ static void done(void *ctx, const struct tt_web_result *end)
     struct work *work = ctx;
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_arena) secrets = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(secrets);
+    yyjson_mut_val *credentials = list_credentials(work, secrets, end->status >= 300);
+    if (credentials == NULL) {
+        finish(work, &(struct tt_effect_end){.code = TT_ETOOLARGE,
+                                             .message = TT_STR("the credentials are too large")});
+        return;
+    }
     struct tt_json_writer w;
     yyjson_doc *doc = NULL;
     bool is_json = end->code == TT_OK && end->body.len > 0 &&
@@ -88,19 +126,21 @@ static void done(void *ctx, const struct tt_web_result *end)
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     tt_json_u64(&w, "StatusCode", end->status);
-    write_headers(&w, scratch, end);
+    write_headers(&w, scratch, credentials, end);
     if (is_json) {
+        tt_redact_json(scratch, credentials, yyjson_doc_get_root(doc));
         tt_json_raw(&w, "ResponseBody", TT_STR(""));
         tt_json_write(&text, yyjson_doc_get_root(doc));
     } else {
-        tt_json_str(&w, "ResponseBody", end->body);
+        tt_json_str(&w, "ResponseBody", tt_redact_text(scratch, credentials, end->body));
     }
     tt_json_object_end(&w);
     const struct tt_effect_end outcome = {
         .code = end->is_too_large || (end->code == TT_OK && !tt_buf_ok(&text)) ? TT_ETOOLARGE
                                                                                : end->code,
         .result = end->code == TT_OK && tt_buf_ok(&text) ? tt_buf_view(&text) : TT_STR_NONE,
-        .message = tt_str_c(end->message != NULL ? end->message : "")};
+        .message = tt_redact_text(scratch, credentials,
+                                  tt_str_c(end->message != NULL ? end->message : ""))};
     finish(work, &outcome);
 }
 
@@ -266,6 +306,8 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
     r = tt_buf_ok(&work->url) && tt_buf_ok(&work->body)
             ? load_credentials(call, input, &request, err)
             : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    work->user = request.user;
+    work->secret = request.secret;
     return r == TT_OK ? tt_web_start(self->client, &request, &work->request, err) : r;
 }
 

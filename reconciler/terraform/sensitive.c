@@ -8,21 +8,15 @@
  * the next. */
 #include "reconciler/terraform/sensitive.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/elided.h"
 #include "base/intmath.h"
-#include "lib/http/uri.h"
 #include "model/stack/interpolate.h"
+#include "reconciler/provider/redact.h"
 
 enum {
-    WINDOW = sizeof(uint64_t), /* shorter values match only as whole words */
-    BLOCK_SIZE = 16,
-    WORD_SIZE_MIN = 4, /* shorter values hide only the attributes that equal them */
-    /* Shorter values of a Provider or a result hide no attribute: they are often a region or a
-     * user name, which most attributes contain. */
-    CREDENTIAL_SIZE_MIN = 16,
+    WINDOW = TT_REDACT_SUBSTRING_SIZE_MIN,
     RETAINED_SIZE_MAX = 2048,
     NUMBER_SIZE_MAX = 2048,
     MESSAGE_SIZE_MAX = 256 << 10,
@@ -31,47 +25,19 @@ enum {
     PATH_DEPTH_MAX = 24,
     PATH_SHOWN_MAX = 100,
 };
-#define REDACTED "(sensitive value)"
 
 /* ---- recording ---- */
 
-static void add_text(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str text)
+static yyjson_mut_val *values_of(struct tf_secrets *secrets, enum tf_origin origin)
 {
     yyjson_mut_val **list = &secrets->values[origin];
     *list = *list != NULL ? *list : yyjson_mut_arr(secrets->doc);
-    secrets->is_full |=
-        text.len > 0 && !yyjson_mut_arr_add_strncpy(secrets->doc, *list, text.ptr, text.len);
-}
-
-static void add_encoded(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str plain,
-                        struct tt_str encoded)
-{
-    if (!tt_str_eq(plain, encoded)) {
-        add_text(secrets, origin, encoded);
-    }
+    return *list;
 }
 
 void tf_secrets_add(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str value)
 {
-    struct tt_str text = tt_str_trim(value);
-    add_text(secrets, origin, text);
-    if (text.len < WORD_SIZE_MIN) {
-        return;
-    }
-    TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, 2 * TF_VALUE_SIZE_MAX);
-    tt_uri_encode(&buf, text);
-    add_encoded(secrets, origin, text, tt_buf_view(&buf));
-    tt_buf_reset(&buf);
-    tt_json_mut_write(&buf, yyjson_mut_strn(secrets->doc, text.ptr, text.len));
-    if (tt_buf_ok(&buf)) { /* without the quotes */
-        add_encoded(secrets, origin, text, tt_str(buf.ptr + 1, buf.len - 2));
-    }
-    tt_buf_reset(&buf);
-    char *base64 = tt_buf_reserve(&buf, tt_base64_encoded_size(value.len) + 1);
-    if (base64 != NULL) {
-        add_text(secrets, origin, tt_str(base64, tt_base64_encode(value.ptr, value.len, base64)));
-    }
+    secrets->is_full |= !tt_redact_add(secrets->doc, values_of(secrets, origin), value);
 }
 
 /* Records the strings of `all` that `visible` lacks. */
@@ -113,35 +79,15 @@ void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained)
     size_t i, n;
     yyjson_arr_foreach(retained, i, n, item)
     {
-        add_text(secrets, TF_FROM_ARGUMENT, tt_json_str_of(item));
+        struct tt_str text = tt_json_str_of(item);
+        secrets->is_full |= text.len > 0 && !yyjson_mut_arr_add_strncpy(
+                                                secrets->doc, values_of(secrets, TF_FROM_ARGUMENT),
+                                                text.ptr, text.len);
     }
     secrets->restored_count = yyjson_mut_arr_size(secrets->values[TF_FROM_ARGUMENT]);
 }
 
 /* ---- searching ---- */
-
-/* Returns the position of the first match of `secret` in `text` at or after `from`, or -1. */
-static ptrdiff_t find_secret(struct tt_str text, size_t from, struct tt_str secret)
-{
-    while (from + secret.len <= text.len) {
-        const char *found = memmem(text.ptr + from, text.len - from, secret.ptr, secret.len);
-        if (found == NULL) {
-            return -1;
-        }
-        size_t at = (size_t)(found - text.ptr), end = at + secret.len;
-        if (secret.len >= WINDOW || ((at == 0 || !isalnum((unsigned char)found[-1])) &&
-                                     (end == text.len || !isalnum((unsigned char)text.ptr[end])))) {
-            return (ptrdiff_t)at;
-        }
-        from = at + 1;
-    }
-    return -1;
-}
-
-static bool contains(struct tt_str text, struct tt_str secret)
-{
-    return secret.len < WORD_SIZE_MIN ? tt_str_eq(text, secret) : find_secret(text, 0, secret) >= 0;
-}
 
 struct search {
     struct tf_secrets *secrets;
@@ -172,11 +118,12 @@ static bool is_secret(struct search *search, yyjson_mut_val *value)
         yyjson_mut_arr_foreach(search->secrets->values[origin], i, n, item)
         {
             struct tt_str secret = tt_json_mut_str_of(item);
-            if (!spend(search, text.len) || (secret.len >= size_min && contains(text, secret))) {
+            if (!spend(search, text.len) ||
+                (secret.len >= size_min && tt_redact_contains(text, secret))) {
                 return true;
             }
         }
-        size_min = CREDENTIAL_SIZE_MIN;
+        size_min = TT_REDACT_CREDENTIAL_SIZE_MIN;
     }
     return false;
 }
@@ -271,7 +218,7 @@ static bool occurs(struct search *search, yyjson_mut_val *value, struct tt_str s
     struct tt_str text = tt_json_mut_str_of(value);
     yyjson_mut_val *key, *item;
     size_t i, n;
-    bool is_found = !spend(search, text.len) || contains(text, secret);
+    bool is_found = !spend(search, text.len) || tt_redact_contains(text, secret);
     yyjson_mut_arr_foreach(value, i, n, item)
     {
         is_found = is_found || occurs(search, item, secret);
@@ -364,7 +311,7 @@ static void mark(struct message *message, struct tt_str secret)
     }
     ptrdiff_t at = -1;
     while (secret.len < WINDOW &&
-           (at = find_secret(message->text, (size_t)(at + 1), secret)) >= 0) {
+           (at = tt_redact_find(message->text, (size_t)(at + 1), secret)) >= 0) {
         memset(message->is_hidden + at, true, secret.len);
     }
 }
@@ -373,12 +320,12 @@ static void mark(struct message *message, struct tt_str secret)
  * part of another block, are hidden whether or not they match. */
 static void mark_blocks(struct message *message, struct tt_str secret)
 {
-    size_t size = tt_u64_min(secret.len, BLOCK_SIZE);
+    size_t size = tt_u64_min(secret.len, TT_REDACT_BLOCK_SIZE);
     for (size_t from = 0; from + size <= secret.len; from += size) {
         size_t after = tt_u64_min(secret.len - from - size, size - 1);
         ptrdiff_t at = -1;
-        while ((at = find_secret(message->text, (size_t)(at + 1),
-                                 tt_str(secret.ptr + from, size))) >= 0) {
+        while ((at = tt_redact_find(message->text, (size_t)(at + 1),
+                                    tt_str(secret.ptr + from, size))) >= 0) {
             size_t start = (size_t)at - tt_u64_min(tt_u64_min(from, size - 1), (size_t)at);
             size_t end = tt_u64_min((size_t)at + size + after, message->text.len);
             memset(message->is_hidden + start, true, end - start);
@@ -403,7 +350,6 @@ static void mark_all(struct message *message, const struct tf_secrets *secrets)
 
 void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, struct tt_buf *buf)
 {
-    size_t i, n;
     if (text.len == 0 || secrets->is_full) {
         tt_buf_c(buf, text.len > 0 ? "the resource has too many sensitive values" : "");
         return;
@@ -415,21 +361,12 @@ void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, str
                           .is_hidden = tt_xcalloc(text.len + 1, sizeof(bool))};
     index_windows(message);
     mark_all(message, secrets);
-    for (i = 0; i + WINDOW <= text.len; i++) {
+    for (size_t i = 0; i + WINDOW <= text.len; i++) {
         if (find_window(message, text.ptr + i)->is_secret) {
             memset(message->is_hidden + i, true, WINDOW);
         }
     }
-    bool was_hidden = false;
-    for (i = 0; i < text.len; i += n) { /* by character, so that the result is valid UTF-8 */
-        n = tt_utf8_sequence(tt_str_skip(text, i));
-        n = n > 0 ? n : 1;
-        bool is_hidden = message->is_hidden[i] || message->is_hidden[i + n - 1];
-        tt_buf_str(buf, !is_hidden   ? tt_str(text.ptr + i, n)
-                        : was_hidden ? TT_STR("")
-                                     : TT_STR(REDACTED));
-        was_hidden = is_hidden;
-    }
+    tt_redact_write(text, message->is_hidden, buf);
     tt_free(message->windows);
     tt_free(message->is_hidden);
 }

@@ -97,6 +97,40 @@ class Fidelity(StatesCase):
             "arn:aws:states:::http:invoke", ApiEndpoint=self.endpoint(), Method="PUT", **parameters
         )
 
+    def test_http_responses_do_not_show_the_credentials(self):
+        token, hidden = "sk/0123456789abcdefghijklmnopqrstuvwxyz", "(sensitive value)"
+        for name, scheme, data in (
+            ("bearer", "Bearer", {"token": token}),
+            ("basic", "Basic", {"username": "ann", "password": token}),
+            ("key-as-user", "Basic", {"username": token}),
+        ):
+            secret = {"metadata": {"name": name}, "stringData": data}
+            self.cluster.call("POST", "/api/v1/namespaces/default/secrets", secret, codes=(201,))
+            given = {"Authentication": {"ConnectionArn": name}}
+            found = self.http(RequestBody=f"ann {token} {token[:20]}", **given)
+            output = json.loads(found["output"])
+            sent = output["ResponseBody"]
+            self.assertEqual(output["Headers"]["x-credentials"], [f"{scheme} {hidden}"])
+            self.assertEqual(sent["headers"]["authorization"], [f"{scheme} {hidden}"])
+            self.assertEqual(sent["body"], f"ann {hidden} {token[:20]}")
+        headers = {"X-Status": "401", "X-Plain": f"{token[:32]}... is not"}
+        found = self.http(Headers=headers, Authentication={"ConnectionArn": "bearer"})
+        self.assertEqual(found["cause"], f"{hidden}... is not Bearer {hidden}")
+
+    def test_aws_responses_do_not_show_the_session_credentials(self):
+        token = "FwoGZXIvYXdzE/session+token="
+        secret = {"metadata": {"name": "session"}, "stringData": {
+            "accessKeyId": "AKIATEST", "secretAccessKey": "key", "sessionToken": token,
+            "endpoint": self.endpoint()}}  # fmt: skip
+        spec = {"region": "us-east-1", "credentialsSecretRef": {"name": "session"}}
+        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", secret, codes=(201,))
+        self.cluster.call("POST", f"{OBJECTS}/awsaccounts",
+                          {"metadata": {"name": "lambda"}, "spec": spec}, codes=(201,))  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", f"{OBJECTS}/awsaccounts/lambda")
+        found = self.run_task("arn:aws:states:::aws-sdk:lambda:invoke", FunctionName="echo",
+                              Payload=json.dumps(f"got {token}"))  # fmt: skip
+        self.assertIn("got (sensitive value)", found.get("output", ""), found)
+
     def test_http_tasks_use_every_parameter(self):
         with self.cluster.servers["s1"].client() as admin:
             secret = {"metadata": {"name": "pay"}, "stringData": {"token": "t"}}

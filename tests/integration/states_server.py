@@ -64,11 +64,17 @@ class Functions(http.server.BaseHTTPRequestHandler):
             self.wfile.write(body)
 
     def do_PUT(self):  # pylint: disable=invalid-name
-        """Returns the request, with the status code in its X-Status header."""
+        """Returns the request, with the status code in its X-Status header. With X-Plain, the
+        body is the value of that header followed by the credentials, and is not JSON.
+        """
         sent = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         headers = {name.lower(): self.headers.get_all(name) for name in self.headers}
         body = json.dumps({"path": self.path, "body": sent, "headers": headers}).encode()
+        credentials = self.headers.get("Authorization", "")
+        if "X-Plain" in self.headers:
+            body = f"{self.headers['X-Plain']} {credentials}".encode()
         self.send_response(int(self.headers.get("X-Status", 202)))
+        self.send_header("X-Credentials", credentials)
         for header in (("Content-Length", str(len(body))), ("Link", "a"), ("link", "b")):
             self.send_header(*header)
         self.end_headers()

@@ -266,7 +266,9 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
         struct tt_str code = xml_text(error_of(response.root), "Code");
         const char *status = tt_arena_printf(work->tree, "%u", end->status);
         response.message =
-            tt_utf8_head(xml_text(error_of(response.root), "Message"), TT_MESSAGE_SIZE);
+            tt_utf8_head(aws_account_redact(&work->account, work->tree,
+                                            xml_text(error_of(response.root), "Message")),
+                         TT_MESSAGE_SIZE);
         response.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
     }
     if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) &&

@@ -3,7 +3,10 @@
 #include "reconciler/provider/aws/aws_account.h"
 
 #include "base/egress.h"
+#include "reconciler/provider/redact.h"
 #include "reconciler/provider/web_effector.h"
+
+enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 32 << 20 };
 
 static int read_entry(struct tt_effect_call *call, const char *entry, bool is_required,
                       struct tt_str *ret, struct tt_err *err)
@@ -69,4 +72,19 @@ int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_
                        TT_STR_ARG(tt_egress_host(account->endpoint)));
     }
     return TT_OK;
+}
+
+struct tt_str aws_account_redact(const struct aws_account *account, struct tt_arena *arena,
+                                 struct tt_str text)
+{
+    /* The placeholders that emulators accept could match the markup of a response. */
+    if (account->session.len < TT_REDACT_CREDENTIAL_SIZE_MIN || text.len < account->session.len) {
+        return text;
+    }
+    TT_AUTO(tt_arena) secrets = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    tt_arena_hold_secret(secrets);
+    yyjson_mut_doc *doc = tt_json_new(secrets);
+    yyjson_mut_val *values = yyjson_mut_arr(doc);
+    return tt_redact_add(doc, values, account->session) ? tt_redact_text(arena, values, text)
+                                                        : TT_STR("");
 }

@@ -22,5 +22,9 @@ struct aws_account {
  * region, an empty required value or an oversized ca.crt. */
 int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_account *account,
                      struct tt_err *err) TT_MUST_USE;
+/* Redacts the session token, the only secret that a request carries, from `text` as tt_redact_text
+ * does. An API may echo the token, and AWS quotes it when it rejects a signature. */
+struct tt_str aws_account_redact(const struct aws_account *account, struct tt_arena *arena,
+                                 struct tt_str text);
 
 #endif

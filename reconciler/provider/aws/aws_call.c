@@ -266,15 +266,17 @@ static int read_response(const struct work *work, struct tt_arena *scratch,
     struct tt_aws_header headers[TT_AWS_HEADERS_MAX];
     struct tt_aws_operation operation;
     const struct tt_aws_response response = {
-        end->status, headers, tt_web_headers(end, received, TT_AWS_HEADERS_MAX), end->body};
+        end->status, headers, tt_web_headers(end, received, TT_AWS_HEADERS_MAX),
+        aws_account_redact(&work->account, scratch, end->body)};
     yyjson_mut_doc *doc = tt_json_new(scratch);
     for (size_t i = 0; i < response.header_count; i++) {
-        headers[i] = (struct tt_aws_header){received[i].name, received[i].value};
+        headers[i] = (struct tt_aws_header){
+            received[i].name, aws_account_redact(&work->account, scratch, received[i].value)};
     }
     int r = TT_OK;
     if (has_style(work, "gateway")) {
         *ret_result = TT_JSON_BUILD(doc, "{status: %, output: %}", TT_IN((int64_t)end->status),
-                                    TT_IN(tt_aws_bytes_value(scratch, doc, end->body, true)));
+                                    TT_IN(tt_aws_bytes_value(scratch, doc, response.body, true)));
     } else {
         r = open_operation(work, scratch, &operation, err);
         if (r == TT_OK) {
