@@ -588,7 +588,8 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     const struct terraform_effector *self = work->effector;
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     yyjson_mut_val *settings = NULL;
-    struct tf_session_config config = {.launch = launch};
+    struct tf_session_config config = {.launch = launch,
+                                       .ns = tt_json_get_str(work->call->request, "namespace")};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     const struct tf_launch_source source = {self->options, self->token_file, work->call,

@@ -49,6 +49,8 @@ struct tf_session {
     struct tt_secret *settings;    /* owned; freed once ready */
     struct tf_plugin *plugin;      /* NULL in state EXITED */
     struct tt_list waiting;        /* members waiting for `ready` */
+    char *ns;                      /* owned; of the first member that had one, or NULL */
+    bool is_shared;                /* a member of another namespace has joined since */
     size_t member_count;           /* including waiting ones */
     struct tt_grpc_call describe;  /* in state DESCRIBING */
     struct tt_unary call;          /* in states CHECKING and CONFIGURING */
@@ -121,6 +123,7 @@ static void session_free(struct tf_session *session)
     tt_secret_free(session->settings);
     tf_description_free(session->description);
     tt_free(session->sha256);
+    tt_free(session->ns);
     tt_free(session);
     host_unref(host);
 }
@@ -173,6 +176,27 @@ static void notify_members(struct tf_session *session)
     release(session);
 }
 
+/* Reports whether `cause` has a crash message that may contain a value that the provider received.
+ * Go's runtime errors contain only types and numbers. */
+static bool may_quote_values(const char *cause)
+{
+    struct tt_str crash = tf_crash_message(tt_str_c(cause));
+    return crash.len > 0 && !tt_str_starts(crash, TT_STR("panic: runtime error: ")) &&
+           !tt_str_starts(crash, TT_STR("panic: interface conversion: "));
+}
+
+/* Returns the reason for an exit as the members may report it. A member can redact only its own
+ * secret values, and the process does not tell which call crashed it. */
+static const char *exit_reason(const struct tf_session *session, const char *cause)
+{
+    bool has_served_others =
+        tt_sm_state(&session->sm) == READY && (session->is_shared || session->member_count > 1);
+    return has_served_others && may_quote_values(cause)
+               ? "the provider panicked; the message is omitted because it may contain values of "
+                 "other resources"
+               : cause;
+}
+
 static void plugin_ended(void *ctx, const struct tt_err *err)
 {
     struct tf_session *session = ctx;
@@ -182,12 +206,13 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
         const char *cause = tt_err_cause(err);
         tt_err_init(&logged);
         TT_IGNORE(TT_FAIL(&logged, err->code, "%s",
-                          strstr(cause, "panic: ") != NULL ? "the provider panicked" : cause));
+                          may_quote_values(cause) ? "the provider panicked" : cause));
         TT_LOG(TT_LOG_WARN, "terraform", "a provider exited", TT_F_ERR(&logged));
     }
     if (session->err.code == TT_OK) {
         TT_IGNORE(TT_FAIL(&session->err, err != NULL ? err->code : TT_EUNAVAILABLE, "%s",
-                          err != NULL ? tt_err_cause(err) : "the provider was stopped"));
+                          err != NULL ? exit_reason(session, tt_err_cause(err))
+                                      : "the provider was stopped"));
     }
     session->plugin = NULL;
     tt_sm_move(&session->sm, EXITED);
@@ -414,6 +439,10 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
     int r = session == NULL ? new_session(host, desired, fingerprint, &session, err) : TT_OK;
     if (r != TT_OK) {
         return r;
+    }
+    if (desired->ns.len > 0) {
+        session->ns = session->ns != NULL ? session->ns : tt_str_xdup(desired->ns);
+        session->is_shared |= !tt_str_eq_c(desired->ns, session->ns);
     }
     member->session = session;
     session->member_count++;

@@ -6,7 +6,8 @@
  *
  * Ownership: the caller owns a member from join to leave.
  * Thread: the loop's.
- * Errors: passed to `ready`; a provider that exits fails its pending calls. */
+ * Errors: passed to `ready`; a provider that exits fails its pending calls. Its crash message is
+ * omitted if it may quote the values of another member or namespace. */
 #ifndef RECONCILER_TERRAFORM_HOST_H
 #define RECONCILER_TERRAFORM_HOST_H
 
@@ -40,6 +41,7 @@ void tf_host_close(struct tf_host *host);
 struct tf_session_config {
     struct tf_launch launch;
     struct tt_str settings; /* the configuration as JSON, including secrets */
+    struct tt_str ns;       /* of the member's resource; empty if it has none */
 };
 struct tf_member {
     struct tt_list link;        /* in the session's waiting list */

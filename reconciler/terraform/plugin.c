@@ -87,8 +87,7 @@ static void end(struct tf_plugin *plugin)
     }
 }
 
-/* Returns a Go program's panic or fatal error line, or "". */
-static struct tt_str crash_message(struct tt_str log)
+struct tt_str tf_crash_message(struct tt_str log)
 {
     static const char *const marks[] = {"panic: ", "fatal error: "};
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
@@ -105,7 +104,7 @@ static struct tt_str crash_message(struct tt_str log)
 static void process_ended(void *ctx, const struct tt_process_end *result)
 {
     struct tf_plugin *plugin = ctx;
-    struct tt_str crash = crash_message(result->log);
+    struct tt_str crash = tf_crash_message(result->log);
     /* The process may have been stopped because it was already crashing. */
     bool is_requested = plugin->is_stopped && result->code != TT_OK && crash.len == 0;
     plugin->process = NULL;

@@ -57,4 +57,7 @@ unsigned tf_plugin_protocol(const struct tf_plugin *plugin);
 int tf_handshake_read(struct tt_str line, unsigned *ret_protocol, struct tt_str *ret_path,
                       struct tt_err *err) TT_MUST_USE;
 
+/* Returns the line of `log` with a Go program's panic or fatal error, from that word on, or "". */
+struct tt_str tf_crash_message(struct tt_str log);
+
 #endif

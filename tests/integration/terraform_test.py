@@ -7,6 +7,7 @@ Usage: terraform_test.py [--seed N] [--long N] [unittest arguments]
 import datetime
 import json
 import os
+import re
 import tempfile
 
 from cluster import wait_for
@@ -562,6 +563,36 @@ class Providers(ProvidersTest):
 
     def test_a_provider_crash_does_not_create_a_duplicate(self):
         self.check_interrupted_creation("crashed", "crash", lambda: None)
+
+    def test_the_crash_message_of_a_shared_provider_is_omitted(self):
+        provider = "/apis/infra.tutti.dev/v1/providers/fixture"
+        merge = {"Content-Type": "application/merge-patch+json"}
+        files = "/apis/terraform.tutti.dev/v1/namespaces/neighbour/fixturefiles"
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "neighbour"}},
+                          codes=(201,))  # fmt: skip
+        self.cluster.call("PATCH", provider, {"spec": {"namespaces": ["default", "neighbour"]}},
+                          merge)  # fmt: skip
+        self.addCleanup(self.cluster.call, "PATCH", provider,
+                        {"spec": {"namespaces": ["default"]}}, merge)  # fmt: skip
+        self.cluster.call("POST", files, {"metadata": {"name": "near"}, "spec": {
+            "provider": "fixture", "arguments": {"name": "near", "content": "x"}}}, codes=(201,))
+        wait_for("the neighbour is created", lambda: "attributes" in self.cluster.call(
+            "GET", f"{files}/near").get("status", {}))  # fmt: skip
+        path = self.make("FixtureFile", "panics", {"name": "panics", "content": "well"})
+        self.wait_ready(path)
+        version = self.call("GET", path)["metadata"]["resourceVersion"]
+        self.change(path, arguments={"content": "crash"})
+
+        def first_report():  # a retry crashes a new process, which may not be shared
+            watch = f"{GROUP}/fixturefiles?watch=1&timeoutSeconds=1&resourceVersion={version}"
+            with self.cluster.client() as client:
+                return re.search('"message":"([^"]*(panic:|panicked)[^"]*)',
+                                 client.call("GET", watch).text)  # fmt: skip
+
+        self.assertIn("the message is omitted", wait_for("it is reported", first_report)[1])
+        self.remove(path)
+        self.cluster.call("DELETE", f"{files}/near")
+        wait_for("the neighbour is deleted", lambda: not self.cluster.call("GET", files)["items"])
 
     def test_server_crash_creates_no_duplicate_and_keeps_state(self):
         kept = self.make("TimeOffset", "kept", {"offset_days": 1})
