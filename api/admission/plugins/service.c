@@ -8,7 +8,16 @@
  * The allocated values are derived from all Services in the store version. Concurrent writes would
  * not see each other, so each also writes the row t/network/services, which forces one of them to
  * be admitted again. Nothing needs to be released, and a restored cluster loses no allocation.
+ *
+ * The row's first line describes the current run of allocations by one namespace (struct run). Each
+ * further line lists the values of one Service in the transaction, for the next Service in it:
+ *
+ *   NAMESPACE FIRST_MS LAST_MS
+ *   KEY_HASH VALUE...            an address slot, or ADDRESSES plus a port slot
+ *
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
+#include <inttypes.h>
+
 #include "api/admission/plugin.h"
 #include "base/map.h"
 #include "base/share.h"
@@ -24,8 +33,12 @@ enum {
     /* Every agent caches all of these, also those without an address, in tables of a fixed size. */
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 100000,
-    ADDRESSES_RESERVED = 16 /* the first addresses are reserved for the cluster */
+    ADDRESSES_RESERVED = 16, /* the first addresses are reserved for the cluster */
+    RUN_MAX_MS = 3000,       /* several runs fit in the timeout of a request that keeps losing */
+    RUN_PAUSE_MS = 500,      /* enough for a write through a distant server */
+    ROW_SIZE_MAX = 64 << 10
 };
+#define ROW_KEY TT_STR("t/network/services")
 
 struct allocated {
     uint8_t *addresses; /* bitmap, in the arena */
@@ -87,6 +100,44 @@ static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *e
         mark_allocated(scan_ctx->allocated, item->value.bytes);
     }
     return TT_OK;
+}
+
+/* Returns the lines of the Services that are already part of this transaction. */
+static struct tt_str pending_lines(const struct tt_admission *admission)
+{
+    struct tt_str lines = TT_STR_NONE, first;
+    for (size_t i = 0; i < admission->extra_op_count; i++) {
+        if (tt_str_eq(admission->extra_ops[i].key, ROW_KEY)) {
+            lines = admission->extra_ops[i].value.bytes;
+            (void)tt_str_cut(&lines, '\n', &first); /* present */
+        }
+    }
+    return lines;
+}
+
+static void mark_pending(const struct tt_admission *admission, const struct scan_ctx *scan_ctx)
+{
+    struct tt_str lines = pending_lines(admission), line, word;
+    uint64_t value = 0;
+    while (tt_str_cut(&lines, '\n', &line)) {
+        bool is_other = tt_str_cut(&line, ' ', &word) && tt_str_to_u64(word, &value) &&
+                        value != tt_str_hash(scan_ctx->own_key);
+        while (is_other && tt_str_cut(&line, ' ', &word) && tt_str_to_u64(word, &value)) {
+            if (value < ADDRESSES) {
+                set(scan_ctx->allocated->addresses, (uint32_t)value);
+            } else if (value < ADDRESSES + PORTS) {
+                set(scan_ctx->allocated->ports, (uint32_t)value - ADDRESSES);
+            }
+        }
+    }
+}
+
+/* Marks the values of the other Services in `ref`, and of those in this transaction. */
+static int scan(struct tt_admission *admission, const struct tt_object_ref *ref,
+                struct scan_ctx *scan_ctx, struct tt_err *err)
+{
+    mark_pending(admission, scan_ctx);
+    return admission_each(admission, ref, visit_service, scan_ctx, err);
 }
 
 /* ---- addresses ---- */
@@ -452,7 +503,7 @@ static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx
     }
     memset(allocated->addresses, 0, ADDRESSES / 8);
     memset(allocated->ports, 0, PORTS / 8 + 1);
-    int r = admission_each(admission, &in_ns, visit_service, scan_ctx, err);
+    int r = scan(admission, &in_ns, scan_ctx, err);
     if (r != TT_OK) {
         return r;
     }
@@ -499,23 +550,90 @@ static int check_count(const struct tt_admission *admission, const struct tt_obj
                : exceeded(ns, what, err);
 }
 
-/* ---- plugin callbacks ---- */
+/* ---- the row that serializes all allocations ---- */
 
-/* Adds a write of the row that serializes all allocations. */
-static int serialize_allocations(struct tt_admission *admission, struct tt_err *err)
+/* The allocations of one namespace that followed each other without a pause; wall clock. */
+struct run {
+    uint64_t first_ms, last_ms;
+};
+
+/* Returns the run that an allocation in `ns` continues, or a new one. A step of the clock that is
+ * longer than a pause, in either direction, ends the run. */
+static struct run current_run(const struct tt_admission *admission, struct tt_str ns)
 {
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_row(&key, TT_STR("network"), TT_STR("services"), err);
-    char *copy = r ? NULL : tt_arena_strndup(admission->arena, key.ptr, key.len);
-    if (copy == NULL) {
-        return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    const struct tt_item *row = tt_version_get(admission->version, ROW_KEY);
+    struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, line, owner, first;
+    uint64_t now_ms = admission->now_ms;
+    struct run run = {0};
+    bool continues = tt_str_cut(&rest, '\n', &line) && tt_str_cut(&line, ' ', &owner) &&
+                     tt_str_eq(owner, ns) && tt_str_cut(&line, ' ', &first) &&
+                     tt_str_to_u64(first, &run.first_ms) && tt_str_to_u64(line, &run.last_ms) &&
+                     now_ms < run.last_ms + RUN_PAUSE_MS && run.last_ms < now_ms + RUN_PAUSE_MS;
+    return continues ? run : (struct run){now_ms, now_ms};
+}
+
+/* Fails with TT_EBUSY if the namespace must pause. The clients of the leader always win the row, so
+ * without pauses they could keep the clients of the other servers from ever allocating. */
+static int check_run(struct tt_admission *admission, struct tt_str ns, struct tt_err *err)
+{
+    const struct run run = current_run(admission, ns);
+    bool is_control_plane = admission->subject == NULL && admission->deputy == NULL;
+    return run.last_ms < run.first_ms + RUN_MAX_MS || is_control_plane ||
+                   admission_is_superuser(admission)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "Too many requests: namespace %.*s has allocated Service addresses and "
+                         "ports for %d s without a pause; try again in 1 s",
+                         TT_STR_ARG(ns), RUN_MAX_MS / 1000);
+}
+
+static void write_port(struct tt_buf *row, int64_t port)
+{
+    if (port >= TT_NODE_PORT_FIRST && port <= TT_NODE_PORT_LAST) {
+        tt_buf_printf(row, " %" PRId64, ADDRESSES + port - TT_NODE_PORT_FIRST);
     }
-    const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                  .key = tt_str(copy, key.len),
-                                  .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+}
+
+static void write_values(struct tt_buf *row, const struct tt_object *service)
+{
+    uint32_t address;
+    if (tt_ipv4_parse(tt_json_mut_get_str(service->root, "spec.clusterIP"), &address)) {
+        tt_buf_printf(row, " %" PRIu32, address - TT_SERVICE_RANGE_FIRST);
+    }
+    size_t index, count;
+    yyjson_mut_val *port;
+    yyjson_mut_arr_foreach(tt_json_mut_get(service->root, "spec.ports"), index, count, port)
+    {
+        write_port(row, tt_json_mut_get_i64(port, "nodePort", 0));
+    }
+    write_port(row, tt_json_mut_get_i64(service->root, "spec.healthCheckNodePort", 0));
+}
+
+/* Adds a write of the row for the Service, which has all its values and the store key `key`. */
+static int serialize_allocations(struct tt_admission *admission, const struct tt_object *service,
+                                 struct tt_str key, struct tt_err *err)
+{
+    struct tt_str ns = tt_object_namespace(service), pending = pending_lines(admission);
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, ROW_SIZE_MAX);
+    tt_buf_printf(&row, "%.*s %" PRIu64 " %" PRIu64 "\n%" PRIu64, TT_STR_ARG(ns),
+                  current_run(admission, ns).first_ms, admission->now_ms, tt_str_hash(key));
+    write_values(&row, service);
+    if (pending.len > 0) {
+        tt_buf_printf(&row, "\n%.*s", TT_STR_ARG(pending));
+    }
+    char *copy = tt_buf_ok(&row) ? tt_arena_strndup(admission->arena, row.ptr, row.len) : NULL;
+    if (copy == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    }
+    const struct tt_txn_op put = {
+        .kind = TT_OP_PUT,
+        .key = ROW_KEY,
+        .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str(copy, row.len)}};
     return tt_admission_add_op(admission, &put, err);
 }
+
+/* ---- plugin callbacks ---- */
 
 /* Reports whether the fields that determine the allocation are unchanged. */
 static bool is_unchanged(const struct tt_object *object, const struct tt_object *old)
@@ -551,10 +669,13 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
                                       .name = tt_object_name(service)};
     uint64_t start = tt_str_hash(tt_object_uid(service));
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_object(&key, &own, err);
+    int r = check_run(admission, own.ns, err);
+    if (r != TT_OK || (r = tt_key_object(&key, &own, err)) != TT_OK) {
+        return r;
+    }
     const struct tt_object_ref all = {.resource = TT_STR("services")};
     struct scan_ctx scan_ctx = {&allocated, tt_buf_view(&key)};
-    r = r != TT_OK ? r : admission_each(admission, &all, visit_service, &scan_ctx, err);
+    r = scan(admission, &all, &scan_ctx, err);
     const struct usage others = usage_of(&allocated);
     r = r != TT_OK ? r : allocate_address(&allocated, service, start, err);
     r = r != TT_OK ? r : allocate_ports(&allocated, service, start, err);
@@ -562,7 +683,7 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
         r = check_share(admission, &scan_ctx, own.ns, others, err);
     }
     r = r != TT_OK ? r : set_families(service, err);
-    return r != TT_OK ? r : serialize_allocations(admission, err);
+    return r != TT_OK ? r : serialize_allocations(admission, service, scan_ctx.own_key, err);
 }
 
 static bool is_slice(const struct tt_object *object)

@@ -1,0 +1,148 @@
+/* Tests the allocation of Service addresses and node ports by concurrent writers. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/admission/object.h"
+#include "tests/support/store_fixture.h"
+
+struct bench {
+    struct store_fixture fixture;
+    struct tt_registry *registry;
+    struct tt_kinds *kinds;
+    struct tt_arena *arena;
+    struct tt_subject subject;
+    struct tt_admission admission;
+    struct tt_object service; /* the one that was admitted last */
+};
+
+static int setup(void **state)
+{
+    struct bench *b = TT_NEW(struct bench);
+    store_fixture_init(&b->fixture);
+    (void)store_fixture_put(&b->fixture, "o/core/namespaces//a", "{\"metadata\":{\"name\":\"a\"}}");
+    (void)store_fixture_put(&b->fixture, "o/core/namespaces//b", "{\"metadata\":{\"name\":\"b\"}}");
+    const struct tt_txn_op older = {.kind = TT_OP_PUT, /* the row as older servers write it */
+                                    .key = TT_STR("t/network/services"),
+                                    .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+    (void)store_fixture_op(&b->fixture, &older);
+    assert_int_equal(tt_registry_new(&b->registry, NULL), TT_OK);
+    b->kinds = tt_registry_get(b->registry);
+    b->arena = tt_arena_new(1 << 16, 1 << 26);
+    b->subject = (struct tt_subject){.kind = TT_SUBJECT_USER};
+    b->admission = (struct tt_admission){.version = tt_store_version(b->fixture.store),
+                                         .arena = b->arena,
+                                         .subject = &b->subject,
+                                         .kinds = b->kinds,
+                                         .now_ms = 1000000};
+    *state = b;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct bench *b = *state;
+    tt_version_unref(b->admission.version);
+    tt_arena_free(b->arena);
+    tt_kinds_unref(b->kinds);
+    tt_registry_free(b->registry);
+    store_fixture_fini(&b->fixture);
+    tt_free(b);
+    return 0;
+}
+
+/* Adds a Service to the transaction. All Services have one uid, so they prefer the same values. */
+static int create(struct bench *b, const char *ns, const char *name, int64_t node_port)
+{
+    const struct tt_object_create params = {.ns = tt_str_c(ns),
+                                            .now_ms = b->admission.now_ms,
+                                            .uid = "2ed8f97a-77f8-4c2f-9a72-c4ee5bcf6b2c"};
+    const char *text =
+        tt_arena_printf(b->arena,
+                        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"type\":\"NodePort\","
+                        "\"ports\":[{\"port\":80,\"nodePort\":%lld}]}}",
+                        name, (long long)node_port);
+    const struct tt_kind *kind =
+        tt_kinds_resource(b->kinds, TT_STR(""), TT_STR("v1"), TT_STR("services"));
+    assert_int_equal(tt_object_stored(kind, b->arena, tt_str_c(text), 0, &b->service, NULL), TT_OK);
+    struct tt_issues causes;
+    tt_issues_init(&causes, b->arena);
+    b->admission.causes = &causes;
+    int r = tt_admit_create(&b->admission, &b->service, &params, NULL);
+    b->admission.causes = NULL;
+    return r;
+}
+
+static int64_t node_port(const struct bench *b)
+{
+    yyjson_mut_val *ports = tt_json_mut_get(b->service.root, "spec.ports");
+    return tt_json_mut_get_i64(yyjson_mut_arr_get_first(ports), "nodePort", 0);
+}
+
+/* Admits a Service in a transaction of its own, and stores only the row of the allocations. */
+static int allocate_at(struct bench *b, const char *ns, uint64_t now_ms)
+{
+    b->admission.now_ms = now_ms;
+    b->admission.compare_count = b->admission.extra_op_count = 0;
+    int r = create(b, ns, "web", 0);
+    if (r == TT_OK) {
+        (void)store_fixture_op(&b->fixture, &b->admission.extra_ops[0]);
+        tt_version_unref(b->admission.version);
+        b->admission.version = tt_store_version(b->fixture.store);
+    }
+    return r;
+}
+
+/* Allocates in the namespace `a` until it must pause, and returns the last allocation's time. */
+static uint64_t complete_run(struct bench *b, uint64_t first_ms)
+{
+    for (uint64_t at_ms = first_ms; at_ms <= first_ms + 3000; at_ms += 300) {
+        assert_int_equal(allocate_at(b, "a", at_ms), TT_OK);
+    }
+    assert_int_equal(allocate_at(b, "a", first_ms + 3499), TT_EBUSY);
+    return first_ms + 3000;
+}
+
+static void services_of_one_transaction_get_different_values(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(create(b, "a", "first", 0), TT_OK);
+    struct tt_str address = tt_json_mut_get_str(b->service.root, "spec.clusterIP");
+    int64_t port = node_port(b);
+    assert_int_equal(create(b, "a", "second", 0), TT_OK);
+    assert_false(tt_str_eq(tt_json_mut_get_str(b->service.root, "spec.clusterIP"), address));
+    assert_int_not_equal(node_port(b), port);
+    assert_int_equal(create(b, "a", "third", port), TT_EINVALID);
+    assert_int_equal(create(b, "a", "first", port), TT_OK); /* admitted again */
+}
+
+static void a_namespace_pauses_after_a_long_run(void **state)
+{
+    struct bench *b = *state;
+    uint64_t last_ms = complete_run(b, 1000000);
+    last_ms = complete_run(b, last_ms + 500);
+    assert_int_equal(allocate_at(b, "b", last_ms + 1), TT_OK);
+    last_ms = complete_run(b, last_ms + 2); /* the other namespace has ended the run */
+    b->admission.subject = NULL;
+    assert_int_equal(allocate_at(b, "a", last_ms + 1), TT_OK); /* the control plane is exempt */
+}
+
+static void a_clock_step_does_not_extend_the_pause(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(allocate_at(b, "a", complete_run(b, 1000000) - 60000), TT_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(services_of_one_transaction_get_different_values, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_namespace_pauses_after_a_long_run, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_clock_step_does_not_extend_the_pause, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
