@@ -31,15 +31,21 @@ void tt_share_pool_free(struct tt_share_pool *pool)
     }
 }
 
-bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant)
+static bool has_room(const struct tt_share_pool *pool, struct tt_str tenant, size_t count)
 {
     const struct tt_share *share = tt_map_get(pool->shares, tenant);
-    return tt_share_fits((share != NULL ? share->count : 0) + 1, pool->count + 1, pool->limit);
+    return tt_share_fits((share != NULL ? share->count : 0) + count, pool->count + count,
+                         pool->limit);
 }
 
-struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant)
+bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant)
 {
-    if (!tt_share_has_room(pool, tenant)) {
+    return has_room(pool, tenant, 1);
+}
+
+static struct tt_share *take(struct tt_share_pool *pool, struct tt_str tenant, size_t count)
+{
+    if (!has_room(pool, tenant, count)) {
         return NULL;
     }
     struct tt_share *share = tt_map_get(pool->shares, tenant);
@@ -50,18 +56,48 @@ struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant)
         share->pool = pool;
         share->tenant = tt_map_key(pool->shares, tenant);
     }
-    share->count++;
-    pool->count++;
+    share->count += count;
+    pool->count += count;
     return share;
 }
 
-void tt_share_release(struct tt_share *share)
+struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant)
+{
+    return take(pool, tenant, 1);
+}
+
+static void release(struct tt_share *share, size_t count)
 {
     if (share == NULL) {
         return;
     }
-    share->pool->count--;
-    if (--share->count == 0) {
+    share->pool->count -= count;
+    share->count -= count;
+    if (share->count == 0) {
         (void)tt_map_remove(share->pool->shares, share->tenant); /* frees it */
     }
+}
+
+void tt_share_release(struct tt_share *share)
+{
+    release(share, 1);
+}
+
+bool tt_share_claim(struct tt_share_pool *pool, struct tt_str tenant, size_t count,
+                    struct tt_share_claim *claim)
+{
+    struct tt_share *share = count > 0 ? claim->share : NULL;
+    if (count <= claim->count) {
+        release(claim->share, claim->count - count);
+    } else if ((share = take(pool, tenant, count - claim->count)) == NULL) {
+        return false;
+    }
+    *claim = (struct tt_share_claim){share, count};
+    return true;
+}
+
+void tt_share_unclaim(struct tt_share_claim *claim)
+{
+    release(claim->share, claim->count);
+    *claim = (struct tt_share_claim){.share = NULL};
 }

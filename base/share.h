@@ -35,4 +35,16 @@ struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant)
 /* Returns one unit to the pool, and frees `share` if that was its last unit. Accepts NULL. */
 void tt_share_release(struct tt_share *share);
 
+/* A varying number of units, such as the bytes of a cache. A zeroed claim holds none. */
+struct tt_share_claim {
+    struct tt_share *share;
+    size_t count;
+};
+/* Makes the claim hold `count` units for `tenant`. Returns false, and keeps the previous units, if
+ * tt_share_fits does not allow an increase. */
+bool tt_share_claim(struct tt_share_pool *pool, struct tt_str tenant, size_t count,
+                    struct tt_share_claim *claim) TT_MUST_USE;
+/* Returns all units of the claim to their pool. */
+void tt_share_unclaim(struct tt_share_claim *claim);
+
 #endif

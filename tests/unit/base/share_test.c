@@ -35,8 +35,29 @@ static void each_tenant_leaves_a_quarter(void **state)
     tt_share_pool_free(pool);
 }
 
+static void a_claim_grows_within_the_share_and_always_shrinks(void **state)
+{
+    struct tt_share_pool *pool = tt_share_pool_new(64);
+    struct tt_share_claim first = {0}, second = {0}, other = {0};
+    (void)state;
+    assert_true(tt_share_claim(pool, TT_STR("a"), 40, &first));
+    assert_false(tt_share_claim(pool, TT_STR("a"), 9, &second));
+    assert_true(tt_share_claim(pool, TT_STR("a"), 8, &second));
+    assert_true(tt_share_claim(pool, TT_STR("b"), 12, &other));
+    assert_false(tt_share_claim(pool, TT_STR("a"), 41, &first));
+    assert_true(tt_share_claim(pool, TT_STR("a"), 39, &first));
+    assert_true(tt_share_claim(pool, TT_STR("a"), 0, &second));
+    tt_share_unclaim(&second);
+    tt_share_unclaim(&first);
+    assert_true(tt_share_claim(pool, TT_STR("b"), 48, &other));
+    tt_share_unclaim(&other);
+    tt_share_pool_free(pool);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_tenant_leaves_a_quarter)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_tenant_leaves_a_quarter),
+        cmocka_unit_test(a_claim_grows_within_the_share_and_always_shrinks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
