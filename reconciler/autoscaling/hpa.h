@@ -6,6 +6,7 @@
 #ifndef RECONCILER_AUTOSCALING_HPA_H
 #define RECONCILER_AUTOSCALING_HPA_H
 
+#include "base/share.h"
 #include "model/metrics/store.h"
 #include "reconciler/autoscaling/hpa_decide.h"
 #include "reconciler/engine/condition.h"
@@ -29,11 +30,13 @@ enum hpa_standing {
 /* What the leader has observed of one autoscaler. */
 struct hpa_memory {
     uint64_t create_revision, target_revision; /* identify the autoscaler and its target */
+    struct tt_share *share;                    /* one of the autoscalers of its namespace */
     struct hpa_history history;
     int64_t seen, requested; /* the target's count in the last pass, and the one written; or -1 */
     uint64_t status_ms;      /* monotonic time of the last status write */
     /* The replicas are cached because a pass runs for every sample. */
-    struct tt_arena *arena; /* owned */
+    struct tt_arena *arena;       /* owned */
+    struct tt_share_claim cached; /* the bytes of `arena` between passes */
     struct hpa_replica *replicas;
     size_t replica_count, ready_count, metric_count;
     bool has_selector;

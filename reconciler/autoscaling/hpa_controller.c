@@ -30,6 +30,7 @@ enum {
     CONDITIONS_WRITE_MS = 5000, /* least time between status writes for a changed reason */
     VALUES_WRITE_MS = 15000,    /* the same for changed metric values */
     REPLICAS_SIZE_MAX = 32 << 20,
+    CACHE_SIZE_MAX = 64 << 20, /* of the replicas of all autoscalers */
 };
 
 struct hpa_controller {
@@ -37,6 +38,8 @@ struct hpa_controller {
     struct tt_metric_store *store; /* borrowed; may be NULL */
     struct tt_rbac *rbac;          /* owned; may be NULL */
     struct tt_map *memories;       /* owned; struct hpa_memory by key */
+    struct tt_share_pool *slots;   /* owned; the entries of `memories` */
+    struct tt_share_pool *cache;   /* owned; the bytes of their replicas */
     struct tt_index *marked;       /* owned; store keys of annotated targets by autoscaler key */
     uint64_t epochs[EPOCH_COUNT];  /* count changes of pods and autoscalers, by namespace hash */
 };
@@ -216,6 +219,8 @@ static int release_former_target(struct hpa_controller *self, struct hpa_pass *r
 static void free_memory(void *value)
 {
     struct hpa_memory *memory = value;
+    tt_share_release(memory->share);
+    tt_share_unclaim(&memory->cached);
     tt_arena_free(memory->arena);
     tt_free(memory);
 }
@@ -229,14 +234,21 @@ static int load_memory(struct hpa_controller *self, struct hpa_pass *run, struct
         run->memory->target_revision == target_revision) {
         return TT_OK;
     }
+    struct tt_share *share = run->memory != NULL ? TT_TAKE(run->memory->share)
+                                                 : tt_share_take(self->slots, run->view.ref.ns);
+    if (share == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the namespace exceeds its share of the %d autoscalers",
+                       AUTOSCALERS_MAX);
+    }
     run->memory = TT_NEW(struct hpa_memory);
+    run->memory->share = share;
     run->memory->create_revision = run->view.item->create_revision;
     run->memory->target_revision = target_revision;
     run->memory->seen = run->memory->requested = -1;
     run->memory->arena = tt_arena_new(2 << 10, REPLICAS_SIZE_MAX);
     int r = tt_map_set(self->memories, run->pass->key, run->memory, err);
     if (r != TT_OK) {
-        free_memory(run->memory);
+        free_memory(TT_TAKE(run->memory));
         return TT_FAIL(err, TT_ETOOLARGE, "there are more than %d autoscalers", AUTOSCALERS_MAX);
     }
     return TT_OK;
@@ -281,6 +293,27 @@ static int find_rival(void *ctx, const struct tt_view *other, struct tt_err *err
     return TT_OK;
 }
 
+static void forget_replicas(struct hpa_memory *memory)
+{
+    tt_arena_reset(memory->arena);
+    memory->replicas = NULL;
+    memory->rival = NULL;
+    memory->rival_standing = HPA_PAUSED;
+    memory->replica_count = memory->ready_count = memory->listed_ms = 0;
+}
+
+/* Drops the replicas unless the namespace's share of the cache has room for them. The next pass
+ * then lists them again. */
+static void limit_cache(struct hpa_controller *self, const struct hpa_pass *run)
+{
+    struct hpa_memory *memory = run->memory;
+    if (memory != NULL && !tt_share_claim(self->cache, run->view.ref.ns,
+                                          tt_arena_used(memory->arena), &memory->cached)) {
+        tt_share_unclaim(&memory->cached);
+        forget_replicas(memory);
+    }
+}
+
 static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, struct tt_err *err)
 {
     struct hpa_memory *memory = run->memory;
@@ -292,11 +325,7 @@ static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, s
         (!run->is_outdated || run->pass->monotonic_ms - memory->listed_ms < RELIST_MS)) {
         return TT_OK;
     }
-    tt_arena_reset(memory->arena);
-    memory->replicas = NULL;
-    memory->rival = NULL;
-    memory->rival_standing = HPA_PAUSED;
-    memory->replica_count = memory->ready_count = memory->listed_ms = 0;
+    forget_replicas(memory);
     const struct tt_object_ref all = {run->view.ref.group, run->view.ref.resource, run->view.ref.ns,
                                       TT_STR("")};
     const struct tt_pass_search search = {&all, run->target.ref.name, find_rival, run};
@@ -656,11 +685,12 @@ static int reconcile_autoscaler(struct tt_controller *base, struct tt_pass *pass
     if (r == TT_OK) {
         r = act(self, &run, &outcome, err);
     }
-    if (r != TT_OK) {
-        return r;
+    if (r == TT_OK) {
+        tt_pass_requeue_after(pass, strcmp(outcome.able.status, "True") == 0 ? POLL_MS : RETRY_MS);
+        r = write_status(&run, &outcome, err);
     }
-    tt_pass_requeue_after(pass, strcmp(outcome.able.status, "True") == 0 ? POLL_MS : RETRY_MS);
-    return write_status(&run, &outcome, err);
+    limit_cache(self, &run);
+    return r;
 }
 
 /* ---- observing ---- */
@@ -735,6 +765,8 @@ static void free_controller(struct tt_controller *base)
 {
     struct hpa_controller *self = (struct hpa_controller *)base;
     clear(self);
+    tt_share_pool_free(self->slots);
+    tt_share_pool_free(self->cache);
     tt_rbac_unref(self->rbac);
     tt_free(self);
 }
@@ -754,9 +786,29 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_hpa_controller_new(const struct tt_domain_env *env)
 {
+    return tt_hpa_controller_new_with_cache(env, CACHE_SIZE_MAX);
+}
+
+size_t tt_hpa_cache_size(const struct tt_controller *controller)
+{
+    const struct hpa_controller *self = (const struct hpa_controller *)controller;
+    struct tt_str key;
+    void *value;
+    size_t size = 0;
+    for (size_t at = 0; tt_map_next(self->memories, &at, &key, &value);) {
+        size += tt_arena_used(((struct hpa_memory *)value)->arena);
+    }
+    return size;
+}
+
+struct tt_controller *tt_hpa_controller_new_with_cache(const struct tt_domain_env *env,
+                                                       size_t cache_size_max)
+{
     struct hpa_controller *self = TT_NEW(struct hpa_controller);
     tt_controller_init(&self->base, &declaration);
     self->store = env->metrics;
+    self->slots = tt_share_pool_new(AUTOSCALERS_MAX);
+    self->cache = tt_share_pool_new(cache_size_max);
     reset(&self->base);
     return &self->base;
 }

@@ -45,6 +45,24 @@ void collection_unref(struct collection *collection)
     }
 }
 
+struct collection *collection_copy_counters(const struct collection *done)
+{
+    struct collection *copy = collection_new();
+    struct series_list *list = &copy->series;
+    copy->started_ms = done->started_ms;
+    list->items = tt_arena_alloc(list->arena, (done->series.count + 1) * sizeof *list->items);
+    for (; list->items != NULL && list->count < done->series.count; list->count++) {
+        const struct tt_series *series = &done->series.items[list->count];
+        const char *labels = tt_arena_strndup(list->arena, series->labels.ptr, series->labels.len);
+        if (labels == NULL) {
+            break; /* the remaining series get no rate */
+        }
+        list->items[list->count] = (struct tt_series){.labels = tt_str(labels, series->labels.len),
+                                                      .value = series->value};
+    }
+    return copy;
+}
+
 static void record_failure(struct collection *collection, struct tt_str pod, int code,
                            const char *why)
 {

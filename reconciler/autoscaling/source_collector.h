@@ -54,6 +54,8 @@ struct collection {
 };
 struct collection *collection_new(void);
 void collection_unref(struct collection *collection); /* accepts NULL */
+/* Returns a new collection with only what the next one needs from `done` to compute rates. */
+struct collection *collection_copy_counters(const struct collection *done);
 
 struct collector;
 /* Creates a collector, whose thread starts with the first collection. Borrows its arguments. Stop

@@ -19,8 +19,9 @@
 
 enum {
     SOURCES_MAX = 1 << 17,
-    POLL_MS = 100,           /* while a collection runs or waits for its turn */
-    STATUS_WRITE_MS = 10000, /* least time between status writes for the same generation */
+    COUNTERS_SIZE_MAX = 64 << 20, /* that all sources keep between collections */
+    POLL_MS = 100,                /* while a collection runs or waits for its turn */
+    STATUS_WRITE_MS = 10000,      /* least time between status writes for the same generation */
     TTL_MARGIN_MS = 3000,
     URL_SIZE_MAX = 16 << 10,
     CA_SIZE_MAX = 64 << 10,
@@ -29,10 +30,12 @@ enum {
 struct source {
     uint64_t create_revision;
     int64_t generation;
-    uint64_t due_ms, status_ms; /* monotonic */
-    struct collection *last;    /* referenced; NULL: none */
-    struct tt_share *share;     /* held while `last` runs */
-    uint64_t secret_revision;   /* of the Secret whose use is in the audit log */
+    uint64_t due_ms, status_ms;     /* monotonic */
+    struct collection *last;        /* referenced; NULL: none */
+    struct tt_share *share;         /* held while `last` runs */
+    struct tt_share *slot;          /* one of the sources of its namespace */
+    struct tt_share_claim counters; /* the bytes of `last` once it has ended */
+    uint64_t secret_revision;       /* of the Secret whose use is in the audit log */
 };
 struct source_controller {
     struct tt_controller base; /* first member */
@@ -40,7 +43,9 @@ struct source_controller {
     const char *egress_hosts;
     struct collector *collector;
     struct tt_share_pool *shares;
-    struct tt_map *sources; /* struct source by key */
+    struct tt_share_pool *slots;    /* the entries of `sources` */
+    struct tt_share_pool *counters; /* the bytes that they keep */
+    struct tt_map *sources;         /* struct source by key */
     struct tt_rbac *rbac;
 };
 struct source_pass {
@@ -64,6 +69,8 @@ static void free_source(void *value)
     }
     collection_unref(source->last);
     tt_share_release(source->share);
+    tt_share_release(source->slot);
+    tt_share_unclaim(&source->counters);
     tt_free(source);
 }
 
@@ -382,14 +389,33 @@ static int start(struct source_pass *run, struct tt_err *err)
                : report(run, "CollectionFailed", tt_str_c(tt_err_cause(&failure)), err);
 }
 
+/* Reports the collection that has ended and frees it. Keeps only the counters of a rate, and only
+ * within the namespace's share, because a response is far larger than its MetricSource. */
+static int conclude(struct source_pass *run, struct tt_err *err)
+{
+    struct source *source = run->source;
+    struct collection *done = source->last;
+    const char *failure = done->has_failed ? tt_err_cause(&done->failure) : "";
+    tt_share_release(TT_TAKE(source->share));
+    source->last = done->is_rate ? collection_copy_counters(done) : NULL;
+    if (source->last != NULL &&
+        !tt_share_claim(run->self->counters, run->view->ref.ns,
+                        tt_arena_used(source->last->series.arena), &source->counters)) {
+        tt_share_unclaim(&source->counters);
+        collection_unref(TT_TAKE(source->last));
+        failure = "the namespace exceeds its share of the memory for counters; collect fewer "
+                  "series with spec.rate";
+    }
+    int r = report(run, "CollectionFailed", tt_str_c(failure), err);
+    collection_unref(done);
+    return r;
+}
+
 static int advance(struct source_pass *run, struct tt_err *err)
 {
     struct source *source = run->source;
     if (source->share != NULL && atomic_load(&source->last->is_done)) {
-        tt_share_release(TT_TAKE(source->share));
-        return report(
-            run, "CollectionFailed",
-            tt_str_c(source->last->has_failed ? tt_err_cause(&source->last->failure) : ""), err);
+        return conclude(run, err);
     }
     if (source->share != NULL || run->pass->monotonic_ms < source->due_ms) {
         return TT_OK;
@@ -426,9 +452,12 @@ static int reconcile_source(struct tt_controller *base, struct tt_pass *pass,
     if (run.source == NULL) {
         run.source = TT_NEW(struct source);
         *run.source = (struct source){view->item->create_revision, .generation = generation};
-        if (tt_map_set(self->sources, pass->key, run.source, NULL) != TT_OK) {
+        run.source->slot = tt_share_take(self->slots, view->ref.ns);
+        if (run.source->slot == NULL ||
+            tt_map_set(self->sources, pass->key, run.source, NULL) != TT_OK) {
             free_source(run.source);
-            return TT_FAIL(err, TT_ETOOLARGE, "there are more than %d MetricSources", SOURCES_MAX);
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "the namespace exceeds its share of the %d MetricSources", SOURCES_MAX);
         }
     }
     int r = advance(&run, err);
@@ -450,6 +479,8 @@ static void free_controller(struct tt_controller *base)
     tt_map_free(self->sources);
     collector_free(self->collector);
     tt_share_pool_free(self->shares);
+    tt_share_pool_free(self->slots);
+    tt_share_pool_free(self->counters);
     tt_rbac_unref(self->rbac);
     tt_free(self);
 }
@@ -472,6 +503,8 @@ struct tt_controller *tt_metric_source_controller_new(const struct tt_domain_env
     self->egress_hosts = env->egress_hosts;
     self->collector = collector_new(env->metrics, env->webhooks);
     self->shares = tt_share_pool_new(SOURCE_COLLECTIONS_MAX);
+    self->slots = tt_share_pool_new(SOURCES_MAX);
+    self->counters = tt_share_pool_new(COUNTERS_SIZE_MAX);
     self->sources = tt_map_new(SOURCES_MAX, free_source);
     return &self->base;
 }

@@ -426,6 +426,23 @@ class AutoscalerTest(unittest.TestCase):
         agent.bodies["/connect/default/shop-0/80/metrics"] = counter(1000)
         self.wait_size("shop", 5)
 
+    def test_counters_of_a_namespace_are_limited(self):
+        def collect(namespace, is_rate):
+            path = SOURCES.replace("default", namespace)
+            name = self.create(path, {"metadata": {"generateName": "big-"}, "spec": {
+                "intervalSeconds": 3600, "rate": is_rate,
+                "http": {"url": f"{self.exporter.url}/big", "series": "m"}}})["metadata"]["name"]
+            self.addCleanup(self.call, "DELETE", f"{path}/{name}", codes=(200, 404))
+            return "memory for counters" in str(wait_for(
+                "a collection", lambda: self.call("GET", f"{path}/{name}")["status"].get(
+                    "conditions")))
+
+        self.exporter.bodies["/big"] = "".join(f'm{{a="{i:02000}"}} 1\n' for i in range(1000))
+        self.create("/api/v1/namespaces", {"metadata": {"name": "greedy"}})
+        self.assertTrue(any(collect("greedy", True) for _ in range(100)))
+        self.assertFalse(collect("greedy", False))
+        self.assertFalse(collect("default", True))
+
     def test_workflow_backlog(self):
         workflows = "/apis/workflow.tutti.dev/v1/namespaces/default"
         self.widgets.create("painter", 0)
