@@ -14,6 +14,10 @@
 #include "api/serve/dialect.h"
 #include "api/serve/throttle.h"
 #include "api/serve/worker.h"
+#include "base/intmath.h"
+
+/* The requests that one version wakes run for about SLICE_NS per account and loop iteration. */
+enum { SLICE_NS = 5000000, SLICE_COUNT = 251 /* accounts may share a slice */ };
 
 static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
@@ -240,6 +244,36 @@ static void fail_too_new(struct api_request *rq, uint64_t current)
     api_fail(rq, &err);
 }
 
+/* Resumes the requests, but postpones those of an account that has used its slice. One small write
+ * can wake thousands of long polls, each too short to be charged to its account. */
+static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready,
+                             struct tt_version *version)
+{
+    const struct tt_clock *clock = worker->api->config.clock;
+    uint64_t spent_ns[SLICE_COUNT] = {0};
+    struct tt_list postponed;
+    tt_list_init(&postponed);
+    while (!tt_list_empty(ready)) {
+        struct api_request *rq = TT_CONTAINER_OF(ready->next, struct api_request, link);
+        uint64_t *spent = &spent_ns[rq->account % SLICE_COUNT];
+        if (*spent >= SLICE_NS && rq->account != TT_CPU_EXEMPT && !worker->stopping) {
+            rq->min_revision = tt_u64_min(rq->min_revision, tt_version_revision(version));
+            tt_list_remove(&rq->link);
+            tt_list_push_back(&postponed, &rq->link);
+            continue;
+        }
+        uint64_t began_ns = tt_clock_ns(clock);
+        resume_request(rq, version, TT_OK);
+        *spent += tt_clock_ns(clock) - began_ns;
+    }
+    if (!tt_list_empty(&postponed)) {
+        /* They go first, or requests that wait again could starve them. */
+        move_all(&postponed, &worker->waiting);
+        move_all(&worker->waiting, &postponed);
+        tt_poke_fire(&worker->published);
+    }
+}
+
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick)
 {
     uint64_t current = tt_version_revision(version);
@@ -259,8 +293,8 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
             tt_list_push_back(is_ready ? &ready : &late, node);
         }
     }
-    while (!tt_list_empty(&ready)) {
-        resume_request(TT_CONTAINER_OF(ready.next, struct api_request, link), version, TT_OK);
+    if (!tt_list_empty(&ready)) {
+        resume_in_slices(worker, &ready, version);
     }
     while (!tt_list_empty(&late)) {
         fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), current);
