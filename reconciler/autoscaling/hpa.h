@@ -66,6 +66,12 @@ struct hpa_pass {
  * Failed. If a workload has no usable pod selector, adds nothing and clears has_selector. */
 int hpa_list_replicas(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
 
+/* Drops the cached replicas and the rival. */
+void hpa_forget_replicas(struct hpa_memory *memory);
+/* Drops the replicas unless the namespace's share of the cache has room for them. The next pass
+ * then lists them again. */
+void hpa_limit_cache(struct tt_share_pool *cache, const struct hpa_pass *run);
+
 /* Sets run->can_wake if an Activator in the namespace lists the target in spec.targets, and
  * run->has_connections if the spec.phase of such an Activator is not Idle. Does nothing unless
  * minReplicas is 0 and the target is of a built-in kind. */

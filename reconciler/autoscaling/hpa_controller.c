@@ -293,27 +293,6 @@ static int find_rival(void *ctx, const struct tt_view *other, struct tt_err *err
     return TT_OK;
 }
 
-static void forget_replicas(struct hpa_memory *memory)
-{
-    tt_arena_reset(memory->arena);
-    memory->replicas = NULL;
-    memory->rival = NULL;
-    memory->rival_standing = HPA_PAUSED;
-    memory->replica_count = memory->ready_count = memory->listed_ms = 0;
-}
-
-/* Drops the replicas unless the namespace's share of the cache has room for them. The next pass
- * then lists them again. */
-static void limit_cache(struct hpa_controller *self, const struct hpa_pass *run)
-{
-    struct hpa_memory *memory = run->memory;
-    if (memory != NULL && !tt_share_claim(self->cache, run->view.ref.ns,
-                                          tt_arena_used(memory->arena), &memory->cached)) {
-        tt_share_unclaim(&memory->cached);
-        forget_replicas(memory);
-    }
-}
-
 static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, struct tt_err *err)
 {
     struct hpa_memory *memory = run->memory;
@@ -325,7 +304,7 @@ static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, s
         (!run->is_outdated || run->pass->monotonic_ms - memory->listed_ms < RELIST_MS)) {
         return TT_OK;
     }
-    forget_replicas(memory);
+    hpa_forget_replicas(memory);
     const struct tt_object_ref all = {run->view.ref.group, run->view.ref.resource, run->view.ref.ns,
                                       TT_STR("")};
     const struct tt_pass_search search = {&all, run->target.ref.name, find_rival, run};
@@ -689,7 +668,7 @@ static int reconcile_autoscaler(struct tt_controller *base, struct tt_pass *pass
         tt_pass_requeue_after(pass, strcmp(outcome.able.status, "True") == 0 ? POLL_MS : RETRY_MS);
         r = write_status(&run, &outcome, err);
     }
-    limit_cache(self, &run);
+    hpa_limit_cache(self->cache, &run);
     return r;
 }
 

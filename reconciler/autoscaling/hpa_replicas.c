@@ -225,3 +225,22 @@ int hpa_read_activators(struct hpa_pass *run, struct tt_err *err)
     const struct tt_pass_search search = {&all, tt_str_c(entry), read_activator, run};
     return tt_pass_search(run->pass, &search, err);
 }
+
+void hpa_forget_replicas(struct hpa_memory *memory)
+{
+    tt_arena_reset(memory->arena);
+    memory->replicas = NULL;
+    memory->rival = NULL;
+    memory->rival_standing = HPA_PAUSED;
+    memory->replica_count = memory->ready_count = memory->listed_ms = 0;
+}
+
+void hpa_limit_cache(struct tt_share_pool *cache, const struct hpa_pass *run)
+{
+    struct hpa_memory *memory = run->memory;
+    if (memory != NULL &&
+        !tt_share_claim(cache, run->view.ref.ns, tt_arena_used(memory->arena), &memory->cached)) {
+        tt_share_unclaim(&memory->cached);
+        hpa_forget_replicas(memory);
+    }
+}
