@@ -13,12 +13,13 @@
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/share.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 
 enum {
     TASKS_MAX = 100000,
-    RUNNING_MAX = 16,
+    RUNNING_MAX = 22,   /* of which one namespace gets 16 (base/share.h) */
     DEBOUNCE_MS = 1000, /* between runs of a task; batches pod status changes */
     RETRY_MS = 2000,
     REJECTED_MS = 30000,
@@ -33,6 +34,7 @@ struct task {
     struct deliver *deliver;         /* borrowed */
     char *name;                      /* Delivery name; owned */
     struct kind_watch *watch;        /* referenced; NULL = none */
+    struct tt_share *slot;           /* owned, while it runs */
     int64_t generation;              /* latest observed */
     uint64_t uid_hash;               /* detects a recreated Delivery */
     uint64_t due_ms;                 /* monotonic time of the next run */
@@ -60,6 +62,7 @@ struct deliver {
     struct tt_informer *deliveries; /* owned; the Deliveries on the hub */
     struct tt_map *watches;         /* owned; at most WATCHES_MAX */
     struct tt_map *tasks;           /* owned; by Delivery name */
+    struct tt_share_pool *slots;    /* owned; divides the runs among namespaces */
     size_t running;                 /* running tasks, including deleted ones */
     struct tt_timer timer;          /* fires when the next task is due */
     uint64_t timer_ms;              /* monotonic deadline; UINT64_MAX = not armed */
@@ -106,6 +109,7 @@ static void free_when_done(struct deliver *deliver)
     }
     tt_map_free(deliver->tasks);
     tt_map_free(deliver->watches);
+    tt_share_pool_free(deliver->slots);
     tt_kinds_unref(deliver->kinds);
     tt_free(deliver);
     closed(closed_ctx);
@@ -127,6 +131,7 @@ static void run_done(void *ctx, enum deliver_result result)
         task->due_ms = tt_u64_min(task->due_ms, task->contention.allowed_ms);
     }
     deliver->running--;
+    tt_share_release(TT_TAKE(task->slot));
     if (tt_map_count(deliver->tasks) > LIVE_COUNT_MAX) {
         tt_buf_fini(&task->live); /* too many tasks to cache objects */
     }
@@ -139,6 +144,13 @@ static void run_done(void *ctx, enum deliver_result result)
 
 static void watch_kind(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);
 
+/* Returns the namespace of the task's object, which prefixes the Delivery's name. */
+static struct tt_str namespace_of(const struct task *task)
+{
+    return tt_str(task->name, strcspn(task->name, "."));
+}
+
+/* Starts a run. The task's namespace must have room in deliver->slots. */
 static void run(struct deliver *deliver, struct task *task)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
@@ -164,25 +176,32 @@ static void run(struct deliver *deliver, struct task *task)
     task->is_dirty = false;
     task->is_urgent = false;
     task->began_ms = now_ms(deliver);
+    task->slot = tt_share_take(deliver->slots, namespace_of(task));
     deliver->running++;
     deliver_run(&order);
 }
 
-/* Starts the tasks that are due. Those over RUNNING_MAX start when another run finishes. */
+/* Starts the tasks that are due. Those beyond their namespace's share start when another run
+ * finishes, so a namespace whose tasks are always due cannot starve the later ones. */
 static void timer_fired(struct tt_timer *timer)
 {
     struct deliver *deliver = TT_CONTAINER_OF(timer, struct deliver, timer);
     uint64_t now = now_ms(deliver), next_ms = UINT64_MAX;
-    struct tt_str name;
+    struct tt_str name, full_ns = TT_STR(""); /* saves a lookup for consecutive tasks */
     void *value;
     deliver->timer_ms = UINT64_MAX;
-    for (size_t i = 0;
-         deliver->running < RUNNING_MAX && tt_map_next(deliver->tasks, &i, &name, &value);) {
+    for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &value);) {
         struct task *task = value;
-        if (!task->is_running && now >= task->due_ms) {
+        if (task->is_running) {
+            continue;
+        }
+        if (now < task->due_ms) {
+            next_ms = tt_u64_min(next_ms, task->due_ms);
+        } else if (!tt_str_eq(namespace_of(task), full_ns) &&
+                   tt_share_has_room(deliver->slots, namespace_of(task))) {
             run(deliver, task);
-        } else if (!task->is_running && task->due_ms < next_ms) {
-            next_ms = task->due_ms;
+        } else {
+            full_ns = namespace_of(task);
         }
     }
     arm_timer(deliver, next_ms);
@@ -397,6 +416,7 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
     deliver->config = *config;
     deliver->tasks = tt_map_new(TASKS_MAX, NULL);
     deliver->watches = tt_map_new(WATCHES_MAX, NULL);
+    deliver->slots = tt_share_pool_new(RUNNING_MAX);
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);

@@ -6,6 +6,7 @@ Neither cluster has nodes, so a workload is healthy only without replicas.
 Usage: placement_applications_test.py [unittest arguments]
 """
 import json
+import socket
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -401,6 +402,49 @@ class Applications(unittest.TestCase):
                       "resourceNames": ["private"]})  # fmt: skip
         self.hub.call("PUT", f"/apis/{RBAC}/clusterroles/placer", role)
         self.wait_objects(2)
+
+
+class Fairness(unittest.TestCase):
+    def test_slow_deliveries_of_one_namespace_do_not_delay_another(self):
+        hub = self.enterContext(Cluster(count=1))
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=128))
+        address = f"127.0.0.1:{silent.getsockname()[1]}"
+        site = self.enterContext(Cluster(count=1, options=["--egress", address]))
+        site.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", {
+            "metadata": {"name": "silent"},
+            "webhooks": [{
+                "name": "silent.example.com", "sideEffects": "None", "timeoutSeconds": 30,
+                "admissionReviewVersions": ["v1"],
+                "objectSelector": {"matchLabels": {"app": "slow"}},
+                "clientConfig": {"url": f"https://{address}"},
+                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"],
+                           "operations": ["CREATE"]}]}]}, codes=(201,))  # fmt: skip
+        link = Link("north", hub, site)
+        link.join()
+        link.start()
+        self.addCleanup(link.stop)
+
+        def place(space, count):
+            hub.call("POST", "/api/v1/namespaces", {"metadata": {"name": space}}, codes=(201,))
+            for index in range(count):
+                body = {"metadata": {"name": f"m{index:03}", "labels": {"app": space}}}
+                hub.call("POST", f"/api/v1/namespaces/{space}/configmaps", body, codes=(201,))
+            spec = {"kinds": ["ConfigMap"], "selector": {}, "sites": {}}
+            hub.call("POST", f"/apis/site.tutti.dev/v1/namespaces/{space}/placements",
+                     {"metadata": {"name": "all"}, "spec": spec}, codes=(201,))  # fmt: skip
+
+        def deliveries():
+            path = "/apis/site.tutti.dev/v1/namespaces/site-north/deliveries"
+            return hub.call("GET", path)["items"]
+
+        place("slow", 100)
+        wait_for("its Deliveries exist", lambda: len(deliveries()) >= 100)
+        place("quick", 1)
+        quick = "/api/v1/namespaces/quick/configmaps/m000"
+        wait_for("the other namespace is served",
+                 lambda: site.call("GET", quick, codes=(200, 404))["kind"] != "Status")  # fmt: skip
+        reported = [each for each in deliveries() if "state" in each.get("status", {})]
+        self.assertLess(len(reported), 80)
 
 
 if __name__ == "__main__":
