@@ -79,3 +79,19 @@ int binder_input_error(const struct binder *binder, int r)
            : r == TT_OK         ? r
                                 : TT_TOO_LARGE(binder->err, "the namespace's placement data");
 }
+
+/* The document's depth bounds the recursion. */
+size_t binder_count_values(yyjson_val *value)
+{
+    yyjson_val *key, *item;
+    size_t index, count, total = value != NULL;
+    yyjson_arr_foreach(value, index, count, item)
+    {
+        total += binder_count_values(item);
+    }
+    yyjson_obj_foreach(value, index, count, key, item)
+    {
+        total += 1 + binder_count_values(item);
+    }
+    return total;
+}

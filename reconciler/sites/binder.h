@@ -34,5 +34,7 @@ int binder_add_local(struct binder *binder, struct placement_binding *binding,
 /* Converts `r`, the result of a placement_input callback, to an error in binder->err. Returns TT_OK
  * and TT_EUNAVAILABLE (decryption failed) unchanged, and TT_ETOOLARGE for any other code. */
 int binder_input_error(const struct binder *binder, int r);
+/* Returns the number of JSON values in `value`, including keys, or 0 for NULL. */
+size_t binder_count_values(yyjson_val *value);
 
 #endif

@@ -460,30 +460,14 @@ static int bind_all(struct finder *finder, struct tt_map *found)
     return r != TT_OK ? r : charge(finder, 0);
 }
 
-/* Returns the number of JSON values in `value`. The document's depth bounds the recursion. */
-static size_t count_values(yyjson_val *value)
-{
-    yyjson_val *key, *item;
-    size_t index, count, total = value != NULL;
-    yyjson_arr_foreach(value, index, count, item)
-    {
-        total += count_values(item);
-    }
-    yyjson_obj_foreach(value, index, count, key, item)
-    {
-        total += 1 + count_values(item);
-    }
-    return total;
-}
-
 /* Adds the parts of a companion that `find` visits to the cost of each search. */
 static void measure(struct finder *finder, yyjson_val *companion)
 {
-    finder->selector_size += count_values(tt_json_get(companion, "spec.selector")) +
-                             count_values(tt_json_get(companion, "spec.podSelector"));
-    finder->reference_size += 1 + count_values(tt_json_get(companion, "spec.rules")) +
-                              count_values(tt_json_get(companion, "spec.tls")) +
-                              count_values(yyjson_obj_get(companion, "imagePullSecrets"));
+    finder->selector_size += binder_count_values(tt_json_get(companion, "spec.selector")) +
+                             binder_count_values(tt_json_get(companion, "spec.podSelector"));
+    finder->reference_size += 1 + binder_count_values(tt_json_get(companion, "spec.rules")) +
+                              binder_count_values(tt_json_get(companion, "spec.tls")) +
+                              binder_count_values(yyjson_obj_get(companion, "imagePullSecrets"));
 }
 
 static int read_companions(struct finder *finder)

@@ -10,7 +10,10 @@
  * and nothing else moves.
  *
  * A Placement claims the workloads that it selects. One with spec.siteNames claims them only at
- * those sites, which later Placements then skip. */
+ * those sites, which later Placements then skip.
+ *
+ * Failure: the decision takes Placements times workloads steps, and fails beyond STEPS_MAX, because
+ * all namespaces share the thread. */
 #include "reconciler/sites/placement_decide.h"
 
 #include "base/intmath.h"
@@ -25,6 +28,15 @@
  * exceeds any real capacity. */
 #define CPU_DEFAULT (TT_QUANTITY_ONE / 10)
 #define CPU_MAX     ((tt_i128)1 << 60)
+
+enum {
+    STEPS_MAX = 1 << 28, /* in string comparisons; about a second */
+    PAIR_STEPS = 8,      /* for each Placement and workload */
+    OWNER_STEPS = 4,
+    SITE_STEPS = 64,
+    LABEL_STEPS_MAX = 16,
+    MERGE_STEPS_MAX = 4 << 20, /* as a strategic merge allows */
+};
 
 /* A selected site and its assignment for one workload. */
 struct candidate {
@@ -50,8 +62,21 @@ struct decider {
     const char *type;             /* its tt_placed_type */
     struct expansion expansion;   /* of the current workload, at the previous site */
     size_t work;                  /* the cost of all expansions */
+    size_t steps;                 /* the cost of everything else */
+    size_t label_count;           /* of all workloads */
+    size_t metadata_steps;        /* to read the annotations and owners of all workloads */
     struct tt_err *err;           /* may be NULL */
 };
+
+static int charge(struct decider *decider, size_t steps)
+{
+    decider->steps += steps;
+    return decider->steps <= STEPS_MAX
+               ? TT_OK
+               : TT_FAIL(decider->err, TT_EBADREQUEST,
+                         "the namespace's Placements and objects are too many or too large to "
+                         "match them with each other: split it, or simplify the Placements");
+}
 
 static struct tt_str name_of(yyjson_val *object)
 {
@@ -124,10 +149,27 @@ static bool is_target(const struct decider *decider, yyjson_val *change, yyjson_
            (name.len == 0 || tt_str_eq(name, tt_json_mut_get_str(manifest, "metadata.name")));
 }
 
-static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
+/* Merges the override `change` into `manifest`, which was derived from `workload`. */
+static int apply_override(struct decider *decider, yyjson_val *change, yyjson_val *workload,
+                          yyjson_mut_val *manifest)
 {
     yyjson_mut_doc *doc = decider->in->doc;
-    const struct tt_kind *kind = decider->kind;
+    size_t patch_size = binder_count_values(yyjson_obj_get(change, "spec"));
+    size_t size = patch_size + binder_count_values(workload);
+    int r = charge(decider, size + tt_size_min(patch_size * size / 8, MERGE_STEPS_MAX));
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *patch = yyjson_mut_obj(doc);
+    yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
+    return patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
+               ? tt_strategic_merge(decider->kind->type, doc, manifest, patch, decider->err)
+               : TT_TOO_LARGE(decider->err, "the namespace's placement data");
+}
+
+static int override(struct decider *decider, yyjson_val *site, yyjson_val *workload,
+                    yyjson_mut_val *manifest)
+{
     yyjson_val *change;
     size_t index, count;
     yyjson_arr_foreach(tt_json_get(decider->placement, "spec.overrides"), index, count, change)
@@ -136,11 +178,7 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
         int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches,
                         decider->err);
         if (r == TT_OK && matches && is_target(decider, change, manifest)) {
-            yyjson_mut_val *patch = yyjson_mut_obj(doc);
-            yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
-            r = patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
-                    ? tt_strategic_merge(kind->type, doc, manifest, patch, decider->err)
-                    : TT_TOO_LARGE(decider->err, "the namespace's placement data");
+            r = apply_override(decider, change, workload, manifest);
         }
         if (r != TT_OK) {
             return TT_WRAP(decider->err, r, "spec.overrides[%zu]", index);
@@ -377,7 +415,7 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
                                   yyjson_mut_sint(doc, site->replicas)))) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
-    int r = override(decider, decider->selected[at], binding.object);
+    int r = override(decider, decider->selected[at], workload, binding.object);
     if (r != TT_OK) {
         return r;
     }
@@ -397,9 +435,13 @@ static int place_workload(struct decider *decider, yyjson_val *workload)
                        TT_STR_ARG(name_of(workload)),
                        TT_STR_ARG(tt_json_get_str(workload, "apiVersion")));
     }
+    int r = charge(decider, binder_count_values(workload) + decider->selected_count * SITE_STEPS);
+    if (r != TT_OK) {
+        return r;
+    }
     decider->type = placement_type(decider->in->arena, decider->kind);
-    int r = decider->type != NULL ? assign_replicas(decider, workload)
-                                  : TT_TOO_LARGE(decider->err, "the namespace's placement data");
+    r = decider->type != NULL ? assign_replicas(decider, workload)
+                              : TT_TOO_LARGE(decider->err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
         const struct candidate *site = &decider->candidates[i];
         bool is_kept = site->state.is_lost && site->state.is_assigned;
@@ -474,6 +516,42 @@ static int select_sites(struct decider *decider)
     return r;
 }
 
+static void measure_workloads(struct decider *decider)
+{
+    for (size_t i = 0; i < decider->in->workloads.count; i++) {
+        yyjson_val *metadata = yyjson_obj_get(decider->in->workloads.items[i], "metadata");
+        decider->label_count += yyjson_obj_size(yyjson_obj_get(metadata, "labels"));
+        decider->metadata_steps +=
+            yyjson_obj_size(yyjson_obj_get(metadata, "annotations")) +
+            yyjson_arr_size(yyjson_obj_get(metadata, "ownerReferences")) * OWNER_STEPS;
+    }
+}
+
+/* Charges for matching a Placement with every workload. That includes claimed ones,
+ * because the Placement's status considers them too. */
+static int charge_matching(struct decider *decider, yyjson_val *placement)
+{
+    size_t selector_size = binder_count_values(tt_json_get(placement, "spec.selector"));
+    size_t pair_steps = PAIR_STEPS + selector_size +
+                        yyjson_arr_size(tt_json_get(placement, "spec.kinds")) +
+                        yyjson_obj_size(tt_json_get(placement, "metadata.annotations"));
+    return charge(decider, decider->in->workloads.count * pair_steps + decider->metadata_steps +
+                               decider->label_count * tt_size_min(selector_size, LABEL_STEPS_MAX));
+}
+
+/* Charges for the matching of all Placements. Sets bindings->processed to the one that fails. */
+static int charge_all_matching(struct decider *decider, struct placement_bindings *bindings)
+{
+    int r = TT_OK;
+    measure_workloads(decider);
+    for (size_t i = 0; r == TT_OK && i < decider->in->placements.count; i++) {
+        bindings->processed = i;
+        r = charge_matching(decider, decider->in->placements.items[i]);
+    }
+    bindings->exceeds_matching_limit = r != TT_OK;
+    return r;
+}
+
 /* Processes the current Placement. `is_claimed`, by workload index, marks workloads that an earlier
  * Placement claimed for all sites. A Placement with spec.siteNames does not, because its author may
  * lack permission for other sites. */
@@ -482,6 +560,7 @@ static int process_placement(struct decider *decider, bool *is_claimed)
     const struct placement_list *workloads = &decider->in->workloads;
     yyjson_val *selector = tt_json_get(decider->placement, "spec.selector");
     bool is_confined = yyjson_arr_size(tt_json_get(decider->placement, "spec.siteNames")) > 0;
+    size_t bound_count = decider->binder.bindings.count;
     int r = check_kinds(decider);
     if (r == TT_OK) {
         r = select_sites(decider);
@@ -498,6 +577,10 @@ static int process_placement(struct decider *decider, bool *is_claimed)
             is_claimed[w] = !is_confined;
             r = place_workload(decider, workload);
         }
+    }
+    if (r == TT_OK) { /* later steps search spec.local for each binding */
+        size_t local_count = yyjson_arr_size(tt_json_get(decider->placement, "spec.local"));
+        r = charge(decider, (decider->binder.bindings.count - bound_count) * local_count);
     }
     return r == TT_OK ? r
                       : TT_WRAP(decider->err, r, "placement %.*s",
@@ -526,7 +609,7 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
     }
     memset(is_claimed, 0, input->workloads.count + 1);
     memset(decider.reserved, 0, (input->sites.count + 1) * sizeof decider.reserved[0]);
-    int r = TT_OK;
+    int r = charge_all_matching(&decider, ret_bindings);
     for (size_t i = 0; r == TT_OK && i < input->placements.count; i++) {
         decider.placement = input->placements.items[i];
         decider.placement_index = i;

@@ -4,7 +4,7 @@
  *
  * Ownership: results are allocated in the document's arena; inputs are borrowed.
  * Thread: any.
- * Errors: TT_EBADREQUEST for an invalid selector or patch, TT_ETOOLARGE. */
+ * Errors: TT_EBADREQUEST for an invalid selector or patch or too much work, TT_ETOOLARGE. */
 #ifndef RECONCILER_SITES_PLACEMENT_DECIDE_H
 #define RECONCILER_SITES_PLACEMENT_DECIDE_H
 
@@ -91,6 +91,7 @@ struct placement_bindings {
     /* Number of Placements processed. Also set on failure, when it is the index of the failing
      * one. */
     size_t processed;
+    bool exceeds_matching_limit; /* on failure: do not match the selectors with the workloads */
 };
 /* Computes which workloads and dependencies (such as ConfigMaps) each site gets, with each
  * workload's manifest and replicas. Writes nothing to the store. If several Placements select a

@@ -11,6 +11,7 @@
  * every Placement there report the cause. Unreachable sites are still reported. */
 #include "reconciler/sites/placement_reconcile.h"
 #include "lib/json/build.h"
+#include "model/object/selector.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
 #include "reconciler/sites/delivery_share.h"
@@ -598,18 +599,31 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
     return r == TT_OK ? placement_remove_confirmations(run, err) : r;
 }
 
-/* Lists the generations of the selected objects that belong to the Placement's own Stack. That
- * Stack would otherwise take the status of their previous generation for the current one. */
-static int list_observed(struct placement_pass *run, yyjson_val *placement, struct tally *tally,
-                         struct tt_err *err)
+/* Sets tally->has_no_site, and lists the generations of the selected objects that belong to the
+ * Placement's own Stack. That Stack would otherwise take the status of their previous generation
+ * for the current one. */
+static int tally_selected(struct placement_pass *run, yyjson_val *placement, struct tally *tally,
+                          struct tt_err *err)
 {
     struct tt_str mark = tt_stack_mark(placement);
-    for (size_t i = 0; mark.len > 0 && i < run->rows.workloads.count; i++) {
+    const struct tt_label_selector *selector = NULL;
+    if (run->rows.workloads.count == 0 || (mark.len == 0 && tally->sites > 0)) {
+        return TT_OK;
+    }
+    tt_arena_reset(run->scratch);
+    if (tt_label_selector_ifrom(run->scratch, tt_json_get(placement, "spec.selector"), &selector,
+                                NULL) != TT_OK) {
+        return TT_OK; /* the decision reports it */
+    }
+    for (size_t i = 0; i < run->rows.workloads.count; i++) {
         yyjson_val *workload = run->rows.workloads.items[i];
+        if (!tt_label_selector_imatch(selector, tt_json_get(workload, "metadata.labels")) ||
+            !tt_placement_may_select(placement, workload)) {
+            continue;
+        }
+        tally->has_no_site = tally->sites == 0;
         int64_t generation = tt_json_get_i64(workload, "metadata.generation", 0);
-        tt_arena_reset(run->scratch);
-        if (generation == 0 || !tt_str_eq(tt_stack_mark(workload), mark) ||
-            !tt_placement_selects(run->scratch, placement, workload)) {
+        if (mark.len == 0 || generation == 0 || !tt_str_eq(tt_stack_mark(workload), mark)) {
             continue;
         }
         const char *key = tt_placement_observed_key(run->pass->arena, workload);
@@ -621,17 +635,6 @@ static int list_observed(struct placement_pass *run, yyjson_val *placement, stru
     return TT_OK;
 }
 
-static bool selects_any(struct placement_pass *run, yyjson_val *placement)
-{
-    for (size_t i = 0; i < run->rows.workloads.count; i++) {
-        tt_arena_reset(run->scratch);
-        if (tt_placement_selects(run->scratch, placement, run->rows.workloads.items[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int update_statuses(struct placement_pass *run, struct tt_err *err)
 {
     const struct tally_sites sites = {run->rows.sites.views, run->rows.sites.count, &run->clock,
@@ -640,10 +643,8 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->rows.placements.count; i++) {
         const struct tt_view *placement = &run->rows.placements.views[i];
         r = tally_count(&run->tallies[i], &sites, placement->root, err);
-        if (r == TT_OK) {
-            run->tallies[i].has_no_site =
-                run->tallies[i].sites == 0 && selects_any(run, placement->root);
-            r = list_observed(run, placement->root, &run->tallies[i], err);
+        if (r == TT_OK && !run->bindings.exceeds_matching_limit) {
+            r = tally_selected(run, placement->root, &run->tallies[i], err);
         }
         r = r == TT_OK ? tally_update_status(&run->tallies[i], run->pass, placement, run->held, err)
                        : r;

@@ -88,7 +88,9 @@ static void reconcile_shop(struct world *world)
     struct tt_controller *controller = world->controllers[1];
     for (int i = 0; i < 3; i++) {
         struct tt_pass *pass = world_pass(world);
-        int r = controller->reconcile(controller, pass, TT_STR("shop"), NULL);
+        struct tt_err err;
+        tt_err_init(&err);
+        int r = controller->reconcile(controller, pass, TT_STR("shop"), &err);
         assert_true(r == TT_OK || r == TT_EBUSY);
         world_commit(world, pass);
     }
@@ -148,12 +150,45 @@ static void colliding_name_does_not_replace_a_delivery(void **state)
     check(world, delivery(name), "spec.object.metadata.labels.team", "\"second\"");
 }
 
+static void matching_of_placements_and_objects_is_limited(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    for (int i = 0; i < 1400; i++) {
+        tt_buf_reset(&text);
+        tt_buf_printf(&text, "{\"metadata\":{\"name\":\"map-%d\"}}", i);
+        world_create(world, "v1", "ConfigMap", "shop", text.ptr);
+    }
+    for (int i = 0; i < 3; i++) {
+        tt_buf_reset(&text);
+        tt_buf_printf(&text,
+                      "{\"metadata\":{\"name\":\"large-%d\"},\"spec\":{\"kinds\":[\"ConfigMap\"],"
+                      "\"sites\":{},\"selector\":{\"matchExpressions\":[",
+                      i);
+        for (int term = 0; term < 256; term++) {
+            tt_buf_printf(&text, "%s{\"key\":\"k\",\"operator\":\"In\",\"values\":[\"a\"",
+                          term > 0 ? "," : "");
+            for (int value = 1; value < 256; value++) {
+                tt_buf_c(&text, ",\"a\"");
+            }
+            tt_buf_c(&text, "]}");
+        }
+        tt_buf_c(&text, "]}}}");
+        world_create(world, SITES, "Placement", "shop", text.ptr);
+    }
+    reconcile_shop(world);
+    assert_true(world_has_event(world, "too many or too large to match them with each other"));
+    check(world, delivery("shop.deployments.web"), "spec.remove", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_withdrawals_are_exempt_from_store_limits),
         TEST(deliveries_of_a_site_are_divided_among_namespaces),
         TEST(colliding_name_does_not_replace_a_delivery),
+        TEST(matching_of_placements_and_objects_is_limited),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
