@@ -10,6 +10,8 @@
 #include "base/rng.h"
 #include "lib/json/build.h"
 #include "model/stack/interpolate.h"
+#include "reconciler/engine/effects/effects.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/install/installer.h"
@@ -18,6 +20,7 @@
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/sensitive.h"
 #include "reconciler/terraform/terraform.h"
+#include "reconciler/terraform/throttle.h"
 
 enum {
     RUNNING_MAX = 64,
@@ -40,20 +43,22 @@ struct terraform_effector {
     char token_file[TT_UUID_TEXT_SIZE];       /* see launch.h */
     struct tf_installer *installer;           /* valid from open to close */
     struct tf_host *host;                     /* valid from open to close */
+    struct tf_throttle throttle;              /* valid from open to close */
 };
 struct work {
     struct terraform_effector *effector;
-    struct tf_install install;   /* pending while the provider is being installed */
-    struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
-    struct tt_arena *arena;      /* owned; holds secrets */
-    yyjson_mut_doc *doc;         /* holds the arguments and configuration */
-    struct tf_member member;     /* membership in the session */
-    struct tf_secrets secrets;   /* values that no result may show */
-    struct tf_operation op;      /* once the session is ready */
-    bool is_running;             /* op is in progress */
-    bool is_cancelled;           /* the dispatcher cancelled the call */
-    bool is_aborted;             /* waiting only for the provider's exit reason */
-    bool is_preview;             /* nothing is changed or stored */
+    struct tf_throttled throttled; /* linked while the call waits for CPU time */
+    struct tf_install install;     /* pending while the provider is being installed */
+    struct tt_effect_call *call;   /* the dispatcher's, until tt_effect_done */
+    struct tt_arena *arena;        /* owned; holds secrets */
+    yyjson_mut_doc *doc;           /* holds the arguments and configuration */
+    struct tf_member member;       /* membership in the session */
+    struct tf_secrets secrets;     /* values that no result may show */
+    struct tf_operation op;        /* once the session is ready */
+    bool is_running;               /* op is in progress */
+    bool is_cancelled;             /* the dispatcher cancelled the call */
+    bool is_aborted;               /* waiting only for the provider's exit reason */
+    bool is_preview;               /* nothing is changed or stored */
 };
 
 static const char *const goals[] = {
@@ -77,6 +82,7 @@ static void finish(struct work *work, int code, struct tt_str message, struct tt
                                       .message = message.len > 0 ? tt_buf_view(&redacted) : message,
                                       .result = result};
     tt_effect_done(work->call, &end);
+    tt_list_remove(&work->throttled.link);
     tf_install_cancel(&work->install);
     if (work->member.session != NULL) {
         tf_session_leave(&work->member);
@@ -534,6 +540,8 @@ static int start_operation(struct work *work, struct tt_err *err)
     *op = (struct tf_operation){
         .session = work->member.session,
         .arena = work->arena,
+        .cpu = work->effector->base.cpu,
+        .account = work->throttled.account,
         .type_name = tt_json_get_str(request, "type"),
         .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
                              (yyjson_obj_get(request, "import") != NULL ||
@@ -567,6 +575,8 @@ static int start_operation(struct work *work, struct tt_err *err)
 static void ready(struct tf_member *member, const struct tt_err *problem)
 {
     struct work *work = TT_CONTAINER_OF(member, struct work, member);
+    struct tt_cpu_share *cpu = work->effector->base.cpu;
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, work->throttled.account);
     struct tt_err err;
     tt_err_init(&err);
     if (work->is_aborted) {
@@ -580,6 +590,7 @@ static void ready(struct tf_member *member, const struct tt_err *problem)
     } else if (start_operation(work, &err) != TT_OK) {
         fail_call(work, &err);
     }
+    tt_cpu_share_end(cpu, step);
 }
 
 /* Joins the session of the request's Provider. */
@@ -653,12 +664,39 @@ static bool may_exist(const struct tt_effect_call *call)
            !yyjson_is_true(yyjson_obj_get(request, "again"));
 }
 
+/* Reports whether the call must fail because its result, which is stored regardless of the store's
+ * limits, would add to an excess. Delaying it instead would block the deletion of its object. */
+static bool lacks_room(const struct work *work)
+{
+    const struct tt_effect_call *call = work->call;
+    return !work->is_preview && work->throttled.account != TT_CPU_EXEMPT &&
+           !tt_str_eq_c(tt_json_get_str(call->request, "do"), "delete") &&
+           !tt_effect_has_room(call->config->store, call->ns);
+}
+
+static void start_work(struct tf_throttled *throttled)
+{
+    struct work *work = TT_CONTAINER_OF(throttled, struct work, throttled);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (lacks_room(work)) {
+        finish(work, TT_ENOSPACE,
+               TT_STR("the provider was not called, because the namespace or the store has "
+                      "exceeded its size limit; delete objects or raise the limit"),
+               TT_STR_NONE);
+    } else if (locate(work, &err) != TT_OK) {
+        fail_call(work, &err);
+    }
+}
+
 static void start(struct tt_effector *base, struct tt_effect_call *call)
 {
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
     struct work *work = TT_NEW(struct work);
-    struct tt_err err;
-    tt_err_init(&err);
+    struct tt_str ns = tt_json_get_str(call->request, "namespace"); /* empty for a Provider */
+    work->throttled = (struct tf_throttled){
+        .account = ns.len > 0 ? tt_cpu_account(ns) : TT_CPU_EXEMPT, .start = start_work};
+    tt_list_init(&work->throttled.link);
     call->work = work;
     work->call = call;
     work->is_preview = tt_str_eq_c(tt_json_get_str(call->request, "do"), "preview");
@@ -673,8 +711,8 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     if (may_exist(call)) {
         finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"),
                TT_STR_NONE);
-    } else if (locate(work, &err) != TT_OK) {
-        fail_call(work, &err);
+    } else {
+        tf_throttle_submit(&self->throttle, call->config->clock, &work->throttled);
     }
 }
 
@@ -693,6 +731,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 static void open_effector(struct tt_effector *base)
 {
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
+    tf_throttle_open(&self->throttle, base->loop, base->cpu);
     self->host = tf_host_new(base->loop, self->sandbox);
     self->installer = tf_installer_new(base->loop, self->options, self->data_dir);
 }
@@ -702,6 +741,7 @@ static void close_effector(struct tt_effector *base)
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
     tf_installer_close(self->installer);
     tf_host_close(self->host);
+    tf_throttle_close(&self->throttle);
 }
 
 struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env)

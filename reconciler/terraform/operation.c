@@ -506,7 +506,7 @@ static const struct tt_err *call_error(const struct tf_operation *op, const stru
     return own;
 }
 
-static void on_response(struct tt_unary *call, const struct tt_err *err)
+static void handle_response(struct tt_unary *call, const struct tt_err *err)
 {
     struct tf_operation *op = call->ctx;
     enum step next = DONE;
@@ -527,6 +527,15 @@ static void on_response(struct tt_unary *call, const struct tt_err *err)
         }
     }
     op->done(op, r == TT_OK ? NULL : &own);
+}
+
+static void on_response(struct tt_unary *call, const struct tt_err *err)
+{
+    const struct tf_operation *op = call->ctx;
+    struct tt_cpu_share *cpu = op->cpu; /* `done` may free the operation */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, op->account);
+    handle_response(call, err);
+    tt_cpu_share_end(cpu, step);
 }
 
 int tf_operation_start(struct tf_operation *op, struct tt_err *err)

@@ -13,6 +13,7 @@
 #ifndef RECONCILER_TERRAFORM_OPERATION_H
 #define RECONCILER_TERRAFORM_OPERATION_H
 
+#include "base/cpu_share.h"
 #include "reconciler/terraform/derive.h"
 #include "reconciler/terraform/host.h"
 
@@ -23,6 +24,8 @@ struct tf_operation {
     /* Inputs, set before tf_operation_start. */
     struct tf_session *session; /* joined and ready */
     struct tt_arena *arena;     /* borrowed; will hold secrets */
+    struct tt_cpu_share *cpu;   /* borrowed; is charged for each response, including `done` */
+    uint64_t account;           /* in `cpu` */
     enum tf_goal goal;
     struct tt_str type_name;     /* "time_static", "data.aws_ami" */
     yyjson_mut_val *arguments;   /* may be NULL */

@@ -20,11 +20,16 @@ enum {
     RETAINED_SIZE_MAX = 2048,
     NUMBER_SIZE_MAX = 2048,
     MESSAGE_SIZE_MAX = 256 << 10,
-    SEARCHED_SIZE_MAX = 256 << 20, /* bytes per search of a state */
-    COMPARISON_SIZE = 32,          /* charged for each comparison */
+    /* The work for all searches of a call's states, and for one message, in bytes scanned. */
+    SEARCHED_SIZE_MAX = 512 << 20,
+    COMPARISON_SIZE = 32,   /* charged for each comparison */
+    COMPARED_PER_BYTE = 64, /* bytes that memcmp compares in the time to scan one */
+    MEMBER_SIZE = 8,        /* charged for each member that a path passes */
+    LOOKUP_SIZE = 256,      /* charged for each lookup of a window */
     PATH_DEPTH_MAX = 24,
     PATH_SHOWN_MAX = 100,
 };
+#define TOO_MANY "the resource has too many sensitive values"
 
 /* ---- recording ---- */
 
@@ -92,14 +97,33 @@ void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained)
 struct search {
     struct tf_secrets *secrets;
     enum tf_origin last; /* the last origin whose values count */
-    size_t size;         /* bytes searched so far */
 };
 
 static bool spend(struct search *search, size_t size)
 {
-    search->size += size + COMPARISON_SIZE;
-    search->secrets->is_full |= search->size > SEARCHED_SIZE_MAX;
+    search->secrets->searched_size += size + COMPARISON_SIZE;
+    search->secrets->is_full |= search->secrets->searched_size > SEARCHED_SIZE_MAX;
     return !search->secrets->is_full;
+}
+
+/* Returns how often the most frequent byte occurs in `text`. */
+static size_t max_frequency(struct tt_str text)
+{
+    uint32_t counts[UINT8_MAX + 1] = {0};
+    size_t most = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        most = tt_size_max(most, ++counts[(uint8_t)text.ptr[i]]);
+    }
+    return most;
+}
+
+/* Estimates the worst-case cost of tt_redact_find in a text with this max_frequency. The result
+ * does not depend on the bytes of the secret, which reaching the limit would otherwise reveal. */
+static size_t search_size(size_t text_size, size_t frequency, size_t secret_size)
+{
+    size_t positions = text_size >= secret_size ? text_size - secret_size + 1 : 0;
+    return positions +
+           tt_size_min(frequency, positions) * (COMPARISON_SIZE + secret_size / COMPARED_PER_BYTE);
 }
 
 /* Reports whether `value`, a scalar or a key, contains a secret value. */
@@ -114,12 +138,14 @@ static bool is_secret(struct search *search, yyjson_mut_val *value)
         tt_json_mut_write(&number, value);
         text = tt_buf_view(&number);
     }
+    size_t frequency = max_frequency(text);
     for (unsigned origin = 0; origin <= search->last; origin++) {
         yyjson_mut_arr_foreach(search->secrets->values[origin], i, n, item)
         {
             struct tt_str secret = tt_json_mut_str_of(item);
-            if (!spend(search, text.len) ||
-                (secret.len >= size_min && tt_redact_contains(text, secret))) {
+            bool is_searched = secret.len >= size_min;
+            if (!spend(search, is_searched ? search_size(text.len, frequency, secret.len) : 0) ||
+                (is_searched && tt_redact_contains(text, secret))) {
                 return true;
             }
         }
@@ -153,22 +179,23 @@ static bool prune(struct search *search, yyjson_mut_val *value)
 
 /* Removes the argument at `path`, which the provider may have normalized, from every item of the
  * lists on the way, because sets are reordered. Returns true as prune does. */
-static bool prune_path(yyjson_mut_val *value, struct tt_str path)
+static bool prune_path(struct search *search, yyjson_mut_val *value, struct tt_str path)
 {
     struct tt_str rest = path, name;
     yyjson_mut_val *item;
     uint64_t index;
     size_t i, n;
-    if (value == NULL || !tt_path_next(&rest, &name)) {
+    size_t size = path.len + yyjson_mut_obj_size(value) * MEMBER_SIZE;
+    if (value == NULL || !spend(search, size) || !tt_path_next(&rest, &name)) {
         return value != NULL;
     }
     yyjson_mut_arr_foreach(value, i, n, item)
     {
-        if (prune_path(item, tt_str_to_u64(name, &index) ? rest : path)) {
+        if (prune_path(search, item, tt_str_to_u64(name, &index) ? rest : path)) {
             return true;
         }
     }
-    if (yyjson_mut_is_obj(value) && prune_path(tt_json_member(value, name), rest)) {
+    if (yyjson_mut_is_obj(value) && prune_path(search, tt_json_member(value, name), rest)) {
         (void)tt_json_remove(value, name);
     }
     return false;
@@ -178,16 +205,17 @@ bool tf_secrets_split(struct tf_secrets *secrets, const struct tf_type *type, yy
                       yyjson_val *argument_secrets, struct tf_attributes *ret)
 {
     yyjson_mut_val *all = tf_reveal(secrets->doc, type, state);
+    struct search paths = {.secrets = secrets};
     yyjson_val *entry;
     size_t i, n;
     *ret = (struct tf_attributes){tf_redact(secrets->doc, type, state), all};
     yyjson_arr_foreach(argument_secrets, i, n, entry)
     {
-        (void)prune_path(all, tt_json_get_str(entry, "argument"));
-        (void)prune_path(ret->visible, tt_json_get_str(entry, "argument"));
+        (void)prune_path(&paths, all, tt_json_get_str(entry, "argument"));
+        (void)prune_path(&paths, ret->visible, tt_json_get_str(entry, "argument"));
     }
-    (void)prune(&(struct search){secrets, TF_FROM_PROVIDER, 0}, all);
-    (void)prune(&(struct search){secrets, TF_FROM_RESULT, 0}, ret->visible);
+    (void)prune(&(struct search){secrets, TF_FROM_PROVIDER}, all);
+    (void)prune(&(struct search){secrets, TF_FROM_RESULT}, ret->visible);
     yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(all);
     for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
         if (tt_json_equal(yyjson_mut_obj_iter_get_val(key),
@@ -200,7 +228,7 @@ bool tf_secrets_split(struct tf_secrets *secrets, const struct tf_type *type, yy
 
 struct tt_str tf_secrets_find(struct tf_secrets *secrets, yyjson_mut_val *arguments)
 {
-    struct search search = {secrets, TF_FROM_PROVIDER, 0};
+    struct search search = {secrets, TF_FROM_PROVIDER};
     yyjson_mut_val *key, *item;
     size_t i, n;
     yyjson_mut_obj_foreach(arguments, i, n, key, item)
@@ -218,7 +246,10 @@ static bool occurs(struct search *search, yyjson_mut_val *value, struct tt_str s
     struct tt_str text = tt_json_mut_str_of(value);
     yyjson_mut_val *key, *item;
     size_t i, n;
-    bool is_found = !spend(search, text.len) || tt_redact_contains(text, secret);
+    size_t size = text.len < secret.len
+                      ? 0
+                      : text.len + search_size(text.len, max_frequency(text), secret.len);
+    bool is_found = !spend(search, size) || tt_redact_contains(text, secret);
     yyjson_mut_arr_foreach(value, i, n, item)
     {
         is_found = is_found || occurs(search, item, secret);
@@ -272,7 +303,9 @@ struct message {
     struct tt_str text;
     struct window *windows; /* its distinct substrings of WINDOW bytes, sorted */
     size_t window_count;
-    bool *is_hidden; /* by position */
+    bool *is_hidden;  /* by position */
+    size_t frequency; /* max_frequency of the text */
+    struct search search;
 };
 
 static int compare_windows(const void *a, const void *b)
@@ -301,17 +334,22 @@ static void index_windows(struct message *message)
     }
 }
 
+static bool spend_on_search(struct message *message, size_t secret_size)
+{
+    return spend(&message->search, search_size(message->text.len, message->frequency, secret_size));
+}
+
 static void mark(struct message *message, struct tt_str secret)
 {
-    for (size_t i = 0; i + WINDOW <= secret.len; i++) {
+    for (size_t i = 0; i + WINDOW <= secret.len && spend(&message->search, LOOKUP_SIZE); i++) {
         struct window *window = find_window(message, secret.ptr + i);
         if (window != NULL) {
             window->is_secret = true;
         }
     }
     ptrdiff_t at = -1;
-    while (secret.len < WINDOW &&
-           (at = tt_redact_find(message->text, (size_t)(at + 1), secret)) >= 0) {
+    bool is_searched = secret.len < WINDOW && spend_on_search(message, secret.len);
+    while (is_searched && (at = tt_redact_find(message->text, (size_t)(at + 1), secret)) >= 0) {
         memset(message->is_hidden + at, true, secret.len);
     }
 }
@@ -321,7 +359,8 @@ static void mark(struct message *message, struct tt_str secret)
 static void mark_blocks(struct message *message, struct tt_str secret)
 {
     size_t size = tt_u64_min(secret.len, TT_REDACT_BLOCK_SIZE);
-    for (size_t from = 0; from + size <= secret.len; from += size) {
+    for (size_t from = 0; from + size <= secret.len && spend_on_search(message, size);
+         from += size) {
         size_t after = tt_u64_min(secret.len - from - size, size - 1);
         ptrdiff_t at = -1;
         while ((at = tt_redact_find(message->text, (size_t)(at + 1),
@@ -350,18 +389,26 @@ static void mark_all(struct message *message, const struct tf_secrets *secrets)
 
 void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, struct tt_buf *buf)
 {
+    size_t i;
     if (text.len == 0 || secrets->is_full) {
-        tt_buf_c(buf, text.len > 0 ? "the resource has too many sensitive values" : "");
+        tt_buf_c(buf, text.len > 0 ? TOO_MANY : "");
         return;
     }
+    struct tf_secrets budget = {.searched_size = 0};
     text = tt_utf8_head(text, MESSAGE_SIZE_MAX);
     struct message *message =
         &(struct message){.text = text,
                           .windows = tt_xcalloc(text.len + 1, sizeof(struct window)),
-                          .is_hidden = tt_xcalloc(text.len + 1, sizeof(bool))};
+                          .is_hidden = tt_xcalloc(text.len + 1, sizeof(bool)),
+                          .frequency = max_frequency(text),
+                          .search = {.secrets = &budget}};
     index_windows(message);
     mark_all(message, secrets);
-    for (size_t i = 0; i + WINDOW <= text.len; i++) {
+    if (budget.is_full) {
+        tt_buf_c(buf, TOO_MANY);
+        text.len = 0;
+    }
+    for (i = 0; i + WINDOW <= text.len; i++) {
         if (find_window(message, text.ptr + i)->is_secret) {
             memset(message->is_hidden + i, true, WINDOW);
         }

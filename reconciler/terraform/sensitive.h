@@ -21,6 +21,7 @@ struct tf_secrets {
     yyjson_mut_doc *doc;                     /* borrowed */
     yyjson_mut_val *values[TF_ORIGIN_COUNT]; /* lists of strings, with their encodings, or NULL */
     size_t restored_count; /* the first TF_FROM_ARGUMENT values, which were retained */
+    size_t searched_size;  /* the work of all searches so far */
     bool has_user_input;   /* messages may quote text that the resource's author chose */
     bool is_full;          /* a value could not be recorded or searched for */
 };
@@ -44,7 +45,7 @@ void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained);
  * value and of each part of one that has at least 8 bytes. Shorter values match only as whole
  * words. With secrets->has_user_input, a part of a Provider's or a restored value is certain to be
  * replaced only if it has at least 31 bytes. Appends a fixed error message instead if
- * secrets->is_full is set. */
+ * secrets->is_full is set or the search is too expensive. */
 void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str message, struct tt_buf *buf);
 
 struct tf_attributes {

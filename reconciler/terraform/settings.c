@@ -5,7 +5,11 @@
 #include "base/elided.h"
 #include "lib/json/build.h"
 
-enum { TEXT_SIZE_MAX = 64, NAME_SHOWN_MAX = 200 };
+enum {
+    TEXT_SIZE_MAX = 64,
+    NAME_SHOWN_MAX = 200,
+    SET_PAIRS_MAX = 1 << 22, /* the prior items of a set of blocks times the configured ones */
+};
 
 /* ---- building the configuration ---- */
 
@@ -339,6 +343,9 @@ static yyjson_mut_val *propose_items(yyjson_mut_doc *doc, const struct tf_type *
     yyjson_mut_val *left = type->kind == TF_SET ? tt_json_copy(doc, prior) : NULL;
     yyjson_mut_arr_iter before = yyjson_mut_arr_iter_with(prior);
     bool ok = all != NULL;
+    if (yyjson_mut_arr_size(left) * yyjson_mut_arr_size(settings) > SET_PAIRS_MAX) {
+        return NULL;
+    }
     yyjson_mut_arr_foreach(settings, i, n, item)
     {
         yyjson_mut_val *was = type->kind == TF_SET ? take_counterpart(type->item, left, item)
@@ -408,8 +415,8 @@ static yyjson_mut_val *show_items(yyjson_mut_doc *doc, const struct tf_type *ite
     }
     yyjson_mut_obj_foreach(value, i, n, key, item)
     {
-        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key),
-                               show(doc, item_type, item, with_sensitive));
+        ok = ok && yyjson_mut_obj_add(all, tt_json_copy(doc, key),
+                                      show(doc, item_type, item, with_sensitive));
     }
     return ok ? all : NULL;
 }

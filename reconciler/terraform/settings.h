@@ -17,7 +17,7 @@ int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val 
                 yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
 /* Returns Terraform's proposed new state, the input of a plan: `settings` (from tf_settings), with
  * unset computed attributes taken from the state `prior`, which is NULL for a new resource. Returns
- * NULL if the arena is full. */
+ * NULL if the arena is full, or if a set of blocks has too many items to match them. */
 yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *prior,
                            yyjson_mut_val *settings);
 /* Returns a copy of `value` for display, without the sensitive and null attributes of its blocks

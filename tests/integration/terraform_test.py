@@ -49,6 +49,41 @@ class Providers(ProvidersTest):
         self.cluster.call("DELETE", f"{stacks}/gated")
         wait_for("it is deleted", lambda: not self.cluster.call("GET", stacks)["items"])
 
+    def test_a_full_namespace_stores_no_more_results_but_deletes_its_resources(self):
+        """Results are exempt from the store's limits, so their calls must not start."""
+        namespace = "/api/v1/namespaces/full"
+        files = f"{GROUP.removesuffix('default')}full/fixturefiles"
+
+        def error_count():
+            with self.cluster.client() as client:
+                text = client.call("GET", "/metrics").text
+            return int(re.search(r'_errors_total{class="terraform"} (\d+)', text)[1])
+
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "full"}},
+                          codes=(201,))  # fmt: skip
+        self.provide("fixture", ["fixture_file"], "full", namespaces=["full"],
+                     configuration={"folder": self.files}, secrets=[TOKEN])  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", "/apis/infra.tutti.dev/v1/providers/full")
+        self.cluster.call("POST", files, {
+            "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+            "metadata": {"name": "full"},
+            "spec": {"provider": "full", "arguments": {"name": "full", "content": "one"}},
+        }, codes=(201,))  # fmt: skip
+        wait_for("it is ready", lambda: "Synced" in str(self.cluster.call("GET", f"{files}/full")))
+        for index in range(4):
+            self.cluster.call("POST", f"{namespace}/configmaps", {
+                "metadata": {"name": f"large-{index}"}, "data": {"text": "x" * 900000}},
+                codes=(201,))  # fmt: skip
+        before = error_count()
+        limit = {"metadata": {"annotations": {"tutti.dev/store-limit": "1Mi"}}}
+        self.cluster.call("PATCH", namespace, limit,
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("a refresh fails", lambda: error_count() > before)
+        self.cluster.call("DELETE", f"{files}/full")
+        wait_for("it is deleted", lambda: not self.cluster.call("GET", files)["items"])
+        self.assertIsNone(self.read("full"))
+        self.cluster.call("DELETE", namespace)
+
     def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/effects/effector.h"
 
 enum { FAILURES_MAX = 5 }; /* the failure count saturates here */
 
@@ -151,6 +152,11 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     pass->is_essential |= tt_view_is_deleting(about);
     pass_audit_effect(pass, about, row.request);
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
+}
+
+void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    call->done(call, end);
 }
 
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms)

@@ -12,6 +12,7 @@
 #define RECONCILER_ENGINE_EFFECTS_EFFECTOR_H
 
 #include "api/admission/preview.h"
+#include "base/cpu_share.h"
 #include "base/loop.h"
 #include "reconciler/engine/effects/effect.h"
 
@@ -49,6 +50,7 @@ struct tt_effector {
     uint32_t starts_per_s;  /* rate limit */
     bool waits_for_room;    /* no deletion needs its calls, so the store's limits may delay them */
     struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
+    struct tt_cpu_share *cpu; /* like `loop`; divides its CPU time among namespaces */
     /* Acquires resources on the loop before the first call. */
     void (*open)(struct tt_effector *self);
     /* Starts a call. The effector may call tt_effect_done immediately or later. */

@@ -39,6 +39,7 @@ enum {
     TICK_MS = 20,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
+    CPU_QUIET_FACTOR = 10,
     CANCEL_MS = 2000, /* a cancelled call that takes longer is logged */
 };
 
@@ -91,6 +92,7 @@ struct tt_effects {
     bool is_ticking;                           /* `tick` is started */
     atomic_size_t running;                     /* running calls, for other threads */
     struct preview_runner previews;
+    struct tt_cpu_share *cpu; /* owned; effectors charge their own steps to it */
 };
 
 /* Checks the invariant that a run holds a slot of its lane exactly from CLAIMING to RUNNING. */
@@ -318,6 +320,8 @@ static void start(struct run *run)
     run->call.done = on_call_done;
     atomic_fetch_add(&effects->running, 1);
     tt_loop_mark(effects->loop, run->lane->effector->class);
+    const struct tt_cpu_step step = {tt_cpu_account(run->call.ns), run->times.started_ms};
+    tt_cpu_share_record(effects->cpu, step, 0, step.began_ms); /* the thread is contended */
     run->lane->effector->start(run->lane->effector, &run->call);
 }
 
@@ -683,11 +687,6 @@ void tt_effects_offer(struct tt_effects *effects, struct tt_str key)
     }
 }
 
-void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end)
-{
-    call->done(call, end);
-}
-
 struct tt_previewer *tt_effects_previewer(struct tt_effects *effects)
 {
     return &effects->previews.previewer;
@@ -708,6 +707,7 @@ static void loop_started(void *ctx)
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;
         effector->loop = effects->loop;
+        effector->cpu = effects->cpu;
         if (effector->open != NULL) {
             effector->open(effector);
         }
@@ -751,6 +751,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     TT_ASSERT(config->effector_count <= TT_EFFECTORS_MAX);
     effects->config = *config;
     effects->by_key = tt_map_new(RUNS_MAX, NULL);
+    effects->cpu = tt_cpu_share_new(config->clock, CPU_QUIET_FACTOR);
     tt_buf_init(&effects->scanned, TT_KEY_SIZE_MAX + 1);
     tt_list_init(&effects->runs);
     for (size_t i = 0; i < config->effector_count; i++) {
@@ -793,6 +794,7 @@ void tt_effects_free(struct tt_effects *effects)
         lane_fini(&effects->lanes[i].queue);
     }
     tt_map_free(effects->by_key);
+    tt_cpu_share_free(effects->cpu);
     tt_buf_fini(&effects->scanned);
     tt_free(effects);
 }

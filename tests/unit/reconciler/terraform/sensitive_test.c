@@ -62,6 +62,25 @@ static void redaction_does_not_confirm_single_bytes(void **state)
     }
 }
 
+/* Every position of the text is a candidate, although the text is far below the limit in bytes. */
+static void repetitive_values_exhaust_the_search(void **state)
+{
+    static char text[64 << 10];
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 4 << 20);
+    TT_AUTO_BUF struct tt_buf message;
+    struct tf_secrets secrets = {.doc = tt_json_new(arena)};
+    (void)state;
+    tt_buf_init(&message, 2 * sizeof text);
+    memset(text, 'a', sizeof text);
+    for (int i = 0; i < 300; i++) {
+        tf_secrets_add(&secrets, TF_FROM_ARGUMENT, TT_STR("aaaa"));
+    }
+    tf_secrets_redact(&secrets, tt_str(text, sizeof text), &message);
+    assert_string_equal(message.ptr, "the resource has too many sensitive values");
+    assert_non_null(tf_secrets_retained(&secrets, yyjson_mut_strn(secrets.doc, text, sizeof text)));
+    assert_true(secrets.is_full);
+}
+
 static void paths_select_arguments(void **state)
 {
     static const char *const cases[][3] = {
@@ -100,6 +119,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(messages_are_redacted),
                                        cmocka_unit_test(redaction_does_not_confirm_single_bytes),
+                                       cmocka_unit_test(repetitive_values_exhaust_the_search),
                                        cmocka_unit_test(paths_select_arguments)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -196,6 +196,20 @@ static void a_proposal_keeps_what_was_computed(void **state)
                 "{\"id\":null,\"name\":\"b\",\"zone\":null," NOTHING_ELSE);
 }
 
+static void large_sets_of_blocks_are_not_matched(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *value = yyjson_mut_obj(doc), *items = yyjson_mut_arr(doc);
+    (void)state;
+    assert_true(yyjson_mut_obj_add_val(doc, value, "disk", items));
+    for (int i = 0; i < 2100; i++) {
+        assert_true(yyjson_mut_obj_add_int(doc, yyjson_mut_arr_add_obj(doc, items), "size", i));
+    }
+    assert_non_null(tf_propose(doc, &server, NULL, value));
+    assert_null(tf_propose(doc, &server, value, value));
+}
+
 /* Numbers and whole blocks can be unknown, and so is a string with any unknown part. */
 static void unresolved_references_are_unknown(void **state)
 {
@@ -315,6 +329,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(type_without_members_is_rejected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(numbers_come_in_every_form, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_proposal_keeps_what_was_computed, set_up, tear_down),
+        cmocka_unit_test(large_sets_of_blocks_are_not_matched),
         cmocka_unit_test_setup_teardown(unresolved_references_are_unknown, set_up, tear_down),
         cmocka_unit_test_setup_teardown(settings_are_derived_from_existing_state, set_up,
                                         tear_down),
