@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/intmath.h"
 #include "ctl/cluster/backup_writer.h"
 #include "server/backup/s3.h"
 #include "store/stream.h"
@@ -74,6 +75,11 @@ static int write_snapshot(struct backup_job *job, struct ctl_backup_writer *file
     return ctl_backup_writer_finish(file, &info, NULL, err);
 }
 
+static char *part_path(const char *dir, const struct backup_catalog *catalog)
+{
+    return tt_xasprintf("%s/%snew.part", dir, catalog->prefix);
+}
+
 static int store(struct backup_job *job, const struct backup_s3 *s3,
                  const struct backup_catalog *catalog, struct tt_err *err)
 {
@@ -84,7 +90,7 @@ static int store(struct backup_job *job, const struct backup_s3 *s3,
                                              job->now_s * 1000};
     char name[BACKUP_NAME_SIZE];
     backup_catalog_name(catalog, &entry, name);
-    TT_AUTO_FREE char *part = tt_xasprintf("%s/%snew.part", dir, catalog->prefix);
+    TT_AUTO_FREE char *part = part_path(dir, catalog);
     TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", dir, name);
     TT_AUTO(ctl_backup_writer) file = NULL;
     int r = ctl_backup_writer_new(part, &header, &file, err);
@@ -129,6 +135,59 @@ static int prune(const struct backup_s3 *s3, const struct backup_catalog *earlie
     return TT_OK;
 }
 
+/* Verifies the object at `index`, and sets job->is_stored if it is intact. Otherwise deletes it, so
+ * that corrupt uploads cannot displace earlier backups. The only backup is never deleted, because
+ * the fault may be in the download. */
+static int verify_object(struct backup_job *job, const struct backup_s3 *s3,
+                         struct backup_catalog *catalog, size_t index, struct tt_err *err)
+{
+    char name[BACKUP_NAME_SIZE];
+    struct backup_entry *entry = &catalog->entries[index];
+    TT_AUTO_FREE char *part = part_path(job->options->data_dir, catalog);
+    backup_catalog_name(catalog, entry, name);
+    int r = check_space(job, job->options->data_dir, err);
+    if (r == TT_OK) {
+        r = backup_s3_verify(s3, name, part, err);
+    }
+    job->is_stored = r == TT_OK;
+    if (r != TT_ECORRUPT) {
+        return r;
+    }
+    TT_LOG(TT_LOG_WARN, "backup", "replacing a corrupt backup", TT_F_ERR(err));
+    tt_err_init(err);
+    if (catalog->count == 1) {
+        return TT_OK;
+    }
+    catalog->count--;
+    memmove(entry, entry + 1, (catalog->count - index) * sizeof *entry);
+    return backup_s3_delete(s3, name, err);
+}
+
+/* Sets the job's results from the backups that already exist. A file gets its name only after its
+ * verification, but an object can be left over from an upload that was not verified. */
+static int find_existing(struct backup_job *job, const struct backup_s3 *s3,
+                         struct backup_catalog *catalog, struct tt_err *err)
+{
+    size_t current = 0; /* index of the newest backup since the scheduled time */
+    uint64_t current_s = 0;
+    for (size_t i = 0; i < catalog->count; i++) {
+        uint64_t created_s = catalog->entries[i].created_s;
+        if (created_s < job->scheduled_s) {
+            job->newest_s = tt_u64_max(job->newest_s, created_s);
+        } else if (created_s <= job->now_s && created_s > current_s) {
+            current = i;
+            current_s = created_s;
+        }
+    }
+    if (current_s == 0) {
+        return TT_OK;
+    }
+    job->is_stored = s3->options->dir != NULL;
+    int r = job->is_stored ? TT_OK : verify_object(job, s3, catalog, current, err);
+    job->newest_s = job->is_stored ? current_s : job->newest_s;
+    return r;
+}
+
 static int run(struct backup_job *job, struct backup_catalog *catalog, struct tt_err *err)
 {
     const struct backup_options *o = &job->options->backup;
@@ -138,15 +197,9 @@ static int run(struct backup_job *job, struct backup_catalog *catalog, struct tt
         return r;
     }
     backup_catalog_sort(catalog);
-    for (size_t i = 0; i < catalog->count; i++) {
-        uint64_t created_s = catalog->entries[i].created_s;
-        if (created_s <= job->now_s && created_s > job->newest_s) {
-            job->newest_s = created_s;
-        }
-    }
-    job->is_stored = job->newest_s > 0 && job->newest_s >= job->scheduled_s;
-    if (job->is_stored) {
-        return TT_OK;
+    r = find_existing(job, &s3, catalog, err);
+    if (r != TT_OK || job->is_stored) {
+        return r;
     }
     r = store(job, &s3, catalog, err);
     if (r != TT_OK) {

@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "ctl/cluster/backup_file.h"
 #include "lib/curl/client.h"
 #include "lib/tls/pki.h"
 #include "lib/xml/xml.h"
 
 enum {
     RANGE_SIZE = 8 << 20,
+    RANGES_MAX = 640,        /* 5 GiB, the limit of an upload */
     FILE_SIZE_MAX = 1 << 20, /* credentials and CAs */
     URL_SIZE_MAX = 8192,
     ARENA_CHUNK = 64 << 10,
@@ -65,6 +67,8 @@ static void responded(void *ctx, const struct tt_web_result *end)
     exchange->call = NULL;
     if (end->code != TT_OK) {
         exchange->code = TT_FAIL(exchange->err, end->code, "%s", end->message);
+    } else if (end->status == 416 && exchange->range != NULL) { /* beyond the end of the object */
+        tt_buf_reset(exchange->response);
     } else if (end->status / 100 != 2) {
         exchange->code = fail_status(end, exchange->err);
     } else if (exchange->response != NULL) {
@@ -285,17 +289,60 @@ int backup_s3_delete(const struct backup_s3 *s3, const char *name, struct tt_err
     return send_request(s3, delete, err);
 }
 
+/* Reads RANGE_SIZE bytes from offset `at` into `body`, or fewer at the end of the object. */
+static int read_range(const struct backup_s3 *s3, const char *name, size_t at, struct tt_buf *body,
+                      struct tt_err *err)
+{
+    char range[64];
+    (void)snprintf(range, sizeof range, "bytes=%zu-%zu", at, at + RANGE_SIZE - 1);
+    const struct exchange get = {
+        .action = "s3:GetObject", .method = "GET", .name = name, .range = range, .response = body};
+    return send_request(s3, get, err);
+}
+
+static int download(const struct backup_s3 *s3, const char *name, FILE *file, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&body, RANGE_SIZE);
+    for (size_t i = 0; i < RANGES_MAX && (i == 0 || body.len == RANGE_SIZE); i++) {
+        int r = read_range(s3, name, i * RANGE_SIZE, &body, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (body.len > 0 && (fwrite(body.ptr, body.len, 1, file) != 1 || fflush(file) != 0)) {
+            return TT_FAIL_ERRNO(err, errno, "write the download of %s", name);
+        }
+    }
+    return TT_OK;
+}
+
+int backup_s3_verify(const struct backup_s3 *s3, const char *name, const char *part,
+                     struct tt_err *err)
+{
+    struct ctl_stream_info info;
+    int fd = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    FILE *file = fd >= 0 ? fdopen(fd, "wb") : NULL;
+    int r =
+        file != NULL ? download(s3, name, file, err) : TT_FAIL_ERRNO(err, errno, "open %s", part);
+    if (file != NULL) {
+        (void)fclose(file); /* already flushed */
+    } else if (fd >= 0) {
+        (void)close(fd); /* nothing was written */
+    }
+    if (r == TT_OK) {
+        r = ctl_backup_verify(part, &info, NULL, err);
+    }
+    (void)unlink(part); /* the next backup overwrites it */
+    return r == TT_OK ? TT_OK : TT_WRAP(err, r, "verify the object %s", name);
+}
+
 static int compare(const struct backup_s3 *s3, const char *name, struct tt_str bytes,
                    struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
-    char range[64];
-    const struct exchange get = {
-        .action = "s3:GetObject", .method = "GET", .name = name, .range = range, .response = &body};
     tt_buf_init(&body, RANGE_SIZE);
     for (size_t at = 0; at < bytes.len; at += RANGE_SIZE) {
-        (void)snprintf(range, sizeof range, "bytes=%zu-%zu", at, at + RANGE_SIZE - 1);
-        int r = send_request(s3, get, err);
+        int r = read_range(s3, name, at, &body, err);
         if (r != TT_OK) {
             return r;
         }

@@ -23,6 +23,10 @@ int backup_s3_list(const struct backup_s3 *s3, struct backup_catalog *catalog,
  * the two. Tries to delete the object if the upload or the comparison fails. */
 int backup_s3_upload(const struct backup_s3 *s3, const char *path, const char *name,
                      struct tt_err *err) TT_MUST_USE;
+/* Downloads the object `name` to the temporary file `part`, verifies it as a backup and removes the
+ * file. Returns TT_ECORRUPT if the object is not an intact backup. */
+int backup_s3_verify(const struct backup_s3 *s3, const char *name, const char *part,
+                     struct tt_err *err) TT_MUST_USE;
 int backup_s3_delete(const struct backup_s3 *s3, const char *name, struct tt_err *err) TT_MUST_USE;
 
 #endif

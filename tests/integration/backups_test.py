@@ -26,7 +26,8 @@ def gauge(server, name):
 
 def restart(server, offset=None):
     """Restarts the server, with a clock that is off by `offset` if one is given."""
-    server.stop()
+    if server.process:
+        server.stop()
     with clock(offset) if offset else contextlib.nullcontext():
         server.start()
 
@@ -121,16 +122,23 @@ class Backups(unittest.TestCase):
             forward = aws.forward
 
             def corrupt(method, path, body, headers):
+                path = "/absent/key" if method == "DELETE" else path  # the object remains
                 return forward(method, path, body and body[:-1] + b"?", headers)
 
             aws.forward = corrupt
             restart(server, "+3h")
             wait_for("the mismatch", lambda: "differs from the uploaded" in server.log(), 30)
+            wait_for("a failed retry", lambda: gauge(server, "consecutive_failures") > 1, 30, 0.2)
             self.assertIn(first, keys())
+            self.assertEqual(len(keys() - {"notes", first}), 1)
+            server.stop()
             aws.forward = forward
-            second = next_backup(server, "+27h")  # due even if a retry left an object behind
-            wait_for("the retention", lambda: first not in keys())
-            self.assertLessEqual({"notes", second}, keys())
+            second = next_backup(server, "+3h")
+            wait_for("the retention", lambda: keys() == {"notes", second})
+            restart(server, "+3h")
+            server.wait_ready()
+            wait_for("the verification", lambda: gauge(server, "age_seconds") >= 0, 30, 0.2)
+            self.assertEqual(keys(), {"notes", second})
             wait_for("the cleanup", lambda: not glob.glob(f"{server.data_dir}/*.part"))
             self.assertNotIn("hush", server.log())
 
