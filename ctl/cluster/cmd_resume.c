@@ -17,7 +17,16 @@
 
 enum { TEXT_SIZE_MAX = 256 << 20, PATH_SIZE_MAX = 4096 };
 
-enum section { EFFECTS, DELETIONS, CHANGES, REPAIRS, EXECUTIONS, DELIVERIES, SECTION_COUNT };
+enum section {
+    EFFECTS,
+    DELETIONS,
+    CHANGES,
+    REPAIRS,
+    EXECUTIONS,
+    DELIVERIES,
+    OTHERS,
+    SECTION_COUNT
+};
 static const struct {
     const char *title;
     const char *noun; /* for the summary */
@@ -31,6 +40,19 @@ static const struct {
     [EXECUTIONS] = {"Executions that continue from the backup and repeat later steps",
                     "executions"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
+    [OTHERS] = {"Other objects that act again", "other objects"},
+};
+
+/* The kinds in the section OTHERS. Their controllers are paused (tt_controller.is_pausable). */
+static const struct {
+    const char *group, *kind, *action;
+} others[] = {
+    {"cost.tutti.dev", "IdlePolicy", "stops or deletes idle resources, if configured to"},
+    {"delivery.tutti.dev", "GitRepository", "applies the newest commit"},
+    {"events.tutti.dev", "Subscription", "delivers events"},
+    {"events.tutti.dev", "WorkflowSchedule", "starts the ticks that are due or missed"},
+    {"secrets.tutti.dev", "CredentialClaim", "rotates its credential when due"},
+    {"secrets.tutti.dev", "CredentialLease", "issues, renews or revokes its credential"},
 };
 
 struct plan {
@@ -63,6 +85,17 @@ static bool is_delivery(const struct ctl_resource *resource)
     return is_kind(resource, "site.tutti.dev", "Delivery");
 }
 
+/* Returns what objects of a kind in `others` do after the resume, or NULL for any other kind. */
+static const char *other_action(const struct ctl_resource *resource)
+{
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        if (is_kind(resource, others[i].group, others[i].kind)) {
+            return others[i].action;
+        }
+    }
+    return NULL;
+}
+
 /* Returns the section of an infrastructure object, or SECTION_COUNT if nothing waits for it. */
 static enum section classify_external(const struct ctl_resource *resource, yyjson_val *object,
                                       char missing[TT_MISSING_SIZE])
@@ -82,6 +115,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
 {
     const struct ctl_resource *resource = plan->resource;
     struct tt_str phase = tt_json_get_str(object, "status.phase");
+    const char *action = other_action(resource);
     char missing[TT_MISSING_SIZE] = "";
     TT_AUTO_FREE char *whole = NULL;
     struct tt_str detail;
@@ -95,6 +129,11 @@ static void add_object(struct plan *plan, yyjson_val *object)
         section = DELIVERIES;
         detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
         detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
+    } else if (action != NULL) {
+        long long lag = tt_json_get_i64(object, "status.lag", 0);
+        section = yyjson_is_true(tt_json_get(object, "spec.suspend")) ? SECTION_COUNT : OTHERS;
+        whole = lag > 0 ? tt_xasprintf("%s; %lld pending at the backup", action, lag) : NULL;
+        detail = tt_str_c(whole != NULL ? whole : action);
     } else {
         section = classify_external(resource, object, missing);
         whole = tt_xasprintf("%s%.*s", missing, TT_STR_ARG(tt_missing_rest(object, missing)));
@@ -127,7 +166,8 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
     int r = ctl_resources_load(session, &resources, err);
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
-        if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource)) {
+        if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource) &&
+            other_action(resource) == NULL) {
             continue;
         }
         TT_AUTO_BUF struct tt_buf path;

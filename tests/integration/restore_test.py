@@ -102,7 +102,17 @@ class Restore(unittest.TestCase):
         create(cluster, f"{FLOW}/executions", "second", {"stateMachine": "charge"})
         create(cluster, "/apis/infra.tutti.dev/v1/namespaces/default/servers", "vm",
                {"provider": "absent"})  # fmt: skip
+        events = "/apis/events.tutti.dev/v1/namespaces/default"
+        create(cluster, f"{events}/subscriptions", "hook",
+               {"topic": "orders", "target": {"http": {"url": url}}})  # fmt: skip
+        for name in ("yearly", "suspended"):
+            create(cluster, f"{events}/workflowschedules", name,
+                   {"cron": "@yearly", "target": {"workflow": {"stateMachine": "absent"}},
+                    "suspend": name == "suspended"})  # fmt: skip
         plan = cluster.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"default +subscription\S*/hook +delivers events")
+        self.assertRegex(plan, r"default +workflowschedule\S*/yearly +starts the ticks")
+        self.assertNotIn("/suspended", plan)
         self.assertRegex(plan, r"created or updated:\n +default +server\S*/vm")
         self.assertRegex(plan, r"default +http-task/first-\S+ +http")
         self.assertRegex(plan, r"default +execution\S*/first +order")
