@@ -115,8 +115,8 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"api-advertise", 0, TT_OPTION_STRING, &o->api_advertise, "HOST:PORT",
          "API address advertised to clients (default: --api-listen)"},
         {"workflow-listen", 0, TT_OPTION_STRING, &o->workflow_listen, "HOST:PORT",
-         "Listen address of the Step Functions API; see docs/guides/workflows/workflows.md "
-         "(default: disabled)"},
+         "Listen address of the Step Functions API; see docs/guides/workflows/step-functions-api.md"
+         " (default: disabled)"},
         {"extra-listen-ip", 0, TT_OPTION_STRING, &o->extra_listen_ip, "IP",
          "Second IP address on which the API and the Step Functions API listen, with the same "
          "ports (default: none)"},

@@ -160,7 +160,7 @@ bool site_request_hint(const struct site_request *request, struct tt_str rejecti
     if (tt_str_find_str(message, TT_STR("\" cannot impersonate resource ")) >= 0) {
         tt_buf_printf(text,
                       "this site does not admit %s: its administrators must allow the site agent "
-                      "to impersonate that user; see docs/guides/sites/sites.md",
+                      "to impersonate that user; see docs/guides/sites/proxy.md",
                       request->user);
         return true;
     }

@@ -4,8 +4,8 @@
  * The input is written to stdin. The response is one JSON object on stdout, which may carry details
  * even on failure; the last line of stderr is the error message. A process that exits by itself
  * always has a result, possibly empty, so controllers can distinguish it from one that hung.
- * Providers must be idempotent (docs/guides/infrastructure/servers.md), so a repeated call needs no
- * special handling. */
+ * Providers must be idempotent (docs/guides/infrastructure/server-provider-protocol.md), so a
+ * repeated call needs no special handling. */
 #include "base/json.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/provider/process.h"
