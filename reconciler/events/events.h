@@ -17,6 +17,8 @@ struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env 
  * time limit of its passes. */
 struct tt_controller *tt_subscription_controller_new_with_clock(const struct tt_domain_env *env,
                                                                 const struct tt_clock *clock);
+/* Returns the bytes that the Subscription controller holds for rows and pending events. */
+size_t tt_subscription_cache_size(struct tt_controller *controller);
 struct tt_controller *tt_workflow_schedule_controller_new(void);
 struct tt_controller *tt_topic_controller_new(void);
 struct tt_controller *tt_stream_collector_new(void);

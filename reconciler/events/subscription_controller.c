@@ -6,7 +6,10 @@
  * acknowledged events, the working copy is discarded and loaded again. */
 #include "reconciler/events/events.h"
 
+#include <malloc.h>
+
 #include "base/intmath.h"
+#include "base/large.h"
 #include "base/map.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
@@ -61,6 +64,17 @@ static void subscriber_free(void *value)
     tt_free(subscriber);
 }
 
+/* Frees the memory of the events that are no longer pending, which the store does not count. */
+static void shrink_pending(struct tt_progress *progress)
+{
+    if (progress->pending_count == 0) {
+        tt_free(TT_TAKE(progress->pending));
+    } else {
+        progress->pending =
+            tt_xrealloc(progress->pending, progress->pending_count * sizeof *progress->pending);
+    }
+}
+
 static int load_progress(struct delivery *delivery, struct tt_err *err)
 {
     struct subscriber *subscriber = delivery->subscriber;
@@ -73,7 +87,7 @@ static int load_progress(struct delivery *delivery, struct tt_err *err)
     }
     discard_progress(subscriber);
     memcpy(subscriber->owner, stored->lanes[TT_LANE_REDRIVE].stream, sizeof subscriber->owner);
-    tt_buf_reset(&subscriber->row);
+    tt_buf_fini(&subscriber->row); /* a reset would keep the memory of the largest row */
     tt_buf_str(&subscriber->row, row);
     return tt_progress_load(stored, delivery->scratch, &subscriber->progress, err);
 }
@@ -92,7 +106,7 @@ static int save_progress(struct delivery *delivery, struct tt_err *err)
     }
     subscriber->save_ms = 0;
     subscriber->progress.nonce = tt_rng_u64(&pass->rng) >> 16 | 1;
-    tt_buf_reset(&subscriber->row);
+    tt_buf_fini(&subscriber->row);
     tt_progress_write(&delivery->subscription, &subscriber->progress, &subscriber->row);
     struct tt_str id = tt_str_skip(tt_str_c(delivery->subscription.row_key), sizeof ROW_PREFIX - 1);
     int r = tt_pass_put_row(pass, TT_STR(TT_PROGRESS_TABLE), id, &subscriber->row, err);
@@ -281,6 +295,7 @@ static int reconcile_subscription(struct tt_controller *base, struct tt_pass *pa
     tt_buf_fini(&delivery.forwarded);
     tt_buf_fini(&delivery.dead_letters);
     tt_arena_reset(self->scratch);
+    shrink_pending(&subscriber->progress);
     subscriber->is_current = r == TT_OK;
     if (r != TT_OK) {
         tt_pass_truncate(pass, 0); /* nothing may commit without the progress */
@@ -399,6 +414,20 @@ static const struct tt_controller declaration = {
     .reset = reset,
     .free = free_controller,
 };
+
+size_t tt_subscription_cache_size(struct tt_controller *controller)
+{
+    struct tt_str key;
+    void *value;
+    size_t size = 0;
+    for (size_t at = 0; tt_map_next(self_of(controller)->subscribers, &at, &key, &value);) {
+        const struct subscriber *subscriber = value;
+        void *pending = subscriber->progress.pending;
+        size += subscriber->row.cap +
+                (tt_large_owns(pending) ? tt_large_size(pending) : malloc_usable_size(pending));
+    }
+    return size;
+}
 
 struct tt_controller *tt_subscription_controller_new(const struct tt_domain_env *env)
 {

@@ -187,6 +187,28 @@ static void a_subscriber_that_hangs_leaves_requests_for_its_neighbour(void **sta
     leader_free(&leader);
 }
 
+static void a_drained_backlog_leaves_no_memory_behind(void **state)
+{
+    enum { COUNT = 200 };
+    struct leader leader;
+    leader_init(&leader, *state);
+    struct tt_controller *controller = leader.world->controllers[0];
+    leader_create_targets(&leader, "shop");
+    leader_create(&leader, "Subscription", "shop", "s", TO_WEB);
+    leader_publish(&leader, "shop", (struct test_events){.count = COUNT, .key = "a"});
+    run_for(&leader, 2000);
+    assert_true(tt_subscription_cache_size(controller) > COUNT * sizeof(struct tt_pending));
+    while (leader.call_count > 0) {
+        leader.calls[0]->status = 204;
+        leader_respond(&leader, 0);
+        run_for(&leader, 10);
+    }
+    run_for(&leader, 5000);
+    assert_int_equal(delivered(&leader, "shop", "s"), COUNT);
+    assert_in_range(tt_subscription_cache_size(controller), 1, 1024);
+    leader_free(&leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +218,7 @@ int main(void)
         cmocka_unit_test(a_short_chain_never_waits),
         cmocka_unit_test(a_deleted_subscription_returns_its_turn),
         cmocka_unit_test(a_subscriber_that_hangs_leaves_requests_for_its_neighbour),
+        cmocka_unit_test(a_drained_backlog_leaves_no_memory_behind),
     };
     return cmocka_run_group_tests(tests, leader_setup, leader_teardown);
 }
