@@ -23,6 +23,8 @@
 
 enum {
     AUTOSCALERS_MAX = 1 << 17,
+    /* A tenant can annotate any object, so this exceeds what a namespace's share can store. */
+    MARKED_MAX = 1 << 22,
     EPOCH_COUNT = 1024,
     POLL_MS = 200,
     RETRY_MS = 1000,            /* while the autoscaler cannot act */
@@ -737,7 +739,7 @@ static void reset(struct tt_controller *base)
     struct hpa_controller *self = (struct hpa_controller *)base;
     clear(self);
     self->memories = tt_map_new(AUTOSCALERS_MAX, free_memory);
-    self->marked = tt_index_new("autoscaled objects", AUTOSCALERS_MAX);
+    self->marked = tt_index_new("autoscaled objects", MARKED_MAX);
 }
 
 static void free_controller(struct tt_controller *base)
