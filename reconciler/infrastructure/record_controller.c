@@ -29,6 +29,9 @@ enum {
     TIMEOUT_MS = 10000,
     CONFLICTS_FREE = 2, /* retried without backoff, to detect wildcards */
     IN_DOUBT_MAX = 4,   /* tracked writes of unknown outcome */
+    RESULT_OVERHEAD_SIZE = 1024,
+    VALUE_OVERHEAD_SIZE = 32,
+    VALUE_SIZE_FACTOR = 4, /* a result has the observed, hexadecimal and desired forms */
 };
 #define GROUP     "dns.tutti.dev"
 #define FINALIZER "dns.tutti.dev/records"
@@ -228,10 +231,36 @@ static int begin(struct record_pass *record, const char *name, yyjson_mut_val *r
                            : TT_TOO_LARGE(err, "the record set status");
 }
 
+/* Estimates the bytes that `values` take in the result of a refresh. */
+static size_t result_size_of(yyjson_val *values)
+{
+    size_t i, count, size = 0;
+    yyjson_val *value;
+    yyjson_arr_foreach(values, i, count, value)
+    {
+        size += VALUE_OVERHEAD_SIZE + VALUE_SIZE_FACTOR * yyjson_get_len(value);
+    }
+    return size;
+}
+
+/* Returns a size that suffices for a refresh that finds the object's own records. The store's
+ * limits never reject this controller's passes, so a name server that the tenant controls could
+ * otherwise fill the store. */
+static int64_t expected_result_size(const struct record_pass *record)
+{
+    size_t size = RESULT_OVERHEAD_SIZE + result_size_of(record->applied) +
+                  result_size_of(tt_json_get(record->view.root, "spec.values")) +
+                  result_size_of(values_in_doubt(record));
+    return (int64_t)size;
+}
+
 /* Starts a refresh. The pass relies on the object, so a write never applies an outdated spec. */
 static int start_refresh(struct record_pass *record, struct tt_err *err)
 {
-    int r = begin(record, REFRESH, request_of(record, "look"), err);
+    yyjson_mut_val *request = request_of(record, "look");
+    bool ok = yyjson_mut_obj_add_sint(record->object.doc, request, TT_EFFECT_EXPECTED_SIZE,
+                                      expected_result_size(record));
+    int r = begin(record, REFRESH, ok ? request : NULL, err);
     return r == TT_OK ? tt_pass_rely(record->pass, &record->view, err) : r;
 }
 

@@ -5,6 +5,8 @@
 #include "base/json.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/effects/effector.h"
+#include "reconciler/engine/effects/effects.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum { FAILURES_MAX = 5 }; /* the failure count saturates here */
 
@@ -154,9 +156,21 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 
+/* Reports whether the result is larger than the request expects, and the store has no room. */
+static bool lacks_room(const struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    int64_t expected_size = tt_json_get_i64(call->request, TT_EFFECT_EXPECTED_SIZE, 0);
+    return expected_size > 0 && end->result.len > (uint64_t)expected_size &&
+           !tt_effect_has_room(call->config->store, call->ns);
+}
+
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end)
 {
-    call->done(call, end);
+    const struct tt_effect_end dropped = {
+        .code = TT_ENOSPACE,
+        .message = TT_STR("the response was not stored, because the namespace or the store has "
+                          "exceeded its size limit; delete objects or raise the limit")};
+    call->done(call, lacks_room(call, end) ? &dropped : end);
 }
 
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms)

@@ -19,6 +19,9 @@
 #include "reconciler/engine/pass.h"
 
 #define TT_EFFECT_TABLE "effects"
+/* An optional member of a request that changes nothing, in bytes. While the store's limits are
+ * exceeded, a larger result is replaced by the error TT_ENOSPACE. */
+#define TT_EFFECT_EXPECTED_SIZE "expectedResultSize"
 
 /* The largest workflow payload (256 KiB) plus its envelope. */
 enum { TT_EFFECT_REQUEST_SIZE_MAX = 272 << 10, TT_EFFECT_RESULT_SIZE_MAX = 272 << 10 };

@@ -2,7 +2,9 @@
  * server. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
+#include "reconciler/engine/effects/effects.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "store/usage.h"
 #include "tests/unit/reconciler/outcome.h"
 
 #define GROUP "dns.tutti.dev"
@@ -337,6 +339,42 @@ static void concurrent_drift_repairs_are_limited(void **state)
     }
 }
 
+static void note_code(struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    *(int *)call->work = end->code;
+    assert_true(end->code == TT_OK || end->result.len == 0);
+}
+
+/* Returns the code that the dispatcher receives if the open refresh ends with `result`. */
+static int code_of_refresh(struct world *world, struct tt_str result)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_effects_config config = {.store = world->store};
+    int code = TT_EINTERNAL;
+    struct tt_effect_call call = {.ns = www().ns,
+                                  .request = world_effect(pass, www(), "look").request,
+                                  .work = &code,
+                                  .config = &config,
+                                  .done = note_code};
+    tt_effect_done(&call, &(struct tt_effect_end){.result = result});
+    return code;
+}
+
+static void full_namespace_stores_only_responses_of_the_expected_size(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *large = tt_xasprintf("{\"values\":[\"%*s\"]}", 4096, "");
+    for (int i = 0; i < 5; i++) { /* more than the reserve */
+        TT_AUTO_FREE char *map = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"m%d\"},\"data\":{\"a\":\"%*s\"}}", i, 500 << 10, "");
+        world_create(world, "v1", "ConfigMap", "default", map);
+    }
+    assert_int_equal(code_of_refresh(world, tt_str_c(large)), TT_OK);
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1});
+    assert_int_equal(code_of_refresh(world, tt_str_c(large)), TT_ENOSPACE);
+    assert_int_equal(code_of_refresh(world, TT_STR(DESIRED)), TT_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -356,6 +394,7 @@ int main(void)
         TEST(unreachable_server_is_retried_with_backoff),
         TEST(repeated_conflicts_are_reported_and_back_off),
         TEST(concurrent_drift_repairs_are_limited),
+        TEST(full_namespace_stores_only_responses_of_the_expected_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
