@@ -5,12 +5,15 @@
 #include "reconciler/sites/pause.h"
 
 #include "api/admission/delivered/delivered.h"
+#include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/selector.h"
 #include "reconciler/engine/deputy.h"
+#include "reconciler/sites/binder.h"
 #include "reconciler/sites/manifest.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+enum { STEPS_MAX = 1 << 26, PAIR_STEPS = 16, LABEL_STEPS_MAX = 16 }; /* in string comparisons */
 
 /* Checks that the identity may read the hub objects that the Placement at index `at` delivers. The
  * message names no object, because the identity may not know of it. */
@@ -257,13 +260,34 @@ static bool may_own(struct tt_pass *pass, yyjson_val *placement, yyjson_val *man
            tt_label_selector_imatch(selector, tt_json_get(manifest, "metadata.labels"));
 }
 
-bool pause_keeps(struct tt_pass *pass, const struct placement_objects *placements,
-                 const struct tally *tallies, struct tt_str site, const struct tt_view *delivery)
+/* Returns the cost of may_own, for a manifest with `label_count` labels. */
+static size_t ownership_steps(yyjson_val *placement, size_t label_count)
 {
-    bool is_kept = false;
-    for (size_t i = 0; !is_kept && i < placements->count; i++) {
-        is_kept = tallies[i].paused != NULL && placement_allows_site(placements->items[i], site) &&
-                  may_own(pass, placements->items[i], tt_json_get(delivery->root, "spec.object"));
+    size_t selector_size = binder_count_values(tt_json_get(placement, "spec.selector"));
+    return PAIR_STEPS + selector_size + label_count * tt_size_min(selector_size, LABEL_STEPS_MAX);
+}
+
+int pause_keeps(struct placement_pass *run, struct tt_str site, const struct tt_view *delivery,
+                bool *ret_keeps, struct tt_err *err)
+{
+    yyjson_val *manifest = tt_json_get(delivery->root, "spec.object");
+    size_t label_count = yyjson_obj_size(tt_json_get(manifest, "metadata.labels"));
+    *ret_keeps = false;
+    for (size_t i = 0; !*ret_keeps && i < run->rows.placements.count; i++) {
+        yyjson_val *placement = run->rows.placements.items[i];
+        if (run->tallies[i].paused == NULL) {
+            continue;
+        }
+        bool allows_site = placement_allows_site(placement, site);
+        run->pause_steps += PAIR_STEPS + yyjson_arr_size(tt_json_get(placement, "spec.siteNames")) +
+                            (allows_site ? ownership_steps(placement, label_count) : 0);
+        if (run->pause_steps > STEPS_MAX) {
+            run->bindings.processed = i;
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "the namespace has too many paused Placements to match them with its "
+                           "obsolete Deliveries: resume or delete some");
+        }
+        *ret_keeps = allows_site && may_own(run->pass, placement, manifest);
     }
-    return is_kept;
+    return TT_OK;
 }

@@ -3,12 +3,11 @@
  *
  * Ownership: messages are in the pass's arena.
  * Thread: the reconciling thread.
- * Errors: none; a Placement that cannot be authorized is paused. */
+ * Errors: as documented; a Placement that cannot be authorized is paused. */
 #ifndef RECONCILER_SITES_PAUSE_H
 #define RECONCILER_SITES_PAUSE_H
 
-#include "reconciler/sites/placement_read.h"
-#include "reconciler/sites/tally.h"
+#include "reconciler/sites/placement_pass.h"
 
 /* Sets `paused` to a message in the tally of each Placement whose identity fails
  * tt_authorize_placement, may not get the objects that it delivers, or may not write a manifest in
@@ -17,10 +16,12 @@
 void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
                     const struct placement_objects *placements,
                     const struct placement_bindings *bindings, struct tally *tallies);
-/* Reports whether the obsolete `delivery` to `site` must not be withdrawn, because it may belong to
- * a paused Placement: one whose spec.siteNames allows the site, and that selects the object or
- * expands Stacks. Any object other than a built-in workload counts as selected. */
-bool pause_keeps(struct tt_pass *pass, const struct placement_objects *placements,
-                 const struct tally *tallies, struct tt_str site, const struct tt_view *delivery);
+/* Sets *ret_keeps if the obsolete `delivery` to `site` must not be withdrawn, because it may belong
+ * to a paused Placement: one whose spec.siteNames allows the site, and that selects the object or
+ * expands Stacks. Any object other than a built-in workload counts as selected. Once the calls of a
+ * pass exceed their step limit, returns TT_EBADREQUEST and sets run->bindings.processed to the
+ * index of a paused Placement. */
+int pause_keeps(struct placement_pass *run, struct tt_str site, const struct tt_view *delivery,
+                bool *ret_keeps, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -1,5 +1,5 @@
-/* The state of one pass over a namespace's Placements, which placement_reconcile.c and
- * placement_sweep.c share.
+/* The state of one pass over a namespace's Placements, which placement_reconcile.c,
+ * placement_sweep.c and pause.c share.
  *
  * Ownership: as documented for each member.
  * Thread: the engine's.
@@ -50,6 +50,8 @@ struct placement_pass {
     struct hold *holds;                 /* by site */
     struct tt_map *holds_by_site;       /* owned; holds by site name */
     struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
+    struct tt_map *stacks;              /* owned; the set of "SITE/NAME" of the bound Stacks */
+    size_t pause_steps;                 /* the work of pause_keeps so far */
     struct orphan *orphans;             /* in the arena */
     const char *held;                   /* message of a held change, or NULL; in the arena */
     bool is_over_share;                 /* an Event reports an omitted Delivery */

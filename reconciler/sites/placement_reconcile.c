@@ -140,19 +140,36 @@ static struct tt_object_ref source_ref(const struct placement_pass *run,
     return (struct tt_object_ref){binding->group, binding->plural, run->ns, binding->name};
 }
 
+/* Returns a key of run->stacks, which the caller frees. */
+static char *stack_key(struct tt_str site, struct tt_str name)
+{
+    return tt_xasprintf("%.*s/%.*s", TT_STR_ARG(site), TT_STR_ARG(name));
+}
+
+static int index_stacks(struct placement_pass *run, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
+        const struct placement_binding *binding = &run->bindings.items[i];
+        if (strcmp(binding->resource, "stacks") == 0) {
+            TT_AUTO_FREE char *key = stack_key(binding->site, binding->name);
+            r = tt_map_set(run->stacks, tt_str_c(key), run, err);
+        }
+    }
+    return r;
+}
+
 /* Reports whether the object belongs to a Stack that is delivered to the same site and will create
  * it there. */
 static bool is_created_by_stack(const struct placement_pass *run,
                                 const struct placement_binding *binding, yyjson_val *object)
 {
     struct tt_str name = tt_stack_mark(object), ns;
-    bool may_be = run->bindings.has_stacks && tt_str_cut(&name, '/', &ns), is = false;
-    for (size_t i = 0; may_be && !is && i < run->bindings.count; i++) {
-        const struct placement_binding *other = &run->bindings.items[i];
-        is = strcmp(other->resource, "stacks") == 0 && tt_str_eq(other->name, name) &&
-             tt_str_eq(other->site, binding->site);
+    if (!run->bindings.has_stacks || !tt_str_cut(&name, '/', &ns)) {
+        return false;
     }
-    return is;
+    TT_AUTO_FREE char *key = stack_key(binding->site, name);
+    return tt_map_get(run->stacks, tt_str_c(key)) != NULL;
 }
 
 /* Reports whether the object holds what the binding references it for. */
@@ -585,7 +602,11 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
 {
     struct delivery delivery;
     pause_evaluate(run->pass, run->rbac, &run->rows.placements, &run->bindings, run->tallies);
-    int r = init_holds(run, err);
+    int r = index_stacks(run, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = init_holds(run, err);
     r = r == TT_OK ? find_locations(run, err) : r;
     r = r == TT_OK ? find_collisions(run, err) : r;
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
@@ -684,6 +705,11 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
         return report_failure(run, err);
     }
     r = r == TT_OK ? apply_all(run, err) : r;
+    if (r == TT_EBADREQUEST && run->bindings.processed < run->rows.placements.count) {
+        tt_pass_truncate(run->pass, 0); /* the sweep is incomplete */
+        run->pass->is_essential = false;
+        return report_failure(run, err);
+    }
     return r == TT_OK ? update_statuses(run, err) : r;
 }
 
@@ -720,6 +746,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     run.lists = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     run.holds_by_site = tt_map_new(PLACEMENT_ROWS_MAX, NULL);
     run.returned = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
+    run.stacks = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     int r = reconcile_all(&run, err);
     watch_kinds(cache, &run);
     if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
@@ -727,6 +754,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     }
     tt_map_free(run.holds_by_site);
     tt_map_free(run.returned);
+    tt_map_free(run.stacks);
     tt_arena_free(run.scratch);
     tt_arena_free(run.lists);
     return r;

@@ -61,8 +61,10 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
         return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
     }
-    if (pause_keeps(run->pass, &run->rows.placements, run->tallies, hold->site, view)) {
-        return TT_OK;
+    bool is_kept = false;
+    int r = pause_keeps(run, hold->site, view, &is_kept, err);
+    if (r != TT_OK || is_kept) {
+        return r;
     }
     if (tt_map_get(run->returned, view->ref.name) != NULL) {
         return withdraw(run, view, err);

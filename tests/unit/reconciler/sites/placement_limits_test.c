@@ -1,6 +1,7 @@
 /* Tests that a tenant cannot use Placements to exhaust the store or the controller. */
 #include <stdio.h>
 
+#include "lib/json/build.h"
 #include "model/kinds/site/placed.h"
 #include "tests/unit/reconciler/sites/hub.h"
 
@@ -182,6 +183,50 @@ static void matching_of_placements_and_objects_is_limited(void **state)
     check(world, delivery("shop.deployments.web"), "spec.remove", "");
 }
 
+static void add_labels(struct tt_object *object)
+{
+    yyjson_mut_val *labels = tt_json_mut_get(object->root, "metadata.labels");
+    for (int i = 0; i < 20000; i++) {
+        TT_AUTO_FREE char *key = tt_xasprintf("l%d", i);
+        assert_true(yyjson_mut_obj_add(labels, yyjson_mut_strcpy(object->doc, key),
+                                       yyjson_mut_str(object->doc, "")));
+    }
+}
+
+static void set_unauthorized_author(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "status.author",
+                            TT_JSON_BUILD(object->doc, "{user: %}", TT_IN("nobody"))));
+}
+
+static void matching_of_paused_placements_and_deliveries_is_limited(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref web = world_ref("apps", "deployments", "shop", "web");
+    struct tt_object_ref placement = world_ref("site.tutti.dev", "placements", "shop", "all");
+    world_edit(world, web, add_labels);
+    reconcile_shop(world);
+    world_delete(world, web);
+    for (int i = 0; i < 220; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("p%d", i);
+        TT_AUTO_FREE char *text = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"sites\":{},\"selector\":{\"matchLabels\":"
+            "{\"l0\":\"x\",\"l1\":\"\",\"l2\":\"\",\"l3\":\"\",\"l4\":\"\",\"l5\":\"\",\"l6\":\"\"}"
+            "}}}",
+            name);
+        world_create(world, SITES, "Placement", "shop", text);
+        world_edit(world, world_ref("site.tutti.dev", "placements", "shop", name),
+                   set_unauthorized_author);
+    }
+    reconcile_shop(world);
+    check(world, delivery("shop.deployments.web"), "spec.remove", "");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &placement, &view, NULL), TT_OK);
+    struct tt_str message = tt_json_get_str(tt_view_condition(&view, "Ready"), "message");
+    assert_true(tt_str_find_str(message, TT_STR("too many paused Placements")) >= 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +234,7 @@ int main(void)
         TEST(deliveries_of_a_site_are_divided_among_namespaces),
         TEST(colliding_name_does_not_replace_a_delivery),
         TEST(matching_of_placements_and_objects_is_limited),
+        TEST(matching_of_paused_placements_and_deliveries_is_limited),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
