@@ -1,10 +1,10 @@
 /* tuttid restore: creates the data directory of a new cluster's first server from a backup file.
  *
  * The whole file is verified (hash and frames) and then loaded into a store, which checks its
- * contents and completeness. DIR.restoring then receives a member with a new cluster ID, a snapshot
- * of the store with this server as the only voter, and a log that starts after the snapshot.
- * Renaming it to DIR commits the restore. Any earlier failure leaves DIR untouched, and the next
- * attempt removes DIR.restoring. */
+ * contents and completeness. DIR/.restoring then receives a member with a new cluster ID, a
+ * snapshot of the store with this server as the only voter, and a log that starts after the
+ * snapshot. Renaming that member to DIR/member commits the restore, so DIR can be a mount point.
+ * Any earlier failure leaves DIR without a member, and the next attempt removes DIR/.restoring. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,6 +28,8 @@
 #include "store/store.h"
 #include "store/txn.h"
 
+#define STAGING_NAME ".restoring"
+
 enum { OPTION_COUNT = 7, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
 
 struct restore {
@@ -37,7 +39,7 @@ struct restore {
     bool help;
     uint64_t term;                       /* term of the new cluster's first snapshot */
     char created[TT_TIME_TEXT_SIZE];     /* creation time of the backup */
-    char *staging_dir;                   /* DIR.restoring */
+    char *staging_dir;                   /* DIR/.restoring */
     struct tt_store *store;              /* owned; loaded from the backup */
     struct tt_datadir_identity identity; /* identity of the new cluster's first server */
 };
@@ -327,18 +329,45 @@ static int build(struct restore *restore, struct tt_err *err)
     return r == TT_OK ? write_log(datadir, &handle, err) : r;
 }
 
-/* Renames the staging directory to DIR, which may exist if it is empty. */
-static int commit_directory(struct restore *restore, struct tt_err *err)
+/* Sets the bool at `arg` unless `name` belongs to a new file system or to an earlier attempt. */
+static void detect_data(void *arg, const char *name)
 {
-    if (rmdir(restore->data_dir) != 0 && errno != ENOENT) {
+    bool *has_data = arg;
+    *has_data |= strcmp(name, "lost+found") != 0 && strcmp(name, "lock") != 0 &&
+                 strcmp(name, STAGING_NAME) != 0;
+}
+
+/* Creates DIR if necessary and locks it. Returns TT_EEXISTS if it contains data. */
+static int open_target(const struct restore *restore, struct tt_datadir **ret, struct tt_err *err)
+{
+    bool has_data = false;
+    if (tt_path_exists(restore->data_dir)) {
+        int r = tt_disk_list(tt_disk_system(), restore->data_dir, detect_data, &has_data, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (has_data) {
         return TT_FAIL(err, TT_EEXISTS, "%s is not empty: restore does not overwrite existing data",
                        restore->data_dir);
     }
-    if (rename(restore->staging_dir, restore->data_dir) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "rename %s", restore->staging_dir);
-    }
+    return tt_datadir_open(tt_disk_system(), restore->data_dir, true, ret, err);
+}
+
+/* Moves the staged member into DIR. The rename cannot replace a member, which is never empty. */
+static int commit_member(const struct restore *restore, const struct tt_datadir *target,
+                         struct tt_err *err)
+{
+    TT_AUTO_FREE char *staged = tt_xasprintf("%s/member", restore->staging_dir);
     TT_AUTO_FREE char *parent = tt_xasprintf("%s/..", restore->data_dir);
-    return tt_dir_sync(parent, err);
+    int r = tt_dir_sync(parent, err);
+    if (r == TT_OK) {
+        r = tt_disk_rename(tt_disk_system(), staged, tt_datadir_member_dir(target), err);
+    }
+    if (r == TT_OK) {
+        r = tt_dir_sync(restore->data_dir, err);
+    }
+    return r == TT_OK ? tt_dir_remove_tree(restore->staging_dir, err) : r;
 }
 
 static int init_identity(struct restore *restore, struct tt_err *err)
@@ -356,6 +385,7 @@ static int init_identity(struct restore *restore, struct tt_err *err)
 
 static int run_restore(struct restore *restore, struct tt_err *err)
 {
+    TT_AUTO(tt_datadir) target = NULL;
     int r = init_identity(restore, err);
     if (r == TT_OK) {
         r = check_file(restore, err);
@@ -364,12 +394,15 @@ static int run_restore(struct restore *restore, struct tt_err *err)
         r = load_store(restore, err);
     }
     if (r == TT_OK) {
+        r = open_target(restore, &target, err);
+    }
+    if (r == TT_OK) {
         r = tt_dir_remove_tree(restore->staging_dir, err);
     }
     if (r == TT_OK) {
         r = build(restore, err);
     }
-    return r == TT_OK ? commit_directory(restore, err) : r;
+    return r == TT_OK ? commit_member(restore, target, err) : r;
 }
 
 int offline_restore(int argc, char **argv, struct tt_err *err)
@@ -379,7 +412,7 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
     if (r != TT_OK || restore.help) {
         return r;
     }
-    restore.staging_dir = tt_xasprintf("%s.restoring", restore.data_dir);
+    restore.staging_dir = tt_xasprintf("%s/" STAGING_NAME, restore.data_dir);
     restore.store = tt_store_new();
     r = run_restore(&restore, err);
     if (r == TT_OK) {

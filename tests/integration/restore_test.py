@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Tests the pause that follows a restore, and that a restore keeps idempotency keys.
+"""Tests where a restore can write, the pause that follows it, and that it keeps idempotency keys.
 
 Usage: restore_test.py [unittest arguments]
 """
 import http.server
 import json
+import os
 import shutil
 import threading
 import unittest
@@ -65,6 +66,40 @@ def is_paused(cluster):
 
 
 class Restore(unittest.TestCase):
+    def test_data_directory(self):
+        cluster = self.enterContext(Cluster(count=1))
+        server = cluster.servers["s1"]
+        create(cluster, f"{FLOW}/statemachines", "kept", {"definition": json.dumps(
+            {"StartAt": "a", "States": {"a": {"Type": "Succeed"}}})})  # fmt: skip
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        server.kill()
+
+        def restore_to(path, *options, code=0):
+            cluster.ctl("cluster", "restore", "--from", f"{cluster.dir}/backup", "--data-dir", path,
+                        "--name", "s1", "--peer-address", server.peer_address, *options,
+                        code=code)  # fmt: skip
+
+        new, disk, used = (f"{cluster.dir}/{name}" for name in ("new", "disk", "used"))
+        restore_to(f"{new}/")
+        self.assertCountEqual(os.listdir(new), ["lock", "member"])
+        restore_to(new, code=6)
+        os.makedirs(f"{used}/other")
+        restore_to(used, code=6)
+        self.assertEqual(os.listdir(used), ["other"])
+
+        # A mount point cannot be replaced, so the directory must keep its inode.
+        os.makedirs(f"{disk}/lost+found")
+        inode = os.stat(disk).st_ino
+        restore_to(f"{disk}/", "--audit-dir", f"{cluster.dir}/absent", code=None)
+        self.assertCountEqual(os.listdir(disk), [".restoring", "lock", "lost+found"])
+        restore_to(disk)
+        self.assertCountEqual(os.listdir(disk), ["lock", "lost+found", "member"])
+        self.assertEqual(os.stat(disk).st_ino, inode)
+        cluster.ctl("cluster", "recover", "--data-dir", f"{disk}/")
+        server.data_dir, server.membership = disk, []
+        server.start(wait=True)
+        cluster.call("GET", f"{FLOW}/statemachines/kept")
+
     def test_calls_wait_and_then_repeat_with_the_same_keys(self):
         """The backup has one call in progress. A later one is made by a child execution."""
         service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service)
