@@ -21,6 +21,7 @@ struct charge {
     struct tt_quota_object before;  /* immutable copy of old; root is NULL for a create */
     struct tt_buf exceeded[3];      /* requested, used, limited: "pods=1,cpu=2" */
     struct tt_buf unknown;          /* names without status.used */
+    bool was_in_scope;              /* the current quota already counts old */
     bool is_charged;                /* the current quota was modified */
 };
 
@@ -40,7 +41,7 @@ static void usage_delta(const struct charge *charge, struct tt_str name, struct 
 {
     struct tt_quantity before;
     tt_quota_amount(name, &charge->now, ret);
-    if (charge->before.root != NULL) {
+    if (charge->was_in_scope) {
         tt_quota_amount(name, &charge->before, &before);
         (void)tt_quantity_sub(ret, &before); /* cannot overflow: amounts of a single object */
     }
@@ -207,9 +208,11 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
     if (r != TT_OK || !tt_quota_matches(yyjson_doc_get_root(doc), &charge->now)) {
         return r;
     }
-    bool is_new_pod = charge->old == NULL && tt_str_eq_c(charge->now.resource, "pods") &&
-                      charge->now.group.len == 0;
-    if (is_new_pod) {
+    /* A pod that enters the scope, as by gaining a deadline, is treated like a new pod. */
+    charge->was_in_scope =
+        charge->old != NULL && tt_quota_matches(yyjson_doc_get_root(doc), &charge->before);
+    bool is_pod = tt_str_eq_c(charge->now.resource, "pods") && charge->now.group.len == 0;
+    if (is_pod && !charge->was_in_scope) {
         r = check_specified(charge, yyjson_doc_get_root(doc), err);
     }
     if (r == TT_OK) {

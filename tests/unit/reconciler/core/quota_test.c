@@ -131,6 +131,54 @@ static void scoped_quota_counts_only_matching_pods(void **state)
     world_settle(world);
 }
 
+static int try_deadline(struct world *world, const char *name, const char *seconds,
+                        struct tt_err *err)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("", "pods", NS, name);
+    struct tt_view view;
+    struct tt_object pod;
+    tt_err_init(err);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, err), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &pod, err), 0);
+    assert_true(tt_json_set(pod.doc, pod.root, "spec.activeDeadlineSeconds",
+                            yyjson_mut_raw(pod.doc, seconds)));
+    int r = tt_pass_update_admitted(pass, &view, &pod, err);
+    if (r == TT_OK) {
+        world_commit(world, pass);
+    } else {
+        tt_pass_free(pass);
+    }
+    return r;
+}
+
+static void pod_that_enters_a_scope_is_charged(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    const char cpu[] = "{\"requests\":{\"cpu\":\"300m\"}}";
+    world_create(world, "v1", "ResourceQuota", NS,
+                 "{\"metadata\":{\"name\":\"ends\"},\"spec\":{\"hard\":{\"cpu\":\"500m\"},"
+                 "\"scopes\":[\"Terminating\"]}}");
+    world_create(world, "v1", "ResourceQuota", NS,
+                 "{\"metadata\":{\"name\":\"stays\"},\"spec\":{\"hard\":{\"pods\":\"3\"},"
+                 "\"scopes\":[\"NotTerminating\"]}}");
+    world_settle(world);
+    assert_int_equal(try_pod(world, "a", cpu, "", &err), 0);
+    assert_int_equal(try_pod(world, "b", cpu, "", &err), 0);
+    assert_int_equal(try_pod(world, "unspecified", "{}", "", &err), 0);
+    assert_int_equal(try_deadline(world, "a", "60", &err), 0);
+    assert_text(world, "resourcequotas", "ends", "status.used.cpu", "300m");
+    assert_int_equal(try_deadline(world, "a", "30", &err), 0); /* already charged */
+    assert_int_equal(try_deadline(world, "b", "60", &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "exceeded quota: ends"));
+    assert_int_equal(try_deadline(world, "unspecified", "60", &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "must specify cpu"));
+    settle_usage(world);
+    assert_text(world, "resourcequotas", "ends", "status.used.cpu", "300m");
+    assert_text(world, "resourcequotas", "stays", "status.used.pods", "2");
+}
+
 static int try_claim(struct world *world, const char *name, const char *class, const char *size,
                      struct tt_err *err)
 {
@@ -272,6 +320,7 @@ int main(void)
         cmocka_unit_test(overflowing_sum_saturates),
         cmocka_unit_test_setup_teardown(quota_limits_namespace_usage, setup, teardown),
         cmocka_unit_test_setup_teardown(scoped_quota_counts_only_matching_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_that_enters_a_scope_is_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(quota_limits_requested_storage, setup, teardown),
         cmocka_unit_test_setup_teardown(one_pass_is_charged_for_all_its_objects, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_quota_is_rejected, setup, teardown),
