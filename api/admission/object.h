@@ -40,6 +40,7 @@ struct tt_admission {
     struct tt_issues *causes; /* borrowed; validation errors; required for creates */
     struct tt_str missing_ns; /* Namespace whose absence caused the rejection, or "" */
     bool ns_is_terminating;   /* rejected because the Namespace is terminating */
+    uint32_t elapsed_ms;      /* from now_ms, which retries do not change, to this attempt */
     /* Additional writes of the transaction; in the arena. */
     struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t extra_op_count; /* pending extra_ops are treated as stored */

@@ -557,13 +557,20 @@ struct run {
     uint64_t first_ms, last_ms;
 };
 
+/* Returns the time of this attempt. The arrival time of a request that has lost several conflicts
+ * would look like a step of the clock, so concurrent requests would end their own run. */
+static uint64_t attempt_ms(const struct tt_admission *admission)
+{
+    return admission->now_ms + admission->elapsed_ms;
+}
+
 /* Returns the run that an allocation in `ns` continues, or a new one. A step of the clock that is
  * longer than a pause, in either direction, ends the run. */
 static struct run current_run(const struct tt_admission *admission, struct tt_str ns)
 {
     const struct tt_item *row = tt_version_get(admission->version, ROW_KEY);
     struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, line, owner, first;
-    uint64_t now_ms = admission->now_ms;
+    uint64_t now_ms = attempt_ms(admission);
     struct run run = {0};
     bool continues = tt_str_cut(&rest, '\n', &line) && tt_str_cut(&line, ' ', &owner) &&
                      tt_str_eq(owner, ns) && tt_str_cut(&line, ' ', &first) &&
@@ -617,7 +624,7 @@ static int serialize_allocations(struct tt_admission *admission, const struct tt
     TT_AUTO_BUF struct tt_buf row;
     tt_buf_init(&row, ROW_SIZE_MAX);
     tt_buf_printf(&row, "%.*s %" PRIu64 " %" PRIu64 "\n%" PRIu64, TT_STR_ARG(ns),
-                  current_run(admission, ns).first_ms, admission->now_ms, tt_str_hash(key));
+                  current_run(admission, ns).first_ms, attempt_ms(admission), tt_str_hash(key));
     write_values(&row, service);
     if (pending.len > 0) {
         tt_buf_printf(&row, "\n%.*s", TT_STR_ARG(pending));

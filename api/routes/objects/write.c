@@ -597,6 +597,9 @@ static int run_admission(struct api_request *rq, struct api_write *op, struct tt
 static int decide(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct api_write *op = rq->op;
+    uint64_t wall_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
+    op->admission.elapsed_ms =
+        wall_ms > op->admission.now_ms ? (uint32_t)(wall_ms - op->admission.now_ms) : 0;
     op->admission.version = version;
     op->admission.rbac = api_rbac_index(rq->worker);
     op->seen_revision = tt_version_revision(version);

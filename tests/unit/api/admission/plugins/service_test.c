@@ -136,6 +136,18 @@ static void a_clock_step_does_not_extend_the_pause(void **state)
     assert_int_equal(allocate_at(b, "a", complete_run(b, 1000000) - 60000), TT_OK);
 }
 
+static void a_retried_request_continues_the_run(void **state)
+{
+    struct bench *b = *state;
+    for (uint32_t elapsed_ms = 0; elapsed_ms <= 3000; elapsed_ms += 300) {
+        b->admission.elapsed_ms = elapsed_ms;
+        assert_int_equal(allocate_at(b, "a", 1000000), TT_OK);
+    }
+    assert_int_equal(allocate_at(b, "a", 1000000), TT_EBUSY);
+    b->admission.elapsed_ms = 0;
+    assert_int_equal(allocate_at(b, "a", 1003001), TT_EBUSY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +155,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_namespace_pauses_after_a_long_run, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_step_does_not_extend_the_pause, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_retried_request_continues_the_run, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
