@@ -384,7 +384,8 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
         return TT_OK;
     }
     nested.depth++;
-    nested.inputs = nested.is_unedited ? (struct impact){0} : *impact;
+    const struct impact none = {0};
+    nested.inputs = nested.is_unedited ? none : *impact;
     nested.world.graph = &graph;
     nested.world.stack = (struct tt_stack_id){resource->ref.ns, resource->ref.name};
     const struct tt_graph_source source = {.arena = pass->arena,
