@@ -213,26 +213,28 @@ void read_index_ack(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Read
     }
 }
 
-/* Sends a follower's request, one at a time. Repeats it after a timeout or a leader change. */
+/* Sends a follower's request, one at a time. After a timeout, repeats it with the same ID and the
+ * same reads, so that a late reply still counts. After a leader change, replaces it. */
 static void request_turn(struct tt_node *node)
 {
     struct read_index *reads = &node->reads;
     uint64_t leader = node_leader(node);
-    if (reads->request != 0 && reads->request_leader == leader &&
-        node->now_ms - reads->sent_ms < 5 * READ_RETRY_MS) {
-        return;
-    }
-    if (reads->request != 0) {
+    if (reads->request != 0 &&
+        (reads->request_leader != leader || tt_list_empty(&reads->requested))) {
         reads->request = 0;
         move_all(&reads->joining, &reads->requested);
         move_all(&reads->requested, &reads->joining);
     }
-    if (leader == 0 || leader == node->config.id || tt_list_empty(&reads->joining)) {
+    if (reads->request == 0) {
+        if (leader == 0 || leader == node->config.id || tt_list_empty(&reads->joining)) {
+            return;
+        }
+        move_all(&reads->joining, &reads->requested);
+        reads->request = ++node->next_request;
+        reads->request_leader = leader;
+    } else if (node->now_ms - reads->sent_ms < 5 * READ_RETRY_MS) {
         return;
     }
-    move_all(&reads->joining, &reads->requested);
-    reads->request = ++node->next_request;
-    reads->request_leader = leader;
     reads->sent_ms = node->now_ms;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__ReadIndex wire = TT__PEER__READ_INDEX__INIT;

@@ -66,6 +66,30 @@ static void reads_that_arrive_during_a_round_share_the_next(void **state)
     cluster_free(cluster);
 }
 
+static void a_late_reply_completes_the_read_of_a_follower(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = &cluster->servers[cluster_elect(cluster)->id % 3];
+    cluster_run(cluster, 100);
+    struct tt_read_op op;
+    read_at(follower, &op);
+    struct tt_list *request = tt_list_pop_front(&cluster->frames);
+    cluster_run(cluster, 499);
+    cluster->now_ms += 1;
+    tt_node_tick(follower->node);
+    tt_node_turn(follower->node);
+    assert_int_equal(cluster_frames(cluster), 1);
+    struct tt_list *repeated = tt_list_pop_front(&cluster->frames);
+    assert_int_equal(op.code, 1);
+    tt_list_push_back(&cluster->frames, request);
+    cluster_run(cluster, 1);
+    assert_int_equal(op.code, 0);
+    tt_list_push_back(&cluster->frames, repeated); /* its reply is ignored */
+    cluster_run(cluster, 1);
+    cluster_free(cluster);
+}
+
 static void an_isolated_leader_serves_no_reads(void **state)
 {
     (void)state;
@@ -366,6 +390,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_see_acknowledged_writes_on_any_member),
         cmocka_unit_test(reads_that_arrive_during_a_round_share_the_next),
+        cmocka_unit_test(a_late_reply_completes_the_read_of_a_follower),
         cmocka_unit_test(an_isolated_leader_serves_no_reads),
         cmocka_unit_test(removal_notice_is_accepted_unless_stale),
         cmocka_unit_test(a_cluster_grows_from_one_to_two_and_back),
