@@ -11,10 +11,12 @@ each gets a one-line response:
     {"cut": [["s1", "s2"], ...], "close": false}   stall existing and new connections
                                                    from s1 to s2 (close: break them)
     {"cut": []}                                    heal; buffered data is delivered
+    {"distant": "s3", "latency_s": 0.05}           delay all data from and to s3
 
 A pair is (opener, target). Two servers have one connection in each direction, so cutting one of
 them is a one-way partition.
 """
+import collections
 import glob
 import json
 import os
@@ -22,6 +24,7 @@ import selectors
 import socket
 import subprocess
 import sys
+import time
 
 CHUNK_SIZE = 1 << 16
 HELD_MAX = 1 << 20
@@ -73,6 +76,8 @@ class Switch:
         self.pipes = set()
         self.cut = set()
         self.close_cut = False
+        self.distant, self.latency_s = None, 0
+        self.in_transit = collections.deque()  # (arrival time, pipe, socket read from, data)
         ports = {}
         for name, port in targets.items():
             listener = socket.create_server(("127.0.0.1", 0))
@@ -84,18 +89,31 @@ class Switch:
 
     def run(self):
         while True:
-            for key, events in self.selector.select():
+            for key, events in self.selector.select(self.deliver()):
                 if key.fileobj is sys.stdin:
                     line = sys.stdin.readline()
                     if not line:
                         return
                     self.command(json.loads(line))
+                    print("ok", flush=True)
                 elif isinstance(key.data, tuple):
                     self.accept(key.fileobj, *key.data)
                 elif key.data in self.pipes:
                     self.move(key.data, key.fileobj, events)
 
+    def deliver(self):
+        """Releases the delayed data that is due. Returns the seconds until more is, or None."""
+        while self.in_transit and self.in_transit[0][0] <= time.monotonic():
+            _, pipe, end, chunk = self.in_transit.popleft()
+            if pipe in self.pipes:
+                pipe.held[end] += chunk
+                self.watch(pipe)
+        return self.in_transit[0][0] - time.monotonic() if self.in_transit else None
+
     def command(self, command):
+        if "distant" in command:
+            self.distant, self.latency_s = command["distant"], command["latency_s"]
+            return
         self.cut = {tuple(pair) for pair in command["cut"]}
         self.close_cut = command.get("close", False)
         for pipe in list(self.pipes):
@@ -103,7 +121,6 @@ class Switch:
                 self.drop(pipe)
             else:
                 self.watch(pipe)
-        print("ok", flush=True)
 
     def accept(self, listener, name, port):
         try:
@@ -154,7 +171,10 @@ class Switch:
                 chunk = end.recv(CHUNK_SIZE)
                 if not chunk:
                     raise OSError("end")
-                pipe.held[end] += chunk
+                if self.distant in pipe.pair:
+                    self.in_transit.append((time.monotonic() + self.latency_s, pipe, end, chunk))
+                else:
+                    pipe.held[end] += chunk
             for reader in pipe.ends:
                 writer = pipe.other(reader)
                 if pipe.held[reader]:
@@ -188,11 +208,18 @@ class Relay:
         self.names = list(targets)
         self.ports = json.loads(self.process.stdout.readline())
 
-    def cut(self, pairs, close=False):
-        """Cuts exactly these ordered pairs and heals all others."""
-        self.process.stdin.write(json.dumps({"cut": list(pairs), "close": close}) + "\n")
+    def send(self, **command):
+        self.process.stdin.write(json.dumps(command) + "\n")
         self.process.stdin.flush()
         assert self.process.stdout.readline() == "ok\n", "the relay has ended"
+
+    def cut(self, pairs, close=False):
+        """Cuts exactly these ordered pairs and heals all others."""
+        self.send(cut=list(pairs), close=close)
+
+    def delay(self, name, latency_s):
+        """Adds a one-way latency to the connections of one server, for the relay's lifetime."""
+        self.send(distant=name, latency_s=latency_s)
 
     def isolate(self, name, close=False):
         others = [n for n in self.names if n != name]

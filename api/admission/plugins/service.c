@@ -18,6 +18,7 @@
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include <inttypes.h>
 
+#include "api/admission/network/reservation.h"
 #include "api/admission/plugin.h"
 #include "base/map.h"
 #include "base/share.h"
@@ -35,10 +36,9 @@ enum {
     SLICES_MAX = 100000,
     ADDRESSES_RESERVED = 16, /* the first addresses are reserved for the cluster */
     RUN_MAX_MS = 3000,       /* several runs fit in the timeout of a request that keeps losing */
-    RUN_PAUSE_MS = 500,      /* enough for a write through a distant server */
+    RUN_PAUSE_MS = 500,      /* enough for a controller's pass */
     ROW_SIZE_MAX = 64 << 10
 };
-#define ROW_KEY TT_STR("t/network/services")
 
 struct allocated {
     uint8_t *addresses; /* bitmap, in the arena */
@@ -107,7 +107,7 @@ static struct tt_str pending_lines(const struct tt_admission *admission)
 {
     struct tt_str lines = TT_STR_NONE, first;
     for (size_t i = 0; i < admission->extra_op_count; i++) {
-        if (tt_str_eq(admission->extra_ops[i].key, ROW_KEY)) {
+        if (tt_str_eq(admission->extra_ops[i].key, TT_ALLOCATION_ROW_KEY)) {
             lines = admission->extra_ops[i].value.bytes;
             (void)tt_str_cut(&lines, '\n', &first); /* present */
         }
@@ -568,7 +568,7 @@ static uint64_t attempt_ms(const struct tt_admission *admission)
  * longer than a pause, in either direction, ends the run. */
 static struct run current_run(const struct tt_admission *admission, struct tt_str ns)
 {
-    const struct tt_item *row = tt_version_get(admission->version, ROW_KEY);
+    const struct tt_item *row = tt_version_get(admission->version, TT_ALLOCATION_ROW_KEY);
     struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, line, owner, first;
     uint64_t now_ms = attempt_ms(admission);
     struct run run = {0};
@@ -579,19 +579,20 @@ static struct run current_run(const struct tt_admission *admission, struct tt_st
     return continues ? run : (struct run){now_ms, now_ms};
 }
 
-/* Fails with TT_EBUSY if the namespace must pause. The clients of the leader always win the row, so
- * without pauses they could keep the clients of the other servers from ever allocating. */
-static int check_run(struct tt_admission *admission, struct tt_str ns, struct tt_err *err)
+/* Fails with TT_EBUSY if the namespace must wait. The pause after a long run gives the controllers
+ * of other namespaces a turn, because only clients can reserve one. */
+static int check_turn(struct tt_admission *admission, struct tt_str ns, struct tt_err *err)
 {
-    const struct run run = current_run(admission, ns);
     bool is_control_plane = admission->subject == NULL && admission->deputy == NULL;
-    return run.last_ms < run.first_ms + RUN_MAX_MS || is_control_plane ||
-                   admission_is_superuser(admission)
-               ? TT_OK
-               : TT_FAIL(err, TT_EBUSY,
-                         "Too many requests: namespace %.*s has allocated Service addresses and "
-                         "ports for %d s without a pause; try again in 1 s",
-                         TT_STR_ARG(ns), RUN_MAX_MS / 1000);
+    const struct run run = current_run(admission, ns);
+    bool is_exempt = is_control_plane || admission_is_superuser(admission);
+    if (!is_exempt && run.last_ms >= run.first_ms + RUN_MAX_MS) {
+        return TT_FAIL(err, TT_EBUSY,
+                       "Too many requests: namespace %.*s has allocated Service addresses and "
+                       "ports for %d s without a pause; try again in 1 s",
+                       TT_STR_ARG(ns), RUN_MAX_MS / 1000);
+    }
+    return tt_reservation_use(admission, ns, !is_exempt, err);
 }
 
 static void write_port(struct tt_buf *row, int64_t port)
@@ -635,7 +636,7 @@ static int serialize_allocations(struct tt_admission *admission, const struct tt
     }
     const struct tt_txn_op put = {
         .kind = TT_OP_PUT,
-        .key = ROW_KEY,
+        .key = TT_ALLOCATION_ROW_KEY,
         .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str(copy, row.len)}};
     return tt_admission_add_op(admission, &put, err);
 }
@@ -676,7 +677,7 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
                                       .name = tt_object_name(service)};
     uint64_t start = tt_str_hash(tt_object_uid(service));
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = check_run(admission, own.ns, err);
+    int r = check_turn(admission, own.ns, err);
     if (r != TT_OK || (r = tt_key_object(&key, &own, err)) != TT_OK) {
         return r;
     }

@@ -12,6 +12,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
+#include "api/admission/network/reservation.h"
 #include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
@@ -443,6 +444,28 @@ static int propose(struct api_request *rq, struct api_write *op, const struct tt
     return submit(rq, op, version, &txn, err);
 }
 
+static int reserved(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+{
+    return outcome->code != TT_OK ? outcome_error(outcome, err)
+                                  : retry_after_conflict(rq, rq->op, err);
+}
+
+/* Commits a reservation from tt_reservation_prepare, and then retries the write. */
+static int reserve(struct api_request *rq, const struct tt_txn_op *put, struct tt_err *err)
+{
+    const struct tt_txn txn = {.ops = put,
+                               .op_count = 1,
+                               .actor = rq->subject.actor,
+                               .impersonator = rq->subject.impersonator,
+                               .verb = tt_str_c(tt_verb_name(rq->verb))};
+    struct tt_bytes *command = NULL;
+    int r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, reserved);
+    }
+    return r;
+}
+
 /* ---- exactly once ---- */
 
 static int probed(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
@@ -602,13 +625,20 @@ static int decide(struct api_request *rq, struct tt_version *version, struct tt_
         wall_ms > op->admission.now_ms ? (uint32_t)(wall_ms - op->admission.now_ms) : 0;
     op->admission.version = version;
     op->admission.rbac = api_rbac_index(rq->worker);
+    const struct tt_write_history history = {op->attempts, op->seen_revision};
     op->seen_revision = tt_version_revision(version);
     op->admission.compare_count = 0;
     op->admission.extra_op_count = 0;
     tt_issues_init(&rq->warnings, rq->arena);
     rq->causes = NULL;
     int r = run_admission(rq, op, version, err);
+    struct tt_txn_op reservation;
+    bool is_starved =
+        r == TT_OK && tt_reservation_prepare(&op->admission, rq->path.ns, history, &reservation);
     op->admission.version = NULL;
+    if (is_starved) {
+        return reserve(rq, &reservation, err);
+    }
     if (r == TT_EPENDING) {
         return api_reviews_send(rq, attempt, err);
     }

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "api/admission/object.h"
+#include "api/admission/network/reservation.h"
 #include "tests/support/store_fixture.h"
 
 struct bench {
@@ -82,16 +82,21 @@ static int64_t node_port(const struct bench *b)
     return tt_json_mut_get_i64(yyjson_mut_arr_get_first(ports), "nodePort", 0);
 }
 
-/* Admits a Service in a transaction of its own, and stores only the row of the allocations. */
+static void commit(struct bench *b, const struct tt_txn_op *put)
+{
+    (void)store_fixture_op(&b->fixture, put);
+    tt_version_unref(b->admission.version);
+    b->admission.version = tt_store_version(b->fixture.store);
+}
+
+/* Admits a Service in a transaction of its own, and stores only its additional writes. */
 static int allocate_at(struct bench *b, const char *ns, uint64_t now_ms)
 {
     b->admission.now_ms = now_ms;
     b->admission.compare_count = b->admission.extra_op_count = 0;
     int r = create(b, ns, "web", 0);
-    if (r == TT_OK) {
-        (void)store_fixture_op(&b->fixture, &b->admission.extra_ops[0]);
-        tt_version_unref(b->admission.version);
-        b->admission.version = tt_store_version(b->fixture.store);
+    for (size_t i = 0; r == TT_OK && i < b->admission.extra_op_count; i++) {
+        commit(b, &b->admission.extra_ops[i]);
     }
     return r;
 }
@@ -148,6 +153,60 @@ static void a_retried_request_continues_the_run(void **state)
     assert_int_equal(allocate_at(b, "a", 1003001), TT_EBUSY);
 }
 
+/* Admits a Service in `ns` whose request arrived at 1,000,000 ms, and commits its reservation. */
+static bool reserve(struct bench *b, const char *ns, uint32_t elapsed_ms,
+                    struct tt_write_history history)
+{
+    struct tt_txn_op put;
+    b->admission.now_ms = 1000000;
+    b->admission.elapsed_ms = elapsed_ms;
+    b->admission.compare_count = b->admission.extra_op_count = 0;
+    assert_int_equal(create(b, ns, "web", 0), TT_OK);
+    bool is_starved = tt_reservation_prepare(&b->admission, tt_str_c(ns), history, &put);
+    if (is_starved) {
+        commit(b, &put);
+    }
+    b->admission.elapsed_ms = 0;
+    return is_starved;
+}
+
+static void a_reservation_holds_until_its_namespace_allocates(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(allocate_at(b, "a", 1000900), TT_OK);
+    assert_true(reserve(b, "b", 1000, (struct tt_write_history){.attempts = 3}));
+    assert_int_equal(allocate_at(b, "a", 1001001), TT_EBUSY);
+    assert_int_equal(allocate_at(b, "b", 1001002), TT_OK);
+    assert_int_equal(allocate_at(b, "a", 1001003), TT_OK);
+}
+
+static void an_abandoned_reservation_expires(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(allocate_at(b, "a", 1000900), TT_OK);
+    assert_true(reserve(b, "b", 1000, (struct tt_write_history){.attempts = 3}));
+    assert_false(reserve(b, "b", 2500, (struct tt_write_history){.attempts = 4})); /* no renewal */
+    assert_int_equal(allocate_at(b, "a", 1002999), TT_EBUSY);
+    assert_int_equal(allocate_at(b, "a", 1003000), TT_OK);
+    assert_true(reserve(b, "b", 60000, (struct tt_write_history){.attempts = 2}));
+    assert_int_equal(allocate_at(b, "a", 1064999), TT_EBUSY);
+    assert_int_equal(allocate_at(b, "a", 1065000), TT_OK);
+    assert_true(reserve(b, "b", 70000, (struct tt_write_history){.attempts = 2}));
+    assert_int_equal(allocate_at(b, "a", 1000000), TT_OK); /* the clock has stepped back */
+}
+
+static void only_a_write_that_keeps_losing_to_another_namespace_reserves(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(allocate_at(b, "a", 1000900), TT_OK);
+    uint64_t revision = tt_version_revision(b->admission.version);
+    assert_false(reserve(b, "a", 1000, (struct tt_write_history){.attempts = 9}));
+    assert_false(reserve(b, "b", 999, (struct tt_write_history){.attempts = 9}));
+    assert_false(reserve(b, "b", 1000, (struct tt_write_history){.attempts = 1}));
+    assert_false(reserve(b, "b", 1000, (struct tt_write_history){9, revision}));
+    assert_true(reserve(b, "b", 1000, (struct tt_write_history){2, revision - 1}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +215,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_namespace_pauses_after_a_long_run, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_step_does_not_extend_the_pause, setup, teardown),
         cmocka_unit_test_setup_teardown(a_retried_request_continues_the_run, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_reservation_holds_until_its_namespace_allocates, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_abandoned_reservation_expires, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            only_a_write_that_keeps_losing_to_another_namespace_reserves, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
