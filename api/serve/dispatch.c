@@ -322,6 +322,11 @@ static int begin_admitted(struct api_request *rq, struct tt_err *err)
     if (!rq->dialect || rq->dialect->prefix) {
         api_name_register(rq->worker, tt_http_peer(rq->ex));
     }
+    if (rq->dialect && rq->http->impersonation != NULL) {
+        /* A dialect acts as the real caller and may return its token. A site agent relies on the
+         * headers to restrict the requests that it relays. */
+        return TT_FAIL(err, TT_EFORBIDDEN, "this API does not support impersonation");
+    }
     if (rq->dialect) {
         return rq->dialect->begin(rq, err);
     }

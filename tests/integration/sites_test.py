@@ -117,6 +117,8 @@ class Sites(unittest.TestCase):
         names = [item["metadata"]["name"] for item in self.link.proxy("GET", maps).json["items"]]
         self.assertIn("of-the-shop", names)
         self.assertEqual(self.link.proxy("GET", maps.replace("configmaps", "secrets")).code, 403)
+        vault = self.link.proxy("GET", f"{SITES}/shop-7/proxy/v1/auth/token/lookup-self")
+        self.assertEqual(vault.code, 403, "the Vault API would act as the site agent")
         self.shop.issue("user", "site")
         self.assertEqual(self.impersonate("site:tutti-test/alice"), 200)
         self.assertEqual(self.impersonate("site:tutti-test/mallory"), 403)

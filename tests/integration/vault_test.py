@@ -250,6 +250,15 @@ class Access(VaultTest):
             found = admin.call("GET", "/v1/secret/data/other").json
         self.assertEqual(found["data"]["data"], {"a": "b"})
 
+    def test_impersonation_is_rejected(self):
+        self.assertEqual(self.call("PUT", "secret/data/a", {"data": {"a": "b"}})[0], 200)
+        headers = {"Authorization": f"Bearer {self.token}", "Impersonate-User": "nobody"}
+        with self.cluster.client(user="") as client:
+            for path in ("secret/data/a", "auth/token/lookup-self"):
+                response = client.call("GET", f"/v1/{path}", headers=headers)
+                self.assertEqual(response.code, 403, path)
+                self.assertIn("does not support impersonation", response.text)
+
     def test_the_audit_log_has_logins_reads_and_denials_but_no_value(self):
         def records(*words):
             text = self.cluster.ctl("audit", *words, "-n", self.ns, "-o", "json")
