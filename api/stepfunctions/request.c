@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 enum { ARN_MAX = 256, PAYLOAD_MAX = 256 << 10, CAUSE_MAX = 32768, SHOWN_SIZE_MAX = 4096 };
+enum { TAG_KEYS_MAX = 1000 };                              /* each is searched among the others */
 enum type { TEXT, BYTES, INTEGER, BOOLEAN, OBJECT, LIST }; /* BYTES: text limited in UTF-8 bytes */
 
 static const struct constraint {
@@ -49,7 +50,7 @@ static const struct constraint {
     {"stateMachineVersionArn", TEXT, 1, 2000, NULL},
     {"stateName", TEXT, 1, 80, NULL},
     {"statusFilter", TEXT, 0, 0, "SUCCEEDED, TIMED_OUT, PENDING_REDRIVE, ABORTED, FAILED, RUNNING"},
-    {"tagKeys", LIST, 0, 0, NULL},
+    {"tagKeys", LIST, 0, TAG_KEYS_MAX, NULL},
     {"tags", LIST, 0, 0, NULL},
     {"taskToken", TEXT, 1, 2048, NULL},
     {"traceHeader", TEXT, 0, 256, NULL},
@@ -110,6 +111,9 @@ static int64_t measure(enum type type, yyjson_val *value)
     int64_t count = 0;
     if (type == INTEGER) {
         return tt_str_to_i64(digits_of(value), &count) ? count : 0;
+    }
+    if (type == LIST) {
+        return (int64_t)yyjson_arr_size(value);
     }
     for (size_t i = 0; type == TEXT && i < text.len; i++) {
         count += ((unsigned char)text.ptr[i] & 0xc0) != 0x80;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 enum { TARGETS_MAX = 1000 }; /* each is searched among the others */
+enum { BUDGETS_MAX = 4 };    /* for all attempts together, because they run without yielding */
 
 /* ---- running a state ---- */
 
@@ -140,9 +141,16 @@ static int complete_task(struct test_state *test, struct tt_asl_run *run, struct
 static int run_to_exit(struct test_state *test, struct tt_asl_run *run, struct tt_err *err)
 {
     int64_t retries = tt_json_get_i64(test->configuration, "retrierRetryCount", 0);
+    size_t spent = 0;
     int r = TT_OK;
     test->attempt_ms = run->env.now_ms;
     while (r == TT_OK && test->exit == NULL && test->outcome.status == TT_ASL_RUNNING) {
+        spent += test->outcome.spent;
+        if (spent > BUDGETS_MAX * run->limits->budget) {
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "the attempts of the state need too much work: lower retrierRetryCount "
+                           "or simplify the state's expressions");
+        }
         if (test->outcome.task_count > 0) {
             r = complete_task(test, run, err);
         } else if (tt_str_eq_c(test->type, "Wait") || retries-- > 0) {

@@ -99,6 +99,23 @@ class StatesTasksTest(StatesCase):
             ends.append(self.end(started).get("error"))
         self.assertEqual(ends, [None, "States.Runtime"])
 
+    def test_teststate_limits_the_work_of_all_attempts(self):
+        def attempts(depth, retries):
+            payload = "{% ($f := function($n) { $n < 1 ? 0 : $f($n - 1) + $f($n - 1) }; $f(N)) %}"
+            state = {"QueryLanguage": "JSONata", "Type": "Task", "End": True,
+                     "Resource": "arn:aws:states:::lambda:invoke",
+                     "Arguments": {"FunctionName": "f", "Payload": payload.replace("N", depth)},
+                     "Retry": [{"ErrorEquals": ["States.ALL"], "MaxAttempts": 200,
+                                "BackoffRate": 1}]}  # fmt: skip
+            return self.states.call(
+                "TestState", definition=json.dumps(state), mock={"errorOutput": {"error": "Bad"}},
+                stateConfiguration={"retrierRetryCount": retries}
+            )[1]  # fmt: skip
+
+        self.assertEqual(attempts("4", 100).get("status"), "RETRIABLE")
+        self.assertEqual(attempts("14", 1).get("status"), "RETRIABLE")
+        self.assertIn("too much work", attempts("14", 100).get("message", ""))
+
     def test_teststate_honours_earlier_failures(self):
         def tried(state, configuration, mock, **more):
             found = self.states.good(

@@ -102,7 +102,9 @@ class StatesTest(StatesCase):
         self.states.good("TagResource", resourceArn=arn, tags=[{"key": "a b", "value": "1"}])
         tags = self.states.good("ListTagsForResource", resourceArn=arn)["tags"]
         self.assertEqual(tags, [{"key": "a b", "value": "1"}])
-        self.states.good("UntagResource", resourceArn=arn, tagKeys=["a b"])
+        error = self.states.error("UntagResource", resourceArn=arn, tagKeys=["a b"] * 1001)
+        self.assertEqual(error, "ValidationException")
+        self.states.good("UntagResource", resourceArn=arn, tagKeys=["a b"] * 1000)
         self.assertEqual(self.states.good("ListTagsForResource", resourceArn=arn)["tags"], [])
         names = [one["name"] for one in self.states.good("ListStateMachines")["stateMachines"]]
         self.assertIn("Life", names)
