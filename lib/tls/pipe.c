@@ -8,13 +8,18 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pki_internal.h"
 
-enum { CHUNK_SIZE = 1024 };
+enum {
+    CHUNK_SIZE = 1024,
+    UNREAD_SIZE_MAX = 128 << 10, /* OpenSSL stops reading after close_notify or an error */
+    MESSAGES_MAX = 128,          /* handshake messages; each may cause output or computation */
+};
 
 struct tt_tls_pipe {
     SSL *ssl;              /* owned; owns both BIOs */
     BIO *in;               /* received bytes not yet read */
     BIO *out;              /* bytes to send */
     struct tt_str request; /* borrowed; empty once written */
+    size_t message_count;  /* handshake messages received, including those after the handshake */
 };
 
 /* Adds the CAs in `pem` to the trust store. If there are none, no peer is trusted. */
@@ -59,6 +64,28 @@ static bool present(SSL *ssl, const struct tt_tls_pipe_config *config)
            SSL_use_certificate(ssl, cert) == 1 && SSL_use_PrivateKey(ssl, key) == 1;
 }
 
+/* Applies the system's policy, and also rejects finite-field key exchanges, as Go does. They would
+ * let a tenant's pod choose a group that blocks the caller's thread for over 100 ms. */
+static int is_acceptable(const SSL *ssl, const SSL_CTX *context, int op, int bits, int nid,
+                         void *other, void *data)
+{
+    unsigned type = (unsigned)op & SSL_SECOP_OTHER_TYPE;
+    if ((type == SSL_SECOP_OTHER_CIPHER && SSL_CIPHER_get_kx_nid(other) == NID_kx_dhe) ||
+        (type == SSL_SECOP_OTHER_CURVE && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192)) {
+        return 0;
+    }
+    return SSL_CTX_get_security_callback(SSL_get_SSL_CTX(ssl))(ssl, context, op, bits, nid, other,
+                                                               data);
+}
+
+static void count_message(int is_sent, int version, int type, const void *bytes, size_t size,
+                          SSL *ssl, void *ctx)
+{
+    struct tt_tls_pipe *pipe = ctx;
+    (void)version, (void)bytes, (void)size, (void)ssl;
+    pipe->message_count += !is_sent && type == SSL3_RT_HANDSHAKE;
+}
+
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err)
 {
@@ -80,6 +107,10 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
     SSL_set_connect_state(ssl);
     struct tt_tls_pipe *pipe = TT_NEW(struct tt_tls_pipe);
     *pipe = (struct tt_tls_pipe){.ssl = ssl, .in = in, .out = out, .request = config->request};
+    (void)SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION); /* returns all options */
+    SSL_set_security_callback(ssl, is_acceptable);
+    SSL_set_msg_callback(ssl, count_message);
+    (void)SSL_set_msg_callback_arg(ssl, pipe); /* cannot fail */
     *ret_pipe = pipe;
     return TT_OK;
 }
@@ -113,6 +144,12 @@ static void read_response(struct tt_tls_pipe *pipe, struct tt_buf *response)
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
                      struct tt_buf *response, struct tt_err *err)
 {
+    if (BIO_ctrl_pending(pipe->in) > UNREAD_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETLS, "the peer keeps sending after the end of the TLS session");
+    }
+    if (pipe->message_count > MESSAGES_MAX) {
+        return TT_FAIL(err, TT_ETLS, "the peer sent too many TLS handshake messages");
+    }
     if (received.len > 0 && BIO_write(pipe->in, received.ptr, (int)received.len) <= 0) {
         return TT_FAIL_SSL(err, TT_ETLS, "TLS");
     }

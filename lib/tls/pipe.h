@@ -24,8 +24,8 @@ void tt_tls_pipe_free(struct tt_tls_pipe *pipe); /* accepts NULL */
 /* Advances a TLS client that works on buffers instead of a socket. Processes the bytes `received`
  * from the server (empty in the first call), appends bytes for the server to `send` and appends
  * decrypted data to `response`. A buffer that overflows has its `failed` flag set. Only a failed
- * handshake or a failure to buffer `received` is an error; TT_OK does not mean that the response is
- * complete. */
+ * handshake, a failure to buffer `received`, or a flood of unreadable bytes or handshake messages
+ * is an error; TT_OK does not mean that the response is complete. */
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
                      struct tt_buf *response, struct tt_err *err) TT_MUST_USE;
 

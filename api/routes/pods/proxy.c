@@ -252,7 +252,11 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
         read_response(proxy, bytes);
         return;
     }
+    /* The pod determines the cost of the handshake, for example through its certificates. */
+    struct tt_cpu_share *cpu = proxy->rq->worker->cpu;
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, proxy->rq->account);
     int r = tt_tls_pipe_step(proxy->tls, bytes, &proxy->ciphertext, &plaintext, NULL);
+    tt_cpu_share_end(cpu, step);
     if (r != TT_OK || !tt_buf_ok(&proxy->ciphertext) || !tt_buf_ok(&plaintext)) {
         tt_http_tunnel_close(proxy->tunnel); /* tunnel_closed reports it to the client */
         return;

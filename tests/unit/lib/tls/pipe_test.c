@@ -149,12 +149,118 @@ static void plaintext_response_is_rejected(void **state)
     tt_buf_fini(&response);
 }
 
+/* Returns a pipe that has received the response of `server`. */
+static struct tt_tls_pipe *connect_to(SSL *server)
+{
+    struct tt_tls_pipe *tls = NULL;
+    TT_AUTO_BUF struct tt_buf sent = {0}, received = {0}, response = {0};
+    tt_buf_init(&sent, 1 << 16);
+    tt_buf_init(&received, 1 << 16);
+    tt_buf_init(&response, 1 << 16);
+    assert_int_equal(tt_tls_pipe_new(&unverified, &tls, NULL), TT_OK);
+    for (int i = 0; i < ROUNDS_MAX && response.len == 0; i++) {
+        tt_buf_reset(&sent);
+        assert_int_equal(tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &response, NULL),
+                         TT_OK);
+        tt_buf_reset(&received);
+        serve(server, tt_buf_view(&sent), &received);
+    }
+    assert_true(response.len > 0);
+    return tls;
+}
+
+/* Passes the server's output and then `more` to the pipe, and the pipe's output to the server. */
+static int relay(SSL *server, struct tt_tls_pipe *tls, struct tt_str more)
+{
+    TT_AUTO_BUF struct tt_buf sent = {0}, received = {0}, response = {0};
+    tt_buf_init(&sent, 1 << 16);
+    tt_buf_init(&received, 1 << 16);
+    tt_buf_init(&response, 1 << 16);
+    serve(server, TT_STR_NONE, &received);
+    tt_buf_str(&received, more);
+    int r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &response, NULL);
+    (void)BIO_write(SSL_get_rbio(server), sent.ptr, (int)sent.len);
+    return r;
+}
+
+static void input_after_the_end_of_the_session_is_bounded(void **state)
+{
+    (void)state;
+    static const char junk[16 << 10];
+    SSL *server = server_new(NULL);
+    struct tt_tls_pipe *tls = connect_to(server);
+    assert_int_equal(SSL_shutdown(server), 0);
+    int r = relay(server, tls, TT_STR(""));
+    assert_int_equal(r, TT_OK);
+    for (int i = 0; i < ROUNDS_MAX && r == TT_OK; i++) {
+        r = relay(server, tls, tt_str(junk, sizeof junk));
+    }
+    assert_int_equal(r, TT_ETLS);
+    tt_tls_pipe_free(tls);
+    SSL_free(server);
+}
+
+static void handshake_messages_are_bounded(void **state)
+{
+    (void)state;
+    SSL *server = server_new(NULL);
+    struct tt_tls_pipe *tls = connect_to(server);
+    int count = 0;
+    do {
+        assert_int_equal(SSL_key_update(server, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        assert_int_equal(SSL_do_handshake(server), 1);
+    } while (relay(server, tls, TT_STR("")) == TT_OK && ++count < 1000);
+    assert_in_range(count, 100, 200);
+    tt_tls_pipe_free(tls);
+    SSL_free(server);
+}
+
+static void renegotiation_is_refused(void **state)
+{
+    (void)state;
+    SSL *server = server_new(NULL);
+    assert_int_equal(SSL_set_max_proto_version(server, TLS1_2_VERSION), 1);
+    struct tt_tls_pipe *tls = connect_to(server);
+    assert_int_equal(SSL_renegotiate(server), 1);
+    assert_int_equal(SSL_do_handshake(server), 1);
+    for (int i = 0; i < ROUNDS_MAX; i++) {
+        TT_IGNORE(relay(server, tls, TT_STR("")));
+    }
+    assert_int_equal(SSL_renegotiate_pending(server), 1);
+    tt_tls_pipe_free(tls);
+    SSL_free(server);
+}
+
+static void finite_field_key_exchange_is_not_offered(void **state)
+{
+    (void)state;
+    SSL *server = server_new(NULL);
+    assert_int_equal(SSL_set1_groups_list(server, "ffdhe2048"), 1);
+    assert_int_equal(exchange(server, &unverified), TT_ETLS);
+
+    server = server_new(NULL);
+    struct tt_tls_pipe *tls = connect_to(server);
+    STACK_OF(SSL_CIPHER) *offered = SSL_get_client_ciphers(server);
+    assert_true(sk_SSL_CIPHER_num(offered) > 0);
+    for (int i = 0; i < sk_SSL_CIPHER_num(offered); i++) {
+        assert_int_not_equal(SSL_CIPHER_get_kx_nid(sk_SSL_CIPHER_value(offered, i)), NID_kx_dhe);
+    }
+    tt_tls_pipe_free(tls);
+    SSL_free(server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_certificate_is_accepted_without_ca),
         cmocka_unit_test(verification_checks_name_and_issuer),
         cmocka_unit_test(plaintext_response_is_rejected),
+        cmocka_unit_test(input_after_the_end_of_the_session_is_bounded),
+        cmocka_unit_test(handshake_messages_are_bounded),
+        cmocka_unit_test(renegotiation_is_refused),
+        cmocka_unit_test(finite_field_key_exchange_is_not_offered),
     };
+    /* The host's configuration may restrict the algorithms. */
+    assert_int_equal(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL), 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
