@@ -70,6 +70,11 @@ static int on_headers_complete(llhttp_t *parser)
 static int on_body(llhttp_t *parser, const char *at, size_t size)
 {
     struct tt_http_response *response = parser->data;
+    /* llhttp reads a body after some of the statuses that have none (RFC 9112, section 6.3). A
+     * proxy's client would parse those bytes as the response to its next request. */
+    if (parser->status_code < 200 || parser->status_code == 204 || parser->status_code == 304) {
+        return HPE_USER;
+    }
     response->events.body(response->ctx, tt_str(at, size));
     return HPE_OK;
 }
