@@ -49,8 +49,8 @@ struct tt_webhook_call {
     uint64_t webhook_id; /* tt_webhook.id */
     size_t uid_end;      /* offset in body after the random uid */
     const char *version; /* apiVersion of body; static */
-    /* The result. TT_OK: the webhook responded with status 200. TT_EBUSY: the call was not sent
-     * because of a concurrency limit. Any other code: the call failed, and `message` has the
+    /* The result. TT_OK: the webhook responded with status 200. TT_EBUSY: a shared limit kept the
+     * call from starting or completing. Any other code: the call failed, and `message` has the
      * reason. */
     int code;
     int status;                            /* of the HTTP response; 0: none arrived */

@@ -1,5 +1,5 @@
-/* Enforces the limits here, because all of the server's calls pass through. A rejected call has had
- * no effect, and its client is asked to retry. */
+/* Enforces the limits here, because all of the server's calls pass through. The client of a
+ * rejected call is asked to retry. */
 #include "api/webhook/caller.h"
 
 #include "api/webhook/exchange.h"
@@ -7,9 +7,10 @@
 #include "base/share.h"
 
 enum {
-    CALLS_MAX = 256,            /* concurrent calls */
-    SHARE_MAX = 64,             /* concurrent calls per webhook */
-    BODIES_SIZE_MAX = 64 << 20, /* bytes of all in-flight requests */
+    CALLS_MAX = 256,               /* concurrent calls */
+    SHARE_MAX = 64,                /* concurrent calls per webhook */
+    BODIES_SIZE_MAX = 64 << 20,    /* bytes of all in-flight requests */
+    RESPONSES_SIZE_MAX = 64 << 20, /* bytes of all responses being read */
     MAILBOX_MAX = 1024,
     LOG_INTERVAL_MS = 1000, /* minimum interval between failure logs */
 };
@@ -32,6 +33,7 @@ struct running {
     uint64_t webhook_id;               /* identifies the webhook */
     uint64_t ns_hash;                  /* identifies the namespace */
     size_t size;                       /* bytes of the request body */
+    size_t response_size;              /* bytes of the response read so far */
 };
 
 static void deliver(struct tt_msg *msg)
@@ -64,6 +66,7 @@ static void ended(void *ctx, struct tt_webhook_call *call)
     struct caller *caller = running->caller;
     caller->count--;
     caller->bodies_size -= running->size;
+    caller->responses_size -= running->response_size;
     tt_list_remove(&running->link);
     tt_free(running);
     log_failure(caller, call);
@@ -88,6 +91,27 @@ static bool has_room(const struct caller *caller, const struct tt_webhook_call *
            tt_share_fits(own_size, caller->bodies_size + call->body.len, BODIES_SIZE_MAX);
 }
 
+/* Reserves response bytes within the namespace's share, because a tenant's pod can leave the
+ * response to a scrape or an event unfinished. */
+static bool reserve(void *ctx, size_t size)
+{
+    struct running *running = ctx;
+    struct caller *caller = running->caller;
+    size_t total = caller->responses_size + size, own = size;
+    if (!tt_share_fits(total, total, RESPONSES_SIZE_MAX)) { /* otherwise every share fits */
+        for (struct tt_list *at = caller->running.next; at != &caller->running; at = at->next) {
+            const struct running *other = TT_CONTAINER_OF(at, struct running, link);
+            own += other->ns_hash == running->ns_hash ? other->response_size : 0;
+        }
+        if (!tt_share_fits(own, total, RESPONSES_SIZE_MAX)) {
+            return false;
+        }
+    }
+    caller->responses_size = total;
+    running->response_size += size;
+    return true;
+}
+
 static void begin(struct tt_msg *msg)
 {
     struct tt_webhook_call *call = TT_CONTAINER_OF(msg, struct tt_webhook_call, msg);
@@ -108,7 +132,7 @@ static void begin(struct tt_msg *msg)
     const struct webhook_exchange_config config = {.loop = caller->loop,
                                                    .webhooks = &caller->config,
                                                    .call = call,
-                                                   .responses_size = &caller->responses_size,
+                                                   .reserve = reserve,
                                                    .ended = ended,
                                                    .ctx = running};
     running->exchange = webhook_exchange_start(&config); /* ended is called later */

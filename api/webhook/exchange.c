@@ -27,7 +27,6 @@ enum {
     HOST_SIZE = 256,
     PORT_DEFAULT = 443,
     OUT_MAX = 2 * TT_WEBHOOK_RESPONSE_SIZE_MAX, /* one encrypted request */
-    RESPONSES_SIZE_MAX = 64 << 20,              /* total of all responses being read */
     HTTP_OK = 200,
 };
 
@@ -42,7 +41,6 @@ struct webhook_exchange {
     struct tt_buf request;             /* plaintext HTTP; may contain secrets */
     struct tt_buf out;                 /* encrypted, not yet written to the tunnel */
     struct tt_buf body;                /* response body */
-    size_t response_size;              /* its share of config.responses_size */
     char host[HOST_SIZE];              /* for certificate verification and messages */
     uint16_t port;
     unsigned open;     /* handles that have not closed yet */
@@ -74,7 +72,6 @@ static void release(struct webhook_exchange *exchange)
     struct webhook_exchange_config config = exchange->config;
     tt_tls_pipe_free(exchange->tls);
     tt_http_response_free(exchange->response);
-    *config.responses_size -= exchange->response_size;
     wipe(&exchange->request);
     wipe(&exchange->body);
     tt_buf_fini(&exchange->out);
@@ -130,10 +127,15 @@ void webhook_exchange_cancel(struct webhook_exchange *exchange)
 static void on_body(void *ctx, struct tt_str bytes)
 {
     struct webhook_exchange *exchange = ctx;
-    exchange->response_size += bytes.len;
-    *exchange->config.responses_size += bytes.len;
-    if (*exchange->config.responses_size > RESPONSES_SIZE_MAX) {
-        end(exchange, TT_ETOOLARGE, "concurrent webhook responses exceed the size limit");
+    if (exchange->is_ending) {
+        return;
+    }
+    if (bytes.len > TT_WEBHOOK_RESPONSE_SIZE_MAX - exchange->body.len) {
+        exchange->call->status = tt_http_response_status(exchange->response);
+        end(exchange, TT_ETOOLARGE, "the response is too large");
+    } else if (!exchange->config.reserve(exchange->config.ctx, bytes.len)) {
+        /* A failure policy must not ignore this, because a tenant can cause it. */
+        end(exchange, TT_EBUSY, "the namespace's concurrent responses exceed its share");
     } else {
         tt_buf_str(&exchange->body, bytes);
     }
@@ -164,7 +166,7 @@ static void read_response(struct webhook_exchange *exchange, struct tt_str bytes
 {
     enum tt_http_response_state state =
         bytes.len > 0 ? tt_http_response_read(exchange->response, &bytes) : TT_HTTP_RESPONSE_MORE;
-    if (state == TT_HTTP_RESPONSE_DONE) {
+    if (state == TT_HTTP_RESPONSE_DONE && !exchange->is_ending) {
         on_response(exchange);
     } else if (state != TT_HTTP_RESPONSE_MORE) {
         end(exchange, TT_EPROTO, "the webhook's response is not valid HTTP");

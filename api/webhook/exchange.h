@@ -16,7 +16,8 @@ struct webhook_exchange_config {
     struct tt_loop *loop;                      /* borrowed */
     const struct tt_webhooks_config *webhooks; /* borrowed */
     struct tt_webhook_call *call;              /* borrowed until `ended`; receives the response */
-    size_t *responses_size;                    /* borrowed; response bytes of all exchanges */
+    /* Reserves `size` more bytes of the response until `ended`. Returns false at the limit. */
+    bool (*reserve)(void *ctx, size_t size);
     /* Called once, in a later loop iteration. */
     void (*ended)(void *ctx, struct tt_webhook_call *call);
     void *ctx;

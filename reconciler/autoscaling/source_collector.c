@@ -210,7 +210,7 @@ static void call_pod(struct collection *collection, struct tt_str pod,
     call->ctx = collection;
     /* All scrapes count as one webhook, so they leave room for admission. */
     call->webhook_id = TT_FNV_OFFSET_BASIS;
-    call->ns_hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, collection->ns);
+    call->ns_hash = tt_str_hash(collection->ns);
     int r = collector->pods->call(collector->pods, call);
     if (r == TT_OK) {
         collection->in_flight++;

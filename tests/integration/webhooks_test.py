@@ -8,6 +8,8 @@ is tested with real containers in sessions_test.py.
 Usage: webhooks_test.py [--seed N] [unittest arguments]
 """
 import base64
+import concurrent.futures
+import contextlib
 import http.server
 import json
 import ssl
@@ -31,6 +33,7 @@ class Webhook:
     def __init__(self, port):
         self.received = []
         self.is_broken = False
+        self.stalled, self.resumes = [], threading.Event()
         self.port = port
         with tempfile.TemporaryDirectory(prefix="tutti-webhook-") as scratch:
             subprocess.run(
@@ -49,6 +52,9 @@ class Webhook:
                 body = json.loads(self.rfile.read(int(self.headers["content-length"])))
                 path = self.path.split("?")[0]
                 hook.received.append((path, body["request"]))
+                if path == "/stall":
+                    hook.stall(self.wfile)
+                    return
                 reply = json.dumps({**body, "response": hook.respond(path, body["request"])})
                 self.send_response(200)
                 self.send_header("content-length", str(len(reply)))
@@ -63,6 +69,13 @@ class Webhook:
         self.server.socket.listen(128)  # the default backlog of 5 drops concurrent calls
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+    def stall(self, output):
+        """Sends 2 MiB of a response and leaves it unfinished."""
+        with contextlib.suppress(OSError):  # the server closes the connection at its limit
+            output.write(b"HTTP/1.1 200 OK\r\n\r\n" + bytes(2 << 20))
+        self.stalled.append(True)
+        self.resumes.wait()
 
     def respond(self, path, request):
         if path == "/convert" and self.is_broken:
@@ -235,6 +248,24 @@ class Webhooks(unittest.TestCase):
         self.assertEqual({reply.code for reply in waiting}, {500})
         self.assertIn("/hang?timeout=5s\": context deadline exceeded", waiting[0].json["message"])
         return is_first
+
+    def test_namespace_cannot_take_all_memory_for_responses(self):
+        """The responses of its pods to scrapes and events count toward the same limit."""
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "hog"}}, codes=[201])
+        self.register("validating", "/stall", ["secrets"], timeoutSeconds=30)
+        self.register("validating", "/check", ["configmaps"], timeoutSeconds=30)
+        body = {"metadata": {"generateName": "memory-"}}
+        with concurrent.futures.ThreadPoolExecutor(32) as pool:
+            try:
+                calls = [pool.submit(self.call, "POST", "/api/v1/namespaces/hog/secrets", body)
+                         for _ in range(32)]  # fmt: skip
+                wait_for("64 MiB are sent", lambda: len(self.webhook.stalled) >= len(calls)
+                         or all(call.done() for call in calls))  # fmt: skip
+                for _ in range(5):
+                    created = self.call("POST", MAPS, body)
+                    self.assertEqual(created.code, 201, created.text)
+            finally:
+                self.webhook.resumes.set()
 
     def test_namespace_cannot_take_all_waiting_passes_of_a_controller(self):
         share = 36
