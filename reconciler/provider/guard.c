@@ -27,7 +27,7 @@
 #include "base/intmath.h"
 #include "reconciler/provider/sandbox.h"
 
-enum { GRACE_MS = 5000, ARGUMENTS_MIN = 6 };
+enum { GRACE_MS = 5000, ARGUMENTS_MIN = 7 };
 
 struct guard {
     const char *dir;          /* working directory, removed on exit */
@@ -35,6 +35,7 @@ struct guard {
     uint64_t cpu_s;           /* 0: no limit */
     uint64_t memory_size;     /* 0: no limit */
     uint64_t file_size;       /* 0: no limit */
+    uint64_t nice;            /* added to the program's nice value */
     char **rules;             /* of the sandbox */
     size_t rule_count;        /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
@@ -81,6 +82,7 @@ _Noreturn static void exec_program(const struct guard *guard)
     (void)signal(SIGPIPE, SIG_DFL);
     (void)setpgid(0, 0); /* the parent does the same, to avoid a race */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    TT_IGNORE(nice((int)guard->nice) < 0); /* lowering the priority needs no privilege */
     enter_sandbox(guard);
     limit(RLIMIT_CORE, 0); /* a core dump may contain Secrets */
     if (guard->cpu_s > 0) {
@@ -171,7 +173,8 @@ static bool read_arguments(int argc, char **argv, struct guard *ret)
     return *ret->program != NULL && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&
            tt_str_to_u64(tt_str_c(argv[2]), &ret->cpu_s) &&
            tt_str_to_u64(tt_str_c(argv[3]), &ret->memory_size) &&
-           tt_str_to_u64(tt_str_c(argv[4]), &ret->file_size);
+           tt_str_to_u64(tt_str_c(argv[4]), &ret->file_size) &&
+           tt_str_to_u64(tt_str_c(argv[5]), &ret->nice);
 }
 
 static int open_signals(void)

@@ -25,7 +25,7 @@ enum {
     READ_SIZE = 16 << 10,
     DRAIN_READS_MAX = 64, /* more than a pipe's capacity */
     NUMBER_SIZE = 24,
-    GUARD_ARGS = 7, /* arguments before the executable's */
+    GUARD_ARGS = 8, /* arguments before the executable's */
     OWN_ENV = 4,
 };
 enum state { RUNNING, CLOSING };
@@ -400,13 +400,16 @@ static size_t write_rules(const struct tt_process_runner *runner,
 static int spawn(struct tt_process_call *call, const struct tt_process_request *request)
 {
     char timeout[NUMBER_SIZE], cpu[NUMBER_SIZE], memory[NUMBER_SIZE], file[NUMBER_SIZE];
+    char niceness[NUMBER_SIZE];
     TT_AUTO_FREE char *home = tt_xasprintf("HOME=%s", call->dir);
     TT_AUTO_FREE char *tmp = tt_xasprintf("TMPDIR=%s", call->dir);
     (void)snprintf(timeout, sizeof timeout, "%" PRIu32, request->timeout_ms);
     (void)snprintf(cpu, sizeof cpu, "%" PRIu32, request->cpu_s_max);
     (void)snprintf(memory, sizeof memory, "%" PRIu64, request->memory_size_max);
     (void)snprintf(file, sizeof file, "%" PRIu64, request->file_size_max);
-    const char *const guard_args[] = {"tuttid", "guard", call->dir, timeout, cpu, memory, file};
+    (void)snprintf(niceness, sizeof niceness, "%u", request->nice);
+    const char *const guard_args[] = {"tuttid", "guard", call->dir, timeout,
+                                      cpu,      memory,  file,      niceness};
     const char *const own_env[] = {
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", home,
         tmp};

@@ -58,6 +58,7 @@ struct tt_process_request {
      * its profile, argv[0] with the suffix ".sandbox", are implied. */
     const char *readable, *writable, *profile;
     bool is_packaged;         /* its directory is from a third party, so no profile is implied */
+    uint8_t nice;             /* added to the server's nice value */
     struct tt_str input;      /* for stdin; borrowed until done */
     uint32_t timeout_ms;      /* until SIGTERM (SIGKILL 5 s later); not 0 */
     uint32_t cpu_s_max;       /* per process; 0: no limit */

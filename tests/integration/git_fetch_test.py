@@ -2,6 +2,7 @@
 
 tests/support/git_fetch.c runs the fetcher in a sandbox, without a cluster.
 """
+import contextlib
 import glob
 import hashlib
 import json
@@ -191,6 +192,20 @@ class Hostile(Case):
 
         self.server.intercept = announce_a_huge_pack
         self.fetch("TT_ETOOLARGE", "memory")
+
+    def test_git_runs_at_a_lower_priority(self):
+        priorities = []
+
+        def observe(handler):
+            for path in glob.glob("/proc/[0-9]*/cmdline"):
+                with contextlib.suppress(OSError):  # the process has exited
+                    if self.repository.url in read(path):
+                        priorities.append(os.getpriority(os.PRIO_PROCESS, int(path.split("/")[2])))
+            handler.respond(404)
+
+        self.server.intercept = observe
+        self.fetch("TT_ENOTFOUND")
+        self.assertEqual(max(priorities), min(os.nice(0) + 5, 19))
 
     def test_a_missing_object_starts_no_further_download(self):
         bases = []

@@ -38,7 +38,7 @@ enum {
     /* More than a pipe holds, so that the runner never drops the start of the output. */
     OUTPUT_SLACK_SIZE = 2 << 20,
     VERSION_MIN = 2037, /* 2.37 added http.curloptResolve; older versions would ignore it */
-    WORKER_NICE = 5,
+    WORKER_NICE = 5,    /* of threads and processes; a small commit can cost minutes of CPU time */
 };
 
 enum state {
@@ -452,6 +452,7 @@ static int run_git(struct tt_git_fetch *fetch, const char *const *argv, struct t
         .file_count = step->connects ? fetch->remote.file_count : 0,
         .readable = fetch->repository,
         .writable = step->connects ? fetch->repository : NULL,
+        .nice = WORKER_NICE,
         .input = input,
         .timeout_ms = (uint32_t)(fetch->deadline_ms - now_ms),
         .memory_size_max = MEMORY_SIZE_MAX,
