@@ -52,7 +52,7 @@ struct stack_pass {
     yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
     struct tt_graph graph;       /* of the active spec */
     struct tt_stack_world world; /* its arena holds one resource at a time */
-    struct tt_map *caches;       /* borrowed from the controller; stack_memory.h */
+    struct stack_caches *caches; /* borrowed from the controller; stack_memory.h */
     bool *is_cached;             /* cached as ready, by resource index; may be NULL */
     uint64_t *authorized_at;     /* cached RBAC revision that allowed the spec; may be NULL */
     struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */

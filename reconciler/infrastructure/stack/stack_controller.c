@@ -29,15 +29,15 @@
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
-enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500 };
+enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500, CACHES_MAX = 16384 };
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
-    struct tt_controller base;  /* the embedded engine controller */
-    struct tt_map *caches;      /* owned; stack_memory.h */
-    struct stack_parsed parsed; /* the parsed Stack that is being applied */
-    size_t stack_count;         /* Stacks in the cluster */
-    struct tt_rbac *rbac;       /* owned; for tt_pass_identity */
+    struct tt_controller base;   /* the embedded engine controller */
+    struct stack_caches *caches; /* owned; stack_memory.h */
+    struct stack_parsed parsed;  /* the parsed Stack that is being applied */
+    size_t stack_count;          /* Stacks in the cluster */
+    struct tt_rbac *rbac;        /* owned; for tt_pass_identity */
 };
 
 /* ---- shared helpers ---- */
@@ -572,7 +572,7 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
 {
     bool is_changed = false;
     if (stack->view.item == NULL) {
-        (void)tt_map_remove(stack->caches, stack->key); /* may be absent */
+        stack_drop_cache(stack->caches, stack->key);
         return remove_inventory(stack, UINT64_MAX, &is_changed, err);
     }
     if (stack->view.root == NULL) {
@@ -674,7 +674,7 @@ static void stack_reset(struct tt_controller *self)
 static void stack_free(struct tt_controller *controller)
 {
     struct stack_controller *self = (struct stack_controller *)controller;
-    tt_map_free(self->caches);
+    stack_caches_free(self->caches);
     stack_parsed_drop(&self->parsed);
     tt_rbac_unref(self->rbac);
     tt_free(self);
@@ -701,7 +701,7 @@ static const struct tt_controller declaration = {
 struct tt_controller *tt_stack_controller_new(void)
 {
     struct stack_controller *self = TT_NEW(struct stack_controller);
-    self->caches = stack_caches_new();
+    self->caches = stack_caches_new(CACHES_MAX);
     tt_controller_init(&self->base, &declaration);
     return &self->base;
 }

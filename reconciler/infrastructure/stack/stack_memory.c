@@ -6,12 +6,18 @@
  * are checked. */
 #include "reconciler/infrastructure/stack/stack_memory.h"
 
-enum {
-    STACKS_MAX = 10000,
-    CHANGES_PER_RESOURCE = 16, /* reading this many costs as much as one check */
+#include "base/map.h"
+#include "base/share.h"
+
+enum { CHANGES_PER_RESOURCE = 16 }; /* reading this many costs as much as one check */
+
+struct stack_caches {
+    struct tt_map *by_key;       /* owned; struct stack_cache by the Stack's queue key */
+    struct tt_share_pool *slots; /* owned; the entries of `by_key` */
 };
 
 struct stack_cache {
+    struct tt_share *share; /* one of the slots of its namespace */
     uint64_t created;       /* create revision; detects a recreated Stack */
     int64_t generation;     /* of the spec */
     uint64_t kinds;         /* generation of the kinds */
@@ -22,9 +28,33 @@ struct stack_cache {
     bool is_settled[]; /* by resource index */
 };
 
-struct tt_map *stack_caches_new(void)
+static void free_cache(void *value)
 {
-    return tt_map_new(STACKS_MAX, tt_free);
+    struct stack_cache *cache = value;
+    tt_share_release(cache->share);
+    tt_free(cache);
+}
+
+struct stack_caches *stack_caches_new(size_t count_max)
+{
+    struct stack_caches *caches = TT_NEW(struct stack_caches);
+    caches->by_key = tt_map_new(count_max, free_cache);
+    caches->slots = tt_share_pool_new(count_max);
+    return caches;
+}
+
+void stack_caches_free(struct stack_caches *caches)
+{
+    if (caches != NULL) {
+        tt_map_free(caches->by_key);
+        tt_share_pool_free(caches->slots);
+        tt_free(caches);
+    }
+}
+
+void stack_drop_cache(struct stack_caches *caches, struct tt_str key)
+{
+    (void)tt_map_remove(caches->by_key, key); /* may be absent */
 }
 
 static bool is_valid_for(const struct stack_cache *cache, const struct stack_pass *stack)
@@ -95,32 +125,38 @@ static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
     return true;
 }
 
-/* Creates an empty cache for the Stack. Returns NULL if the map is full. */
-static struct stack_cache *create_cache(struct tt_map *caches, const struct stack_pass *stack)
+/* Creates an empty cache for the Stack, in the slot of `old` unless that is NULL. Returns NULL if
+ * the namespace has used its share. */
+static struct stack_cache *create_cache(struct stack_caches *caches, struct stack_cache *old,
+                                        const struct stack_pass *stack)
 {
+    struct tt_share *share =
+        old != NULL ? TT_TAKE(old->share) : tt_share_take(caches->slots, stack->id.ns);
+    if (share == NULL) {
+        return NULL;
+    }
     uint32_t count = stack->graph.resource_count;
     struct stack_cache *cache = tt_xcalloc(1, sizeof *cache + count);
+    cache->share = share;
     cache->created = stack->view.item->create_revision;
     cache->generation = stack->generation;
     cache->kinds = tt_kinds_generation(stack->pass->kinds);
     cache->is_rollback = stack->is_rollback;
     cache->count = count;
-    if (tt_map_set(caches, stack->key, cache, NULL) != TT_OK) {
-        tt_free(cache);
-        return NULL;
-    }
+    int r = tt_map_set(caches->by_key, stack->key, cache, NULL);
+    TT_ASSERT(r == TT_OK); /* there are no more entries than slots */
     return cache;
 }
 
-void stack_load_cache(struct tt_map *caches, struct stack_pass *stack)
+void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack)
 {
-    struct stack_cache *cache = tt_map_get(caches, stack->key);
+    struct stack_cache *cache = tt_map_get(caches->by_key, stack->key);
     if (stack->failure.len > 0) { /* `generation` does not identify a rollback's spec */
-        (void)tt_map_remove(caches, stack->key); /* may be absent */
+        stack_drop_cache(caches, stack->key);
         return;
     }
     if (!is_valid_for(cache, stack) || !refresh(cache, stack)) {
-        cache = create_cache(caches, stack);
+        cache = create_cache(caches, cache, stack);
     }
     if (cache == NULL) {
         return;

@@ -10,16 +10,18 @@
 #ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_MEMORY_H
 #define RECONCILER_INFRASTRUCTURE_STACK_STACK_MEMORY_H
 
-#include "base/map.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
-/* Creates an empty map from a Stack's key to its cache of ready resources. The caller owns the
- * map. */
-struct tt_map *stack_caches_new(void);
+/* Creates room for the caches of `count_max` Stacks, which is divided among namespaces
+ * (base/share.h). */
+struct stack_caches *stack_caches_new(size_t count_max);
+void stack_caches_free(struct stack_caches *caches);
+/* Removes the cache of the Stack with the queue key `key`, if it has one. */
+void stack_drop_cache(struct stack_caches *caches, struct tt_str key);
 /* Sets stack->is_cached, which marks the resources that were ready in the last pass and are
  * unchanged since. They can be skipped unless this pass writes one of their dependencies. Call it
  * after reading the Stack's graph. Leaves is_cached NULL if this Stack's generation was rolled back
- * or `caches` is full. */
-void stack_load_cache(struct tt_map *caches, struct stack_pass *stack);
+ * or its namespace has used its share of `caches`. */
+void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack);
 
 #endif

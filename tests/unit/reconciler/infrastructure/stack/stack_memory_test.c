@@ -2,6 +2,7 @@
  * deletions, spec changes and lost commits, a controller with a warm cache writes the same bytes as
  * a new one that reads everything. To repeat a run: stack_memory_test SEED. */
 #include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/stack/stack_memory.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define KEY "default/s"
@@ -222,9 +223,44 @@ static void cache_does_not_change_the_writes(void **state)
     }
 }
 
+/* Loads the cache of an empty Stack, and reports whether the Stack has one. */
+static bool load(struct stack_caches *caches, struct tt_pass *pass, const char *key,
+                 int64_t generation)
+{
+    const struct tt_item item = {.create_revision = 1};
+    struct stack_pass stack = {
+        .pass = pass, .key = tt_str_c(key), .view.item = &item, .generation = generation};
+    assert_true(tt_object_key_split(stack.key, &stack.id.ns, &stack.id.name));
+    stack_load_cache(caches, &stack);
+    return stack.is_cached != NULL;
+}
+
+static void caches_are_divided_among_namespaces(void **state)
+{
+    enum { LIMIT = 16, SHARE = 12 };
+    struct world *world = world_new();
+    struct tt_pass *pass = world_pass(world);
+    struct stack_caches *caches = stack_caches_new(LIMIT);
+    (void)state;
+    for (unsigned i = 0; i < LIMIT; i++) {
+        char key[NAME_SIZE];
+        (void)snprintf(key, sizeof key, "a/%u", i);
+        assert_int_equal(load(caches, pass, key, 1), i < SHARE);
+    }
+    assert_true(load(caches, pass, "b/0", 1));
+    assert_true(load(caches, pass, "a/0", 2)); /* a new generation keeps the slot */
+    stack_drop_cache(caches, TT_STR("a/0"));
+    stack_drop_cache(caches, TT_STR("b/0"));
+    assert_true(load(caches, pass, "a/new", 1));
+    stack_caches_free(caches);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(cache_does_not_change_the_writes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(cache_does_not_change_the_writes),
+                                       cmocka_unit_test(caches_are_divided_among_namespaces)};
     if (argc > 1 && !tt_str_to_u64(tt_str_c(argv[1]), &first_seed)) {
         return 2;
     }
