@@ -304,6 +304,33 @@ class Pages(ConsoleTest):
         self.apply_plan()
         self.assertIn("cost.tutti.dev/keep", self.cluster.ctl("get", "pvc", "-A", "-o", "json"))
 
+    @full
+    def test_i_waste_offers_only_effective_actions(self):
+        """Clients cannot write findings, so the test adds them to the responses in the page."""
+        browser = self.browser
+        path = f"/apis/{COST}/namespaces/shop/idlepolicies/aws"
+        rows = [("RDSInstance", "db:old", "Idle", None), ("EC2Instance", "i-1", "Orphaned", None),
+                ("EC2Instance", "i-2", "Orphaned", "it is not known to be idle")]  # fmt: skip
+        findings = [{"kind": kind, "name": name, "uid": name, "type": what, "message": message,
+                     "reason": "unused", "step": "Reported", "since": "2026-01-01T00:00:00Z"}
+                    for kind, name, what, message in rows]  # fmt: skip
+        browser.open("/cost")
+        self.addCleanup(browser.open, "/cost")
+        browser.js("const parse = JSON.parse, findings = arguments[0];"
+                   "JSON.parse = (text) => parse(text, (key, value) =>"
+                   "  value?.kind === 'IdlePolicy' && value.spec ? {...value, status: {findings}}"
+                   "  : value)", findings)  # fmt: skip
+        self.apply(make(COST, "IdlePolicy", "aws", "shop", selector={}))
+        self.addCleanup(self.cluster.call, "DELETE", path)
+
+        def wait_actions(*actions):
+            browser.wait(str(actions), lambda: browser.text(".cost-fix") == "\n".join(actions))
+
+        browser.go("/cost/waste?namespace=shop")
+        wait_actions("", "Stop after 3 days", "")
+        self.cluster.call("PATCH", path, {"spec": {"stopAfter": "72h"}}, MERGE)
+        wait_actions("", "Delete after 30 days", "")
+
     @unittest.skipUnless(FAKETIME, "the package faketime is not installed")
     def test_z_costs_agree_with_tuttictl(self):
         """The period is longer than the history, for which another tool draws an empty chart."""

@@ -72,8 +72,11 @@ function Keep({ name, namespace, served }: Finding) {
 }
 
 /** Offers to let the policy stop a resource, or request the approval of its deletion. */
-function Escalate({ policy, namespace, type }: Finding) {
-  const [field, after, label] = type === 'Idle' && !policy.spec.stopAfter
+function Escalate({ policy, namespace, type, kind, message }: Finding) {
+  // A policy only reports RDS instances, and a message states what blocks the next step.
+  if (kind === 'RDSInstance' || message) return null;
+  const mustStopFirst = type === 'Idle' || kind === 'EC2Instance';
+  const [field, after, label] = mustStopFirst && !policy.spec.stopAfter
     ? ['stopAfter', '72h', 'Stop after 3 days'] : ['deleteAfter', '720h', 'Delete after 30 days'];
   if (policy.spec[field]) return null;
   const next = { ...editable(policy), spec: { ...policy.spec, [field]: after } };
