@@ -524,6 +524,16 @@ static void write_columns(const struct group *group, const struct charge *c, boo
     tt_buf_char(out, '\n');
 }
 
+/* Returns the time over which a row's cost is spread, or 0 if there is nothing to bill. A workload
+ * without requests has no priced time, but is charged for its usage. */
+static int64_t billed_ms(const struct tt_ledger_amounts *sum, uint64_t period_ms)
+{
+    if (sum->running_ms > sum->unpriced_ms) {
+        return sum->running_ms - sum->unpriced_ms;
+    }
+    return sum->cost <= 0 ? 0 : sum->running_ms > 0 ? sum->running_ms : (int64_t)period_ms;
+}
+
 void tt_report_write_focus(const struct tt_report *report, struct tt_str account_id,
                            struct tt_buf *out)
 {
@@ -534,7 +544,9 @@ void tt_report_write_focus(const struct tt_report *report, struct tt_str account
     write_columns(&(struct group){0}, &c, true, out);
     for (size_t i = 0; i < count; i++) {
         const struct group *group = groups[i];
-        int64_t priced_ms = group->sum.running_ms - group->sum.unpriced_ms;
+        uint64_t start_ms = tt_u64_max(group->hour, report->from_hour) * TT_HOUR_MS;
+        uint64_t end_ms = tt_u64_min(group->hour + 24, report->to_hour) * TT_HOUR_MS;
+        int64_t priced_ms = billed_ms(&group->sum, end_ms - start_ms);
         uint64_t day_ms = group->hour * TT_HOUR_MS;
         if (priced_ms <= 0) {
             continue;
@@ -542,8 +554,8 @@ void tt_report_write_focus(const struct tt_report *report, struct tt_str account
         tt_money_format(group->sum.cost, 9, c.cost);
         tt_money_format(tt_money_scale(priced_ms, TT_MONEY_ONE, TT_HOUR_MS), 9, c.hours);
         tt_money_format(tt_money_scale(group->sum.cost, TT_HOUR_MS, priced_ms), 9, c.price);
-        tt_time_format(tt_u64_max(group->hour, report->from_hour) * TT_HOUR_MS, c.start);
-        tt_time_format(tt_u64_min(group->hour + 24, report->to_hour) * TT_HOUR_MS, c.end);
+        tt_time_format(start_ms, c.start);
+        tt_time_format(end_ms, c.end);
         tt_time_format(tt_month_start_ms(day_ms), c.month_start);
         tt_time_format(tt_month_end_ms(day_ms), c.month_end);
         snprintf(c.id, sizeof c.id, "%s/%s", group->ns, group->name);

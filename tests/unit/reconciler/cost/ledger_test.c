@@ -80,6 +80,7 @@ static void create_deployment(struct world *world, const char *ns, int cores)
     world_settle(world);
 }
 
+/* Asserts that the report contains `part`. A report by day is written as a FOCUS export. */
 static void expect(struct world *world, struct tt_report_query query, const char *part)
 {
     TT_AUTO(tt_version) version = tt_store_version(world->store);
@@ -97,7 +98,11 @@ static void expect(struct world *world, struct tt_report_query query, const char
         assert_int_equal(tt_report_add(report, item->value.bytes, NULL), 0);
     }
     tt_buf_init(&out, 1 << 20);
-    tt_report_write(report, &out);
+    if (query.by == TT_REPORT_BY_DAY) {
+        tt_report_write_focus(report, TT_STR("account"), &out);
+    } else {
+        tt_report_write(report, &out);
+    }
     if (strstr(out.ptr, part) == NULL) {
         fail_msg("no %s in %s", part, out.ptr);
     }
@@ -193,16 +198,17 @@ static void allocation_adds_up_and_idle_is_never_negative(void **state)
            "\"overhead\":1.000000000,\"excess\":20.000000000");
 }
 
-static void usage_beyond_the_request_is_charged_once(void **state)
+/* Runs a Deployment that requests `cores` for 4.5 hours. It uses 0.5 cores in the first hour and 3
+ * in the second. */
+static void run_with_usage(struct world *world, int cores)
 {
-    struct world *world = *state;
     const struct tt_workload_ref web = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
     const struct tt_usage_hour hours[] = {
         {"c", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 500000000},
         {"c", MONDAY / TT_HOUR_MS + 1, 3600, 3600, .cpu_average_nanocores = 3000000000}};
     char id[TT_USAGE_ID_SIZE];
     TT_AUTO_BUF struct tt_buf row;
-    create_deployment(world, "dev", 1);
+    create_deployment(world, "dev", cores);
     tt_buf_init(&row, 4096);
     assert_true(tt_usage_row_merge(TT_STR(""), hours, 2, &row));
     struct tt_pass *pass = world_pass(world);
@@ -214,7 +220,20 @@ static void usage_beyond_the_request_is_charged_once(void **state)
         world->now_ms = MONDAY + hour * TT_HOUR_MS + TT_HOUR_MS / 2;
         world_settle(world);
     }
-    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":6.500000000");
+}
+
+static void usage_beyond_the_request_is_charged_once(void **state)
+{
+    run_with_usage(*state, 1);
+    expect(*state, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":6.500000000");
+}
+
+static void usage_without_requests_is_exported(void **state)
+{
+    const struct tt_report_query export = {.ns = TT_STR("dev"), .by = TT_REPORT_BY_DAY};
+    run_with_usage(*state, 0);
+    expect(*state, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":3.500000000");
+    expect(*state, export, ",4.500000000,Hours,3.500000000,0.777777");
 }
 
 static void server_that_is_a_node_is_billed_once(void **state)
@@ -344,6 +363,7 @@ int main(void)
         TEST(new_price_applies_from_its_start_date),
         TEST(allocation_adds_up_and_idle_is_never_negative),
         TEST(usage_beyond_the_request_is_charged_once),
+        TEST(usage_without_requests_is_exported),
         TEST(server_that_is_a_node_is_billed_once),
         TEST(account_of_another_controller_closes_with_its_owner_and_expires),
     };
