@@ -86,6 +86,7 @@ struct tt_admission_plugin {
     X(admission_execution_plugin)                                                                  \
     X(admission_approval_plugin)                                                                   \
     X(admission_idle_policy_plugin)                                                                \
+    X(admission_price_book_plugin)                                                                 \
     X(admission_object_source_plugin)                                                              \
     X(admission_scaling_bound_plugin)                                                              \
     X(admission_scaling_status_plugin)                                                             \

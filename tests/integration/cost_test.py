@@ -273,6 +273,17 @@ class Cost(unittest.TestCase):
                      "Change: +382.52 USD per month, without 1 unpriced"):  # fmt: skip
             self.assertIn(line, plan)
 
+    def test_new_book_cannot_change_the_currency(self):
+        def create(name, currency, code):
+            book = {**BOOK, "metadata": {"name": name}, "spec": {**BOOK["spec"], **currency}}
+            return self.cluster.call("POST", f"/apis/{COST}/pricebooks?dryRun=All", book,
+                                     codes=(code,))  # fmt: skip
+
+        status = create("aws", {"currency": "EUR"}, 403)
+        self.assertIn("currency from USD to EUR", status["message"])
+        create("aws", {}, 201)
+        create("other", {"currency": "EUR"}, 201)  # sorts after the first, and is ignored
+
     def test_invalid_prices_are_rejected_by_path(self):
         for row, path in (({"price": -1}, "price"), ({"unit": "CoreHour"}, "unit"),
                           ({"startDate": "2027-02-30"}, "startDate")):  # fmt: skip
