@@ -415,6 +415,15 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
     return option;
 }
 
+static size_t count_members(const struct node_pool *pool, int64_t location)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < pool->count; i++) {
+        count += pool->nodes[i].location == location && !pool_node_is_retired(&pool->nodes[i]);
+    }
+    return count;
+}
+
 /* Evaluates the locations that have a template or, with `is_probe`, those that have none. */
 static void evaluate(struct growth *growth, struct node_pool *pool, bool is_probe)
 {
@@ -425,10 +434,7 @@ static void evaluate(struct growth *growth, struct node_pool *pool, bool is_prob
         }
         const char *reason;
         int64_t headroom = headroom_of(pool, i, &reason);
-        bool is_probed = false;
-        for (size_t k = 0; is_probe && k < pool->count; k++) {
-            is_probed |= pool->nodes[k].location == i && !pool_node_is_retired(&pool->nodes[k]);
-        }
+        bool is_probed = is_probe && count_members(pool, i) > 0;
         if (headroom <= 0 || is_probed || is_probe != (template_of(pool, i) == NULL)) {
             continue;
         }
@@ -553,8 +559,35 @@ static void choose(struct growth *growth)
 struct choice {
     struct node_pool *pool;
     struct growth_option option;
-    int64_t location;
+    int64_t location; /* negative: the pool chooses one for each member */
 };
+
+/* Adapts the choice to the Spread policy. If some location is known to fit no pod, requests one
+ * member in the suitable location with the fewest. Otherwise lets the pool spread the members. */
+static void spread(struct growth *growth, struct choice *choice)
+{
+    const struct node_pool *pool = choice->pool;
+    bool has_unsuitable = false;
+    for (int64_t i = 0; i < TT_POOL_AUTOSCALED_LOCATIONS_MAX &&
+                        tt_pool_location(pool->view.root, (size_t)i) != NULL;
+         i++) {
+        const char *reason;
+        if (template_of(pool, i) == NULL) {
+            continue;
+        }
+        struct growth_option option = pack(growth, pool, i, 1);
+        has_unsuitable |= option.pods == 0;
+        if (option.pods > 0 && headroom_of(pool, i, &reason) > 0 &&
+            count_members(pool, i) < count_members(pool, choice->location)) {
+            choice->location = i;
+        }
+    }
+    if (has_unsuitable) {
+        choice->option.nodes = 1;
+    } else {
+        choice->location = -1;
+    }
+}
 
 static int grow(struct growth *growth, const struct choice *choice, struct tt_err *err)
 {
@@ -565,14 +598,20 @@ static int grow(struct growth *growth, const struct choice *choice, struct tt_er
         return r;
     }
     yyjson_mut_doc *doc = pool->object.doc;
-    if (!node_pool_set(pool, "replicas", yyjson_mut_sint(doc, size)) ||
-        !node_pool_set(pool, "location", yyjson_mut_sint(doc, choice->location))) {
+    bool has_location = choice->location >= 0;
+    const char *where = has_location
+                            ? tt_arena_printf(growth->scaler->pass->arena, " at location %lld",
+                                              (long long)choice->location)
+                            : "";
+    node_pool_unset(pool, "location");
+    if (where == NULL || !node_pool_set(pool, "replicas", yyjson_mut_sint(doc, size)) ||
+        (has_location &&
+         !node_pool_set(pool, "location", yyjson_mut_sint(doc, choice->location)))) {
         return TT_TOO_LARGE(err, "the pool status");
     }
     tt_pass_event(growth->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledUp",
-                  "growing from %lld to %lld members at location %lld for %lld unschedulable pods",
-                  (long long)pool->size, (long long)size, (long long)choice->location,
-                  (long long)choice->option.pods);
+                  "growing from %lld to %lld members%s for %lld unschedulable pods",
+                  (long long)pool->size, (long long)size, where, (long long)choice->option.pods);
     return tt_pass_update_status(growth->scaler->pass, &pool->view, &pool->object, err);
 }
 
@@ -589,6 +628,9 @@ static int grow_best(struct growth *growth, struct tt_err *err)
             break;
         }
         choices[count++] = (struct choice){growth->best_pool, growth->best, growth->best_location};
+        if (tt_str_eq_c(tt_view_str(&growth->best_pool->view, "spec.locationPolicy"), "Spread")) {
+            spread(growth, &choices[count - 1]);
+        }
         struct tenant *tenant = tenant_of(growth, growth->best_pool->view.ref.ns);
         if (tenant->is_trusted) {
             break;

@@ -140,11 +140,11 @@ static bool is_preferred(const struct pool_policy *policy, const struct pool_pla
     if (a->is_interrupted != b->is_interrupted) {
         return b->is_interrupted;
     }
-    if (!policy->prefers_price && a->load != b->load) {
-        return a->load < b->load;
-    }
     if (a->is_requested != b->is_requested) {
         return a->is_requested;
+    }
+    if (!policy->prefers_price && a->load != b->load) {
+        return a->load < b->load;
     }
     if (a->rate != b->rate) {
         return a->rate < b->rate;

@@ -88,8 +88,8 @@ struct pool_policy {
     bool needs_on_demand; /* the pool has no dependable on-demand member */
 };
 /* Returns the index of the location for the next member, or -1 if none is usable. Skips stuck
- * locations, and spot ones if policy->needs_on_demand. Prefers, in order: no interruption, lower
- * load (unless policy->prefers_price), is_requested, lower rate, spot capacity, lower load. */
+ * locations, and spot ones if policy->needs_on_demand. Prefers, in order: no interruption,
+ * is_requested, lower load (unless policy->prefers_price), lower rate, spot, lower load. */
 int64_t pool_choose_location(const struct pool_policy *policy, const struct pool_place *places,
                              size_t count);
 

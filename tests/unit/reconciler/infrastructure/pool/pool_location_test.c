@@ -15,6 +15,7 @@ static void locations_are_chosen_by_policy(void **state)
         {"lowest price", {true, false}, {{.rate = 1, .load = 5}, {.rate = 9}}},
         {"unpriced is not free", {true, false}, {{.rate = POOL_UNPRICED}, {.rate = 9}}},
         {"requested", {true, false}, {{.rate = 1}, {.rate = 9, .is_requested = true}}},
+        {"requested despite spread", {false, false}, {{0}, {.load = 1, .is_requested = true}}},
         {"spot", {true, false}, {{.rate = 9}, {.rate = 9, .is_spot = true, .load = 5}}},
         {"first member", {true, true}, {{.rate = 9}, {.is_spot = true, .is_requested = true}}},
         {"no spot capacity", {true, false}, {{.rate = 9}, {.is_spot = true, .is_stuck = true}}},
