@@ -490,7 +490,7 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
         return desired->root != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
     }
     if (!is_plain(world)) {
-        tt_ignore_drop_foreign(kind, desired->root, manifest);
+        tt_ignore_drop_foreign(change, &world->stack, manifest);
     }
     tt_applied_get(world->arena, change->old.root, &last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {

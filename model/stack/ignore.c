@@ -5,6 +5,7 @@
 
 #include "base/elided.h"
 #include "model/patch/three_way.h"
+#include "model/stack/change.h"
 #include "model/stack/inventory.h"
 #include "model/stack/provider/plan.h"
 
@@ -137,94 +138,134 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
     return ok ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
 
-/* The fields that name a provider, playbook or Secret, which api/admission/plugins/infrastructure.c
- * authorizes. NULL ends a list. */
-static const char *const spec_grants[] = {"provider",
-                                          "playbook",
-                                          "credentialsSecretRef.name",
-                                          "aws.credentialsSecretRef.name",
-                                          "tsigSecretRef.name",
-                                          "sshKeySecretRef.name",
-                                          NULL};
-static const char *const terraform_grants[] = {"importSecret", "writeConnectionSecretToRef.name",
-                                               NULL};
-static const char *const argument_grants[] = {"secret", NULL};
-
-/* Reports whether `next` has a name at one of `paths` that `stored` does not have there. */
-static bool names_other_grant(const char *const *paths, yyjson_mut_val *stored,
-                              yyjson_mut_val *next)
+/* Reports whether admission authorizes the writer for what the spec field `name` refers to. The
+ * field's name decides, so that a new kind needs no entry here. */
+static bool is_restricted(const struct tt_kind *kind, struct tt_str name)
 {
-    for (; *paths != NULL; paths++) {
-        struct tt_str name = tt_json_mut_get_str(next, *paths);
-        if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(stored, *paths))) {
-            return true;
-        }
+    static const char *const names[] = {
+        "secret",       "secrets",          "secretRef",         "playbook",
+        "hostIdentity", "workloadIdentity", "serviceAccountName"};
+    static const char *const suffixes[] = {"Secret", "Secrets", "SecretRef", "SecretToRef"};
+    bool is_found = tt_str_eq_c(name, "provider") && tt_str_eq_c(kind->group, TT_STACK_GROUP);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        is_found |= tt_str_eq_c(name, names[i]);
     }
-    return false;
+    for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+        is_found |= tt_str_ends(name, tt_str_c(suffixes[i]));
+    }
+    return is_found;
 }
 
-/* Applies names_other_grant to each pair of items in the member `list` of two specs. */
-static bool lists_other_grant(const char *list, const char *const *paths, yyjson_mut_val *spec,
-                              yyjson_mut_val *next)
+/* Reports whether `next`, the value of a restricted field, refers to something that `stored` does
+ * not. The document's depth bounds the recursion. */
+static bool names_other_grant(yyjson_mut_val *stored, yyjson_mut_val *next)
 {
-    yyjson_mut_arr_iter stored = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(spec, list));
-    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(next, list));
+    static const char *const members[] = {"name", "namespace", "secret", "serviceAccount"};
+    if (!yyjson_mut_is_ctn(next)) {
+        return (yyjson_mut_is_true(next) || tt_json_mut_str_of(next).len > 0) &&
+               !tt_json_equal(next, stored);
+    }
+    bool is_other = false;
+    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+        is_other |= names_other_grant(yyjson_mut_obj_get(stored, members[i]),
+                                      yyjson_mut_obj_get(next, members[i]));
+    }
+    yyjson_mut_arr_iter before = yyjson_mut_arr_iter_with(stored);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(next);
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
-        if (names_other_grant(paths, yyjson_mut_arr_iter_next(&stored), item)) {
-            return true;
+        is_other |= names_other_grant(yyjson_mut_arr_iter_next(&before), item);
+    }
+    return is_other;
+}
+
+/* Reports whether `next`, a spec or a part of one, sets or changes a restricted field of `stored`.
+ * Descends only into the objects and lists that `type` declares, or into none if that is NULL,
+ * because free-form values name no objects. The document's depth bounds the recursion. */
+static bool changes_grant(const struct tt_kind *kind, const struct tt_type *type,
+                          yyjson_mut_val *stored, yyjson_mut_val *next)
+{
+    bool is_changed = false;
+    if (type != NULL && type->kind == TT_TYPE_LIST) {
+        yyjson_mut_arr_iter before = yyjson_mut_arr_iter_with(stored);
+        yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(next);
+        for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+            is_changed |= changes_grant(kind, type->item, yyjson_mut_arr_iter_next(&before), item);
         }
+        return is_changed;
     }
-    return false;
-}
-
-static bool has_spec_grants(const struct tt_kind *kind)
-{
-    return tt_str_eq_c(kind->group, TT_STACK_GROUP)
-               ? tt_str_eq_c(kind->kind, "Server") || tt_str_eq_c(kind->kind, "ServerPool") ||
-                     tt_str_eq_c(kind->kind, "Software") || tt_str_eq_c(kind->kind, "S3Bucket")
-               : tt_str_eq_c(kind->group, "dns.tutti.dev") &&
-                     tt_str_eq_c(kind->kind, "DNSRecordSet");
-}
-
-/* Reports whether the spec `next` needs another grant than `spec`. */
-static bool changes_grant(const struct tt_kind *kind, yyjson_mut_val *spec, yyjson_mut_val *next)
-{
-    static const char *const templates[] = {"server", "software", "records"};
-    if (tt_str_eq_c(kind->group, TT_MANAGED_GROUP)) {
-        return names_other_grant(terraform_grants, spec, next) ||
-               lists_other_grant("argumentSecrets", argument_grants, spec, next);
-    }
-    if (!has_spec_grants(kind)) {
+    if (type != NULL && type->kind != TT_TYPE_OBJECT) {
         return false;
     }
-    bool is_changed = names_other_grant(spec_grants, spec, next) ||
-                      lists_other_grant("additionalLocations", spec_grants, spec, next);
-    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
-        is_changed |= names_other_grant(spec_grants, yyjson_mut_obj_get(spec, templates[i]),
-                                        yyjson_mut_obj_get(next, templates[i]));
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(next);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+        struct tt_str name = tt_json_mut_str_of(key);
+        const struct tt_field *field = type != NULL ? tt_type_field(type, name) : NULL;
+        yyjson_mut_val *value = yyjson_mut_obj_iter_get_val(key);
+        if (is_restricted(kind, name)) {
+            is_changed |= names_other_grant(tt_json_member(stored, name), value);
+        } else if (field != NULL) {
+            is_changed |= changes_grant(kind, field->type, tt_json_member(stored, name), value);
+        }
     }
     return is_changed;
 }
 
-/* Reports whether the member `key` of a spec only scales the object or prevents a deletion. */
-static bool needs_no_grant(yyjson_mut_val *key)
+bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt_stack_id *stack)
 {
-    return yyjson_mut_equals_str(key, "replicas") ||
-           (yyjson_mut_equals_str(key, "deletionPolicy") &&
-            yyjson_mut_equals_str(yyjson_mut_obj_iter_get_val(key), "Retain"));
+    const struct tt_type *type =
+        tt_path_type(change->resource->kind->type, TT_STR("status.author"));
+    yyjson_val *author = tt_json_get(change->stored, "status.author");
+    return type != NULL && tt_str_eq_c(type->name, "dev.tutti.infra.v1.Author") && author != NULL &&
+           !(tt_str_eq(tt_json_get_str(author, "stack.namespace"), stack->ns) &&
+             tt_str_eq(tt_json_get_str(author, "stack.name"), stack->name));
 }
 
-void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
+/* Reports whether the kind's admission already keeps another user's fields from gaining a Stack's
+ * permissions. A Placement is also authorized for its previous sites and overrides. A state machine
+ * is authorized only for its definition, and an execution only when it is created. */
+static bool has_own_check(const struct tt_kind *kind)
+{
+    return tt_str_eq_c(kind->kind, "Placement") || tt_str_eq_c(kind->kind, "StateMachine") ||
+           tt_str_eq_c(kind->kind, "Execution");
+}
+
+/* Reports whether the update of `change` would authorize the preserved fields for `stack`. */
+static bool authorizes_foreign(const struct tt_stack_change *change,
+                               const struct tt_stack_id *stack, yyjson_mut_val *manifest)
+{
+    const struct tt_kind *kind = change->resource->kind;
+    yyjson_mut_val *spec = yyjson_mut_obj_get(change->desired.root, "spec");
+    yyjson_mut_val *next = yyjson_mut_obj_get(manifest, "spec");
+    if (tt_str_eq_c(kind->group, TT_MANAGED_GROUP)) { /* its arguments are the provider's */
+        return changes_grant(kind, NULL, spec, next);
+    }
+    return !has_own_check(kind) &&
+           (tt_has_foreign_author(change, stack) ||
+            (tt_str_ends(kind->group, TT_STR(".tutti.dev")) &&
+             changes_grant(kind, tt_path_type(kind->type, TT_STR("spec")), spec, next)));
+}
+
+/* Reports whether the member `key` of a spec only scales or suspends the object, prevents a
+ * deletion, or is the immutable start of a Subscription. */
+static bool needs_no_grant(yyjson_mut_val *key)
+{
+    yyjson_mut_val *value = yyjson_mut_obj_iter_get_val(key);
+    return yyjson_mut_equals_str(key, "replicas") || yyjson_mut_equals_str(key, "startFrom") ||
+           (yyjson_mut_equals_str(key, "suspend") && yyjson_mut_is_true(value)) ||
+           (yyjson_mut_equals_str(key, "deletionPolicy") && yyjson_mut_equals_str(value, "Retain"));
+}
+
+void tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
                             yyjson_mut_val *manifest)
 {
     static const char *const of_stacks[] = {"parameters", "parameterDefinitions", "locals",
                                             "outputs"};
-    yyjson_mut_val *spec = yyjson_mut_obj_get(live, "spec");
-    if (tt_kind_is_stack(kind)) {
+    yyjson_mut_val *live = change->desired.root, *spec = yyjson_mut_obj_get(live, "spec");
+    if (tt_kind_is_stack(change->resource->kind)) {
         for (size_t i = 0; i < sizeof of_stacks / sizeof of_stacks[0]; i++) {
             (void)tt_json_remove(spec, tt_str_c(of_stacks[i])); /* may be absent */
         }
-    } else if (changes_grant(kind, spec, yyjson_mut_obj_get(manifest, "spec"))) {
+    } else if (authorizes_foreign(change, stack, manifest)) {
         yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(spec);
         for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
             if (!needs_no_grant(key)) {

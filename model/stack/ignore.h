@@ -25,11 +25,17 @@ int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored
  * from `desired`. */
 int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *specified,
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
-/* Removes from `live`, a copy of the stored object into which a Stack is about to merge `manifest`,
- * the fields that another user could otherwise have run with the Stack's permissions: the inputs
- * and outputs of a nested Stack, and the spec of an infrastructure object whose providers, playbook
- * or Secret references change. */
-void tt_ignore_drop_foreign(const struct tt_kind *kind, yyjson_mut_val *live,
+
+struct tt_stack_change;
+struct tt_stack_id;
+/* Reports whether change->stored, which may be NULL, runs as an author (status.author) that does
+ * not come from `stack`, because another client changed its spec last. */
+bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt_stack_id *stack);
+/* Removes from change->desired, a copy of the stored object into which `stack` is about to merge
+ * `manifest`, the fields that another user could otherwise have run with the Stack's permissions:
+ * the inputs and outputs of a nested Stack, and the spec of an object that has a foreign author or
+ * whose providers, playbook, Secrets or ServiceAccount change. */
+void tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
                             yyjson_mut_val *manifest);
 
 #endif

@@ -241,6 +241,34 @@ class Stacks(DeputyTest):
                 self.assertFalse(added.keys() & spec.keys(), spec)
                 self.assertEqual(spec["deletionPolicy"], "Retain")
 
+    def test_repair_drops_fields_of_other_kinds(self):
+        """Ann removes what she may not use, or changes another field, and adds a field."""
+        ref, url = {"name": "private"}, "https://example.com/a"
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
+        cases = [  # group, kind, plural, spec, ann's change, ann's addition
+            (FLOW, "Function", "functions", {"endpoint": url, "secret": "private"},
+             {"secret": None}, {"region": "eu-west-1"}),
+            ("delivery.tutti.dev", "GitRepository", "gitrepositories",
+             {"url": url, "serviceAccountName": "private", "suspend": True},
+             {"serviceAccountName": "own"}, {"ref": {"branch": "unreviewed"}}),
+            ("cost.tutti.dev", "MetricSource", "metricsources",
+             {"metric": "private", "http": {"url": url, "valuePath": "{.a}"}},
+             {"metric": "other"}, {"http": {"secretRef": ref}})]  # fmt: skip
+        self.grant("own", rule("", "serviceaccounts", "impersonate", resourceNames=["own"]),
+                   *(rule(group, plural) for group, _, plural, *_ in cases))  # fmt: skip
+        self.call("POST", self.stacks, stack("web", *(
+            {"name": plural, "object": {"apiVersion": f"{group}/v1", "kind": kind, "spec": spec}}
+            for group, kind, plural, spec, *_ in cases), failurePolicy="Keep"))  # fmt: skip
+        for group, _, plural, _, change, added in cases:
+            path, (field,) = f"{self.path(group, plural)}/{plural}", change
+            with self.subTest(plural):
+                wait_for("the object", lambda path=path: self.exists(path))
+                before = self.call("GET", path)["spec"]
+                self.edit(path, **change, **added)
+                wait_for("the repair", lambda path=path, field=field:
+                         self.call("GET", path)["spec"].get(field) == "private")  # fmt: skip
+                self.assertEqual(self.call("GET", path)["spec"], before)
+
     def test_repair_approves_only_listed_ports(self):
         listed = {"name": "http", "port": 80}
         manifest = service(type="LoadBalancer", ports=[listed])

@@ -7,6 +7,9 @@
 
 #include "api/admission/plugin.h"
 #include "model/schema/registry.h"
+#include "model/stack/change.h"
+#include "model/stack/ignore.h"
+#include "model/stack/inventory.h"
 
 #define ADDRESS_OF(symbol) &(symbol),
 static const struct tt_admission_plugin *const plugins[] = {ADMISSION_PLUGINS(ADDRESS_OF)};
@@ -69,11 +72,113 @@ static void every_declared_resource_exists(void **state)
     tt_registry_free(registry);
 }
 
+/* The specs with which a Stack restores something that admission authorizes, for the kinds without
+ * status.author. NULL: the kind's plugins authorize nothing that a preserved field could abuse. */
+static const struct {
+    const char *kind, *spec;
+} grants[] = {
+    {"AWSAccount", "{\"credentialsSecretRef\":{\"name\":\"a\"}}"},
+    {"CredentialSource", "{\"secretRef\":{\"namespace\":\"a\"}}"},
+    {"DNSRecordSet", "{\"tsigSecretRef\":{\"name\":\"a\"}}"},
+    {"Function", "{\"secret\":\"a\"}"},
+    {"GitRepository", "{\"serviceAccountName\":\"a\"}"},
+    {"GitRepository", "{\"webhook\":{\"secretRef\":{\"name\":\"a\"}}}"},
+    {"LoadBalancer", "{\"aws\":{\"credentialsSecretRef\":{\"name\":\"a\"}}}"},
+    {"Provider", "{\"hostIdentity\":true}"},
+    {"Provider", "{\"secrets\":[{\"secret\":\"a\"}]}"},
+    {"Provider", "{\"workloadIdentity\":{\"serviceAccount\":\"a\"}}"},
+    {"S3Bucket", "{\"credentialsSecretRef\":{\"name\":\"a\"}}"},
+    {"Server", "{\"provider\":\"a\"}"},
+    {"ServerPool", "{\"additionalLocations\":[{\"provider\":\"a\"}]}"},
+    {"ServerPool", "{\"records\":{\"aws\":{\"credentialsSecretRef\":{\"name\":\"a\"}}}}"},
+    {"ServerPool", "{\"server\":{\"aws\":{\"credentialsSecretRef\":{\"name\":\"a\"}}}}"},
+    {"ServerPool", "{\"software\":{\"sshKeySecretRef\":{\"name\":\"a\"}}}"},
+    {"Software", "{\"playbook\":\"a\"}"},
+    /* Their specs are immutable. */
+    {"Approval", NULL},
+    {"StateMachineVersion", NULL},
+    {"Task", NULL},
+    /* They have their own checks (model/stack/ignore.c). */
+    {"Execution", NULL},
+    {"Placement", NULL},
+    {"Stack", NULL},
+    {"StateMachine", NULL},
+    /* Their plugins authorize no field that a manifest can restore. */
+    {"CredentialClaim", NULL},
+    {"CredentialLease", NULL},
+    {"Delivery", NULL},
+    {"PolicyException", NULL},
+    {"StateMachineAlias", NULL},
+};
+
+/* Reports whether the Stack a/web preserves an unspecified field when it applies `spec` to an
+ * object with the spec `stored`, which the Stack a/`writer` wrote last. */
+static bool preserves(const struct tt_kind *kind, const char *writer, const char *stored,
+                      const char *spec)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 20);
+    const struct tt_stack_resource resource = {.kind = kind};
+    struct tt_stack_change change = {.resource = &resource};
+    yyjson_doc *doc = NULL;
+    const char *text = tt_arena_printf(
+        arena,
+        "{\"spec\":%s,\"manifest\":{\"spec\":%s},"
+        "\"status\":{\"author\":{\"stack\":{\"namespace\":\"a\",\"name\":\"%s\"}}}}",
+        stored, spec, writer);
+    assert_int_equal(tt_json_read(arena, tt_str_c(text), &doc, NULL), TT_OK);
+    change.stored = yyjson_doc_get_root(doc);
+    assert_int_equal(tt_json_mutable(arena, change.stored, &change.desired.doc, NULL), TT_OK);
+    yyjson_mut_val *root = change.desired.root = yyjson_mut_doc_get_root(change.desired.doc);
+    assert_true(tt_json_set_str(change.desired.doc, root, "spec.added", TT_STR("a")));
+    tt_ignore_drop_foreign(&change, &(struct tt_stack_id){TT_STR("a"), TT_STR("web")},
+                           yyjson_mut_obj_get(root, "manifest"));
+    return tt_json_mut_get(root, "spec.added") != NULL;
+}
+
+static void check_preserved_fields(const struct tt_kind *kind)
+{
+    bool is_listed = false, has_plugin = false;
+    for (size_t i = 0; i < sizeof grants / sizeof grants[0]; i++) {
+        const char *spec = grants[i].spec;
+        bool is_match = tt_str_eq_c(kind->kind, grants[i].kind);
+        is_listed |= is_match;
+        if (is_match && spec != NULL &&
+            (preserves(kind, "web", "{}", spec) || !preserves(kind, "web", spec, spec))) {
+            fail_msg("%s: %s is not a restricted field", grants[i].kind, spec);
+        }
+    }
+    for (size_t i = 0; i < PLUGIN_COUNT; i++) {
+        has_plugin |= admission_plugin_applies(plugins[i], kind);
+    }
+    bool needs_rule = tt_path_type(kind->type, TT_STR("status.author")) != NULL ||
+                      (has_plugin && tt_str_ends(kind->group, TT_STR(".tutti.dev")));
+    if (!is_listed && preserves(kind, "other", "{}", "{}") == needs_rule) {
+        fail_msg("%.*s: add the fields that its plugins authorize to `grants`",
+                 TT_STR_ARG(kind->kind));
+    }
+    assert_true(preserves(kind, "web", "{}", "{}"));
+}
+
+/* A Stack's update is authorized for the Stack, including the fields that it preserves. */
+static void stacks_authorize_no_foreign_fields(void **state)
+{
+    (void)state;
+    struct tt_registry *registry = NULL;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
+        check_preserved_fields(tt_kinds_at(kinds, i));
+    }
+    tt_kinds_unref(kinds);
+    tt_registry_free(registry);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plugins_of_a_resource_run_in_order),
         cmocka_unit_test(every_declared_resource_exists),
+        cmocka_unit_test(stacks_authorize_no_foreign_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
