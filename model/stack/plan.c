@@ -10,6 +10,7 @@
 #include "base/elide.h"
 #include "model/object/ready.h"
 #include "model/stack/dependency_cache.h"
+#include "model/stack/ignore.h"
 #include "model/stack/plan_output.h"
 #include "model/stack/policy/plan_policy.h"
 #include "model/stack/provider/plan.h"
@@ -371,7 +372,10 @@ static int publish_and_descend(struct planner *planner, struct stack *stack,
 {
     yyjson_val **planned = &stack->cache.planned[change->resource - stack->graph.resources];
     yyjson_val *desired = NULL;
-    bool is_stack = is_stack_to_plan(change);
+    /* That spec was not authorized for this Stack, and its author may have lost permissions. */
+    bool is_omitted = planner->source->omits_foreign_stacks && !tt_stack_change_writes(change) &&
+                      tt_has_foreign_author(change, &stack->id);
+    bool is_stack = is_stack_to_plan(change) && !is_omitted;
     if (!is_stack && !(tt_stack_change_writes(change) &&
                        tt_dependency_is_needed(&stack->cache, change->resource))) {
         return TT_OK;

@@ -45,6 +45,7 @@ struct tt_plan_source {
     bool replaces;                /* plans a PUT of each object instead of a three-way merge */
     bool checks_policies;         /* evaluates the PlanPolicies for each Stack */
     bool omits_kept_drift;        /* of `stacks`: drift that their driftPolicy does not repair */
+    bool omits_foreign_stacks;    /* unchanged nested Stacks that another client edited last */
     yyjson_val *revision; /* a StackRevision to plan in place of the spec of `stacks`, or NULL */
     const struct tt_prices *prices; /* for the cost (plan_cost.h); NULL: none is shown */
     uint64_t now_ms;                /* the wall time of the prices */

@@ -168,6 +168,7 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
                                           .ns = planner->stack.ns,
                                           .objects = yyjson_doc_get_root(objects),
                                           .replaces = true,
+                                          .omits_foreign_stacks = true,
                                           .now_ms = pass->now_ms,
                                           .text = text_of,
                                           .convert = convert,

@@ -122,13 +122,21 @@ class Stacks(DeputyTest):
         wait_for("the write names the changed object", is_stale)
 
     def test_policy_check_reads_no_foreign_object(self):
+        self.check_policy_message("ann")
+
+    def test_policy_check_of_administrator(self):
+        self.check_policy_message("admin")
+
+    def check_policy_message(self, author):
         """The nested Stack keeps a resource whose object ann may no longer read."""
-        foreign, word = f"{FOREIGN}/db", "swordfish"
+        other, word = f"{self.ns}-other", "swordfish"
+        foreign = f"/api/v1/namespaces/{other}/configmaps/db"
+        self.call("POST", "/api/v1/namespaces", named(other))
         binding = self.grant(self.ns, rule("", "configmaps"), is_cluster_wide=True)
-        self.create(nested(), user="ann", driftPolicy="Ignore")
-        last = quoting("kube-system")[1]["object"] | named("last")
+        self.create(nested(), user=author, driftPolicy="Ignore")
+        last = quoting(other)[1]["object"] | named("last")
         self.edit(self.inner, failurePolicy="Keep", resources=[
-            config_map("db", "kube-system"), {"name": "last", "object": last}])  # fmt: skip
+            config_map("db", other), {"name": "last", "object": last}])  # fmt: skip
         wait_for("the object", lambda: self.exists(foreign))
         self.call("DELETE", binding)
         self.wait_reason(self.inner, "Paused")
@@ -138,7 +146,7 @@ class Stacks(DeputyTest):
         self.call("POST", policies, named(self.ns, spec={
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": self.ns}},
             "validations": [{"expression": "false", "message": "frozen"}]}))  # fmt: skip
-        self.edit(self.web, resources=[nested(), config_map("new")])
+        self.edit(self.web, author, resources=[nested(), config_map("new")])
         message = self.wait_reason(self.web, "PlanDenied")
         self.assertNotIn(word, message)
         self.assertIn("frozen", message)

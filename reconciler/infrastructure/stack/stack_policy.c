@@ -172,6 +172,7 @@ static int compute_plan(struct gate *gate, struct tt_err *err)
         .revision = stack->revision,
         .is_destroy = gate->subject.is_destroy,
         .omits_kept_drift = !tt_repair_is_requested(stack->view.root),
+        .omits_foreign_stacks = true,
         .prices = tt_price_cache_get(&prices, stack->pass->version),
         .now_ms = stack->pass->now_ms,
         .text = text_of,
