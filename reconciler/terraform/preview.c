@@ -103,10 +103,11 @@ static bool add_state(const struct resource_pass *res, struct tt_str state, yyjs
            (!is_tainted || tt_json_set_str(res->object.doc, request, "flaw", taint));
 }
 
-/* Reports whether the Provider exists, allows the namespace and has selected its version. */
-static bool is_usable(const struct resource_pass *res)
+/* Reports whether the Provider allows the namespace and the type, and has selected its version. */
+static bool is_usable(const struct resource_pass *res, struct tt_str type)
 {
-    return resource_is_allowed(res) && !tf_provider_needs_lock(res->provider.root);
+    return resource_is_allowed(res) && resource_is_exposed(res, type) &&
+           !tf_provider_needs_lock(res->provider.root);
 }
 
 int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
@@ -124,7 +125,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     struct tt_str state = resource_state(&res.run);
     bool has_other_provider = state.len > 0 && !tt_str_eq(tt_json_get_str(res.run.request, "by"),
                                                           resource_provider_name(&res));
-    if (r != TT_OK || !is_usable(&res) || has_other_provider) {
+    if (r != TT_OK || !is_usable(&res, type) || has_other_provider) {
         return r; /* the object's status will report it */
     }
     yyjson_mut_doc *doc = res.object.doc;

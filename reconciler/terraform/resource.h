@@ -35,6 +35,9 @@ struct resource_pass {
 /* Reports whether the Provider's spec.namespaces lists the object's namespace or "*". Returns false
  * if the list is empty or the Provider does not exist. */
 bool resource_is_allowed(const struct resource_pass *res);
+/* Reports whether the Provider's spec.resources lists `type`, such as "time_static", or is empty.
+ * A kind exists as soon as any Provider lists its type. */
+bool resource_is_exposed(const struct resource_pass *res, struct tt_str type);
 /* Returns the name of the Provider that handles the object: spec.provider or, for an object that is
  * being deleted, the Provider of the last operation, if any. */
 struct tt_str resource_provider_name(const struct resource_pass *res);

@@ -508,8 +508,9 @@ static int report_no_provider(struct resource_pass *res, const struct tt_view *c
         has_creator ? "the Provider %.*s created this resource: specify that "
                       "Provider, or import it into another object"
         : tf_provider_needs_lock(res->provider.root) ? "the Provider %.*s is not installed yet"
-        : exists ? "the Provider %.*s does not allow this namespace"
-                 : "the Provider %.*s does not exist",
+        : !exists                                    ? "the Provider %.*s does not exist"
+        : resource_is_allowed(res) ? "the Provider %.*s does not list this type in spec.resources"
+                                   : "the Provider %.*s does not allow this namespace",
         TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",
@@ -585,7 +586,7 @@ static int serve_plan(struct resource_pass *res, yyjson_val *request, struct tt_
                                           : TT_TOO_LARGE(err, "the plan request");
 }
 
-/* Runs the actions that need the Provider, which must exist and allow this namespace. */
+/* Runs the actions that need the Provider, which must exist and allow this namespace and type. */
 static int act_with_provider(struct resource_pass *res, struct tt_err *err)
 {
     yyjson_mut_val *provider = resource_provider(res);
@@ -595,8 +596,9 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    if (provider == NULL || creator.item != NULL ||
-        (!res->state.is_deleting && !resource_is_allowed(res))) {
+    bool is_allowed =
+        resource_is_allowed(res) && resource_is_exposed(res, tt_view_str(&res->view, "spec.type"));
+    if (provider == NULL || creator.item != NULL || (!res->state.is_deleting && !is_allowed)) {
         /* A Provider change requeues this key. */
         return plan_request != NULL
                    ? resource_respond(res, plan_request, TT_STR("its Provider is not ready"), err)

@@ -20,6 +20,19 @@ bool resource_is_allowed(const struct resource_pass *res)
     return false;
 }
 
+bool resource_is_exposed(const struct resource_pass *res, struct tt_str type)
+{
+    yyjson_val *types = tt_json_get(res->provider.root, "spec.resources"), *item;
+    size_t i, count;
+    yyjson_arr_foreach(types, i, count, item)
+    {
+        if (tt_str_eq(tt_json_str_of(item), type)) {
+            return true;
+        }
+    }
+    return yyjson_arr_size(types) == 0;
+}
+
 /* A deleted object uses the Provider of its last run. A newly named one may not allow this
  * namespace, or may have another resource with the same ID. */
 struct tt_str resource_provider_name(const struct resource_pass *res)

@@ -372,6 +372,24 @@ class Providers(ProvidersTest):
                 self.assertEqual(file.read(), "theirs")
         self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/theirs")
 
+    def test_a_provider_serves_only_its_listed_types(self):
+        provider = "/apis/infra.tutti.dev/v1/providers/narrow"
+        self.provide("fixture", ["data.fixture_file"], "narrow",
+                     configuration={"folder": self.files}, secrets=[TOKEN])  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", provider)
+        path = self.make("FixtureFile", "unlisted", {"name": "unlisted", "content": "one"},
+                         provider="narrow")  # fmt: skip
+        wait_for("it is rejected", lambda: self.read("unlisted")
+                 or "does not list this type" in str(self.status(path)))  # fmt: skip
+        self.assertIsNone(self.read("unlisted"))
+        for types, reason in [(["fixture_file"], ("True", "Synced")),
+                              (["fixture_shape"], ("False", "ProviderNotReady"))]:  # fmt: skip
+            self.cluster.call("PATCH", provider, {"spec": {"resources": types}},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+            self.wait_ready(path, reason)
+        self.remove(path)
+        self.assertIsNone(self.read("unlisted"))
+
     def test_secret_arguments_are_never_exposed(self):
         path = self.make("FixtureFile", "secret", {"name": "secret", "content": "open"},
                          argumentSecrets=[{"argument": "secret", "secret": "hidden",
