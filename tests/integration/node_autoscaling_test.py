@@ -217,8 +217,8 @@ class Kubelets(PoolTest):
         self.assertEqual(self.status()["nodeAutoscaling"]["replicas"], 3)
         self.why("deployment/web", "has reached nodeAutoscaling.maxReplicas")
         self.why("serverpool/n1", "size is 3 (minimum 0, maximum 3), so the pool cannot grow")
-        self.assertIn(f"ServerPool {self.ns}/n1 is adding a node for the pod",
-                      self.events("TriggeredScaleUp"))  # fmt: skip
+        message = f"ServerPool {self.ns}/n1 is adding a node for the pod"
+        self.until("the Event is recorded", lambda: message in self.events("TriggeredScaleUp"))
         series = f'_status_desired_replicas{{namespace="{self.ns}",serverpool="n1"}}'
         with self.cluster.client() as client:
             self.until(series, lambda: f"{series} 3\n" in client.call("GET", "/metrics").text)
@@ -346,7 +346,7 @@ class RealAgents(PoolTest):
         self.patch(self.pool_path, spec={"nodeAutoscaling": {"consolidateAfterSeconds": 0}})
         self.scale("web", 0)
         self.until("the Servers are deleted", lambda: not self.servers())
-        self.assertTrue(self.events("ScaledDown"))
+        self.until("the Event is recorded", lambda: self.events("ScaledDown"))
 
 
 if __name__ == "__main__":
