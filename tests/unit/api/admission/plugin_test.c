@@ -108,6 +108,7 @@ static const struct {
     {"CredentialLease", NULL},
     {"Delivery", NULL},
     {"PolicyException", NULL},
+    {"PriceBook", NULL},
     {"StateMachineAlias", NULL},
 };
 
