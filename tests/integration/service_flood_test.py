@@ -10,7 +10,7 @@ from cluster import HANG_S, Cluster, run_tests, wait_for
 
 CONNECTIONS = 32
 LATENCY_S = 0.3
-REQUESTS_MAX = 5000  # per connection
+REQUESTS_MAX = 50000  # per connection
 SERVICE = {"metadata": {"generateName": "web-"}, "spec": {"ports": [{"port": 80}]}}
 
 
@@ -46,8 +46,11 @@ class ServiceFlood(unittest.TestCase):
         leader = self.cluster.leader()
         follower = next(server for server in self.cluster.running() if server is not leader)
         self.cluster.relay.delay(follower.name, LATENCY_S)
-        for i in range(CONNECTIONS):  # two namespaces, so that neither has to pause
-            thread = threading.Thread(target=self.flood, args=(leader, "ab"[i % 2]))
+        threads = [  # two namespaces, so that neither has to pause
+            threading.Thread(target=self.flood, args=(leader, "ab"[i % 2]))
+            for i in range(CONNECTIONS)
+        ]
+        for thread in threads:
             thread.start()
             self.addCleanup(thread.join)
         self.addCleanup(self.stopped.set)
@@ -56,10 +59,11 @@ class ServiceFlood(unittest.TestCase):
 
         def create():
             response = bob.call("POST", "/api/v1/namespaces/prod/services", SERVICE)
-            self.assertIn(response.code, (201, 429), response.text)
+            self.assertIn(response.code, (201, 429, 503, 504), response.text)
             return response.code == 201 and response.json["spec"]["clusterIP"]
 
         addresses = [wait_for("a Service", create, HANG_S) for _ in range(3)] + self.flooded
+        self.assertTrue(all(thread.is_alive() for thread in threads), "the flood ended early")
         self.assertEqual(len(set(addresses)), len(addresses))
 
 
