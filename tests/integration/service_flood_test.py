@@ -6,11 +6,14 @@ Usage: service_flood_test.py [--seed N] [unittest arguments]
 import threading
 import unittest
 
-from cluster import HANG_S, Cluster, run_tests, wait_for
+from cluster import Cluster, run_tests, wait_for
 
-CONNECTIONS = 32
-LATENCY_S = 0.3
-REQUESTS_MAX = 50000  # per connection
+# Several Services are created during each round trip of the follower. The log still grows by fewer
+# than the 32 entries that libraft sends per round trip, so the follower keeps up.
+CONNECTIONS = 2
+INTERVAL_S = 0.02  # between the requests of a connection
+LATENCY_S = 0.04
+REQUESTS_MAX = 20000  # per connection
 SERVICE = {"metadata": {"generateName": "web-"}, "spec": {"ports": [{"port": 80}]}}
 
 
@@ -36,7 +39,7 @@ class ServiceFlood(unittest.TestCase):
         path = f"/api/v1/namespaces/{namespace}/services"
         with server.client("mallory") as client:
             for _ in range(REQUESTS_MAX):
-                if self.stopped.is_set():
+                if self.stopped.wait(INTERVAL_S):
                     return
                 response = client.try_call("POST", path, SERVICE)
                 if response and response.code == 201:
@@ -54,7 +57,7 @@ class ServiceFlood(unittest.TestCase):
             thread.start()
             self.addCleanup(thread.join)
         self.addCleanup(self.stopped.set)
-        wait_for("the flood", lambda: len(self.flooded) >= CONNECTIONS, HANG_S)
+        wait_for("the flood", lambda: len(self.flooded) >= 10)
         bob = self.enterContext(follower.client("bob"))
 
         def create():
@@ -62,7 +65,7 @@ class ServiceFlood(unittest.TestCase):
             self.assertIn(response.code, (201, 429, 503, 504), response.text)
             return response.code == 201 and response.json["spec"]["clusterIP"]
 
-        addresses = [wait_for("a Service", create, HANG_S) for _ in range(3)] + self.flooded
+        addresses = [wait_for("a Service", create) for _ in range(3)] + self.flooded
         self.assertTrue(all(thread.is_alive() for thread in threads), "the flood ended early")
         self.assertEqual(len(set(addresses)), len(addresses))
 
