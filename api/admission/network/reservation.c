@@ -1,6 +1,6 @@
-/* Stores a reservation as the row t/network/reservations/BUCKET, with the value FROM_MS UNTIL_MS
- * (wall clock). The bucket is derived from the namespace, so abandoned rows need no cleanup. The
- * server that writes a row also uses it, so the hash may differ between versions. */
+/* Stores a reservation as the row t/network/reservations/BUCKET, with the value NAMESPACE FROM_MS
+ * UNTIL_MS (wall clock). The bucket is derived from the namespace, so abandoned rows need no
+ * cleanup. The server that writes a row also uses it, so the hash may differ between versions. */
 #include "api/admission/network/reservation.h"
 
 #include <inttypes.h>
@@ -31,16 +31,24 @@ static bool is_valid(const struct tt_admission *admission, const struct tt_item 
 {
     uint64_t now_ms = admission->now_ms + admission->elapsed_ms, from_ms = 0, until_ms = 0;
     struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, word;
-    return tt_str_cut(&rest, ' ', &word) && tt_str_to_u64(word, &from_ms) &&
-           tt_str_to_u64(rest, &until_ms) && now_ms < until_ms &&
+    return tt_str_cut(&rest, ' ', &word) && tt_str_cut(&rest, ' ', &word) &&
+           tt_str_to_u64(word, &from_ms) && tt_str_to_u64(rest, &until_ms) && now_ms < until_ms &&
            from_ms < now_ms + DURATION_MIN_MS;
+}
+
+/* Reports whether the first word of `row`, which may be NULL, is `ns`. */
+static bool belongs_to(const struct tt_item *row, struct tt_str ns)
+{
+    struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, owner;
+    return tt_str_cut(&rest, ' ', &owner) && tt_str_eq(owner, ns);
 }
 
 int tt_reservation_use(struct tt_admission *admission, struct tt_str ns, bool must_wait,
                        struct tt_err *err)
 {
     const struct tt_txn_op release = {.kind = TT_OP_DELETE, .key = key_of(admission, ns)};
-    if (is_valid(admission, tt_version_get(admission->version, release.key))) {
+    const struct tt_item *row = tt_version_get(admission->version, release.key);
+    if (belongs_to(row, ns) && is_valid(admission, row)) {
         bool is_client = admission->subject != NULL && admission->deputy == NULL;
         return is_client ? tt_admission_add_op(admission, &release, err) : TT_OK;
     }
@@ -48,7 +56,6 @@ int tt_reservation_use(struct tt_admission *admission, struct tt_str ns, bool mu
         return TT_OK;
     }
     TT_AUTO(tt_scan) scan = NULL;
-    const struct tt_item *row;
     int r = tt_scan_new(admission->version, TT_STR(PREFIX), TT_STR(PREFIX_END), 0, &scan, err);
     while (r == TT_OK && (row = tt_scan_next(scan)) != NULL) {
         if (is_valid(admission, row)) {
@@ -69,9 +76,7 @@ static bool has_lost(const struct tt_admission *admission, struct tt_str ns, uin
         allocates |= tt_str_eq(admission->extra_ops[i].key, TT_ALLOCATION_ROW_KEY);
     }
     const struct tt_item *row = tt_version_get(admission->version, TT_ALLOCATION_ROW_KEY);
-    struct tt_str rest = row != NULL ? row->value.bytes : TT_STR_NONE, winner;
-    return allocates && row != NULL && row->mod_revision > revision &&
-           tt_str_cut(&rest, ' ', &winner) && !tt_str_eq(winner, ns);
+    return allocates && row != NULL && row->mod_revision > revision && !belongs_to(row, ns);
 }
 
 bool tt_reservation_prepare(const struct tt_admission *admission, struct tt_str ns,
@@ -84,8 +89,9 @@ bool tt_reservation_prepare(const struct tt_admission *admission, struct tt_str 
     /* The reservation and the write each take about as long as an earlier attempt. */
     uint64_t now_ms = admission->now_ms + admission->elapsed_ms;
     uint64_t duration_ms = DURATION_MIN_MS + 3ull * admission->elapsed_ms / history.attempts;
-    const char *value = tt_arena_printf(admission->arena, "%" PRIu64 " %" PRIu64, now_ms,
-                                        now_ms + tt_u64_min(duration_ms, DURATION_MAX_MS));
+    const char *value =
+        tt_arena_printf(admission->arena, "%.*s %" PRIu64 " %" PRIu64, TT_STR_ARG(ns), now_ms,
+                        now_ms + tt_u64_min(duration_ms, DURATION_MAX_MS));
     struct tt_str key = key_of(admission, ns);
     if (value == NULL || key.len == 0 ||
         is_valid(admission, tt_version_get(admission->version, key))) {

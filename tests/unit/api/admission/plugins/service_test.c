@@ -180,6 +180,18 @@ static void a_reservation_holds_until_its_namespace_allocates(void **state)
     assert_int_equal(allocate_at(b, "a", 1001003), TT_OK);
 }
 
+static void a_reservation_is_not_shared_with_another_namespace_in_its_bucket(void **state)
+{
+    struct bench *b = *state;
+    assert_int_equal(allocate_at(b, "a", 1000900), TT_OK);
+    assert_true(reserve(b, "b", 1000, (struct tt_write_history){.attempts = 3}));
+    b->admission.elapsed_ms = 1001;
+    for (int i = 0; i < 20000; i++) { /* many times the number of buckets */
+        struct tt_str ns = tt_str_c(tt_arena_printf(b->arena, "team-%d", i));
+        assert_int_equal(tt_reservation_use(&b->admission, ns, true, NULL), TT_EBUSY);
+    }
+}
+
 static void an_abandoned_reservation_expires(void **state)
 {
     struct bench *b = *state;
@@ -217,6 +229,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_retried_request_continues_the_run, setup, teardown),
         cmocka_unit_test_setup_teardown(a_reservation_holds_until_its_namespace_allocates, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            a_reservation_is_not_shared_with_another_namespace_in_its_bucket, setup, teardown),
         cmocka_unit_test_setup_teardown(an_abandoned_reservation_expires, setup, teardown),
         cmocka_unit_test_setup_teardown(
             only_a_write_that_keeps_losing_to_another_namespace_reserves, setup, teardown),
