@@ -489,8 +489,8 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
         yyjson_mut_doc_set_root(desired->doc, desired->root);
         return desired->root != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
     }
-    if (!is_plain(world)) {
-        tt_ignore_drop_foreign(change, &world->stack, manifest);
+    if (!is_plain(world) && !tt_ignore_drop_foreign(change, &world->stack, manifest)) {
+        return TT_TOO_LARGE(err, "the stack");
     }
     tt_applied_get(world->arena, change->old.root, &last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {

@@ -210,12 +210,16 @@ static bool changes_grant(const struct tt_kind *kind, const struct tt_type *type
     return is_changed;
 }
 
+static bool runs_as_author(const struct tt_kind *kind)
+{
+    const struct tt_type *type = tt_path_type(kind->type, TT_STR("status.author"));
+    return type != NULL && tt_str_eq_c(type->name, "dev.tutti.infra.v1.Author");
+}
+
 bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt_stack_id *stack)
 {
-    const struct tt_type *type =
-        tt_path_type(change->resource->kind->type, TT_STR("status.author"));
     yyjson_val *author = tt_json_get(change->stored, "status.author");
-    return type != NULL && tt_str_eq_c(type->name, "dev.tutti.infra.v1.Author") && author != NULL &&
+    return runs_as_author(change->resource->kind) && author != NULL &&
            !(tt_str_eq(tt_json_get_str(author, "stack.namespace"), stack->ns) &&
              tt_str_eq(tt_json_get_str(author, "stack.name"), stack->name));
 }
@@ -239,8 +243,9 @@ static bool authorizes_foreign(const struct tt_stack_change *change,
     if (tt_str_eq_c(kind->group, TT_MANAGED_GROUP)) { /* its arguments are the provider's */
         return changes_grant(kind, NULL, spec, next);
     }
+    /* A new manifest may run as another user than the Stack's last write, as in a rollback. */
     return !has_own_check(kind) &&
-           (tt_has_foreign_author(change, stack) ||
+           (tt_has_foreign_author(change, stack) || (runs_as_author(kind) && !change->is_drift) ||
             (tt_str_ends(kind->group, TT_STR(".tutti.dev")) &&
              changes_grant(kind, tt_path_type(kind->type, TT_STR("spec")), spec, next)));
 }
@@ -252,10 +257,33 @@ static bool needs_no_grant(yyjson_mut_val *key)
     yyjson_mut_val *value = yyjson_mut_obj_iter_get_val(key);
     return yyjson_mut_equals_str(key, "replicas") || yyjson_mut_equals_str(key, "startFrom") ||
            (yyjson_mut_equals_str(key, "suspend") && yyjson_mut_is_true(value)) ||
+           (yyjson_mut_equals_str(key, "prune") && yyjson_mut_is_false(value)) ||
            (yyjson_mut_equals_str(key, "deletionPolicy") && yyjson_mut_equals_str(value, "Retain"));
 }
 
-void tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
+/* Copies the stored field at `path` to change->desired, and creates the objects that contain it.
+ * Does not create lists, whose items only the manifest can supply. */
+static bool keep_field(const struct tt_stack_change *change, struct tt_str path)
+{
+    yyjson_mut_doc *doc = change->desired.doc;
+    yyjson_mut_val *parent = change->desired.root;
+    yyjson_val *value = tt_path_value(change->stored, path), *stored = change->stored;
+    struct tt_str rest = path, member;
+    while (value != NULL && tt_path_next(&rest, &member) && rest.len > 0) {
+        stored = yyjson_obj_getn(stored, member.ptr, member.len);
+        if (!yyjson_is_obj(stored)) {
+            return true;
+        }
+        if (tt_json_member(parent, member) == NULL &&
+            !tt_json_put(doc, parent, member, yyjson_mut_obj(doc))) {
+            return false;
+        }
+        parent = tt_json_member(parent, member);
+    }
+    return value == NULL || replace_field(doc, change->desired.root, path, value);
+}
+
+bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
                             yyjson_mut_val *manifest)
 {
     static const char *const of_stacks[] = {"parameters", "parameterDefinitions", "locals",
@@ -275,5 +303,14 @@ void tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct t
         /* A pending plan request passes arguments to the provider, like a spec. */
         (void)tt_json_remove(tt_json_mut_get(live, "metadata.annotations"),
                              TT_STR(TT_PLAN_REQUEST));
+        yyjson_arr_iter paths =
+            yyjson_arr_iter_with(yyjson_obj_get(change->resource->entry, "ignoreChanges"));
+        for (yyjson_val *item; (item = yyjson_arr_iter_next(&paths)) != NULL;) {
+            struct tt_str path = tt_json_str_of(item);
+            if (tt_str_starts(path, TT_STR("spec")) && !keep_field(change, path)) {
+                return false;
+            }
+        }
     }
+    return true;
 }

@@ -33,9 +33,10 @@ struct tt_stack_id;
 bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt_stack_id *stack);
 /* Removes from change->desired, a copy of the stored object into which `stack` is about to merge
  * `manifest`, the fields that another user could otherwise have run with the Stack's permissions:
- * the inputs and outputs of a nested Stack, and the spec of an object that has a foreign author or
- * whose providers, playbook, Secrets or ServiceAccount change. */
-void tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
-                            yyjson_mut_val *manifest);
+ * the inputs and outputs of a nested Stack, and the spec of an object whose author, providers,
+ * playbook, Secrets or ServiceAccount may change, except for its ignoreChanges fields. Returns
+ * false if the document is full. */
+bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
+                            yyjson_mut_val *manifest) TT_MUST_USE;
 
 #endif

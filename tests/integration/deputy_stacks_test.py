@@ -277,6 +277,30 @@ class Stacks(DeputyTest):
                          self.call("GET", path)["spec"].get(field) == "private")  # fmt: skip
                 self.assertEqual(self.call("GET", path)["spec"], before)
 
+    def test_update_keeps_only_the_fields_that_it_ignores(self):
+        """The manifest lacks the parent of the ignored field, and later stops ignoring it."""
+        path = f"{self.path('autoscaling', 'horizontalpodautoscalers')}/hpa".replace("/v1/", "/v2/")
+        target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        window = "spec.behavior.scaleDown.stabilizationWindowSeconds"
+
+        def resource(replicas, **fields):
+            spec = {"scaleTargetRef": target, "maxReplicas": replicas}
+            manifest = {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler"}
+            return {"name": "hpa", "object": manifest | {"spec": spec}, **fields}
+
+        def update(replicas, **fields):
+            self.edit(self.web, "admin", resources=[resource(replicas, **fields)])
+            wait_for("the write", lambda: self.call("GET", path)["spec"]["maxReplicas"] == replicas)
+            spec = self.call("GET", path)["spec"]
+            return spec.get("behavior", {}).get("scaleDown", {}).get(window.split(".")[-1])
+
+        self.call("POST", self.stacks, stack("web", resource(2), failurePolicy="Keep"))
+        wait_for("the object", lambda: self.exists(path))
+        self.edit(path, "admin", behavior={"scaleDown": {"stabilizationWindowSeconds": 7}})
+        self.assertEqual(update(3, ignoreChanges=[window]), 7)
+        self.assertEqual(update(4, ignoreChanges=[window]), 7)
+        self.assertNotEqual(update(5), 7)
+
     def test_repair_approves_only_listed_ports(self):
         listed = {"name": "http", "port": 80}
         manifest = service(type="LoadBalancer", ports=[listed])

@@ -119,7 +119,7 @@ static bool preserves(const struct tt_kind *kind, const char *writer, const char
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 20);
     const struct tt_stack_resource resource = {.kind = kind};
-    struct tt_stack_change change = {.resource = &resource};
+    struct tt_stack_change change = {.resource = &resource, .is_drift = true};
     yyjson_doc *doc = NULL;
     const char *text = tt_arena_printf(
         arena,
@@ -131,8 +131,8 @@ static bool preserves(const struct tt_kind *kind, const char *writer, const char
     assert_int_equal(tt_json_mutable(arena, change.stored, &change.desired.doc, NULL), TT_OK);
     yyjson_mut_val *root = change.desired.root = yyjson_mut_doc_get_root(change.desired.doc);
     assert_true(tt_json_set_str(change.desired.doc, root, "spec.added", TT_STR("a")));
-    tt_ignore_drop_foreign(&change, &(struct tt_stack_id){TT_STR("a"), TT_STR("web")},
-                           yyjson_mut_obj_get(root, "manifest"));
+    const struct tt_stack_id stack = {TT_STR("a"), TT_STR("web")};
+    assert_true(tt_ignore_drop_foreign(&change, &stack, yyjson_mut_obj_get(root, "manifest")));
     return tt_json_mut_get(root, "spec.added") != NULL;
 }
 
