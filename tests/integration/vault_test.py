@@ -252,7 +252,7 @@ class Access(VaultTest):
 
     def test_impersonation_is_rejected(self):
         self.assertEqual(self.call("PUT", "secret/data/a", {"data": {"a": "b"}})[0], 200)
-        headers = {"Authorization": f"Bearer {self.token}", "Impersonate-User": "nobody"}
+        headers = {"Authorization": f"Bearer {self.token}", "Impersonate-User": "alice"}
         with self.cluster.client(user="") as client:
             for path in ("secret/data/a", "auth/token/lookup-self"):
                 response = client.call("GET", f"/v1/{path}", headers=headers)
