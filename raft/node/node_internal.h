@@ -7,6 +7,7 @@
  *   node_members.c  which peers may send which messages
  *   node_status.c   status and statistics
  *   node_send.c     outgoing messages, entries for followers, the outbox (rule 6)
+ *   node_window.c   limits the entries in flight to followers
  *   node_space.c    low disk space (rule 8)
  *   node_marks.c    detects members whose disk was rolled back
  *   node_announce.c notifies followers of a commit immediately
@@ -48,6 +49,9 @@ enum {
     NODE_TICK_MS = 50,        /* deadlines, retries */
     NODE_INFO_INTERVAL_MS = 2000,
     NODE_READ_SIZE_MAX = 4 << 20,
+    NODE_WINDOW_SIZE = 4 << 20, /* bytes in flight to a follower at which the window ends */
+    NODE_WINDOW_MIN = 32,       /* entries that may be in flight regardless of their size */
+    NODE_WINDOW_MAX = 2048,     /* entries in flight to a follower */
     NODE_STREAM_RETRY_MS = 1000,
     NODE_STREAM_TIMEOUT_MS = 10000,
 };

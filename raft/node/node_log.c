@@ -69,8 +69,8 @@ static void read_done(struct tt_node *node, struct node_write *write)
         req->read_count == 0) {
         return; /* equivalent to a lost message */
     }
-    const struct tt_wal_entry *entries[NODE_FEED_MAX];
-    size_t count = tt_size_min(req->read_count, tt_size_min(write->entry_limit, NODE_FEED_MAX));
+    const struct tt_wal_entry *entries[TT_WAL_READ_COUNT_MAX];
+    size_t count = tt_size_min(req->read_count, write->entry_limit);
     for (size_t i = 0; i < count; i++) {
         entries[i] = &write->entries[i];
     }

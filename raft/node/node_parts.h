@@ -152,6 +152,14 @@ void node_announce_matched(struct tt_node *node, struct node_peer *peer, uint64_
 /* Queues the commit index for the peers that have the committed entry but were not yet told that it
  * is committed. Does nothing unless this server is the leader and has that entry cached. */
 void node_announce_turn(struct tt_node *node);
+/* ---- node_window.c ---- */
+
+/* Returns how many log entries, starting at the index `first`, the leader may send to `peer` at
+ * once: between NODE_WINDOW_MIN and NODE_WINDOW_MAX. `peer` may be NULL if it is unknown. */
+size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first);
+/* Sets the core's limit on the unacknowledged entries per follower. Call it before each step. Does
+ * nothing unless this server is the leader. */
+void node_window_update(struct tt_node *node);
 /* ---- node_recv.c ---- */
 
 void node_receive(struct tt_node *node, struct node_peer *peer, const Tt__Peer__Message *message,

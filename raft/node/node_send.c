@@ -2,9 +2,9 @@
  * queue, which is held until the term and vote that they depend on are durable (rule 6).
  * Entries come from the cache. For a follower that lags behind the cache they are read from the log
  * in the background, one read per peer; further messages for that peer are dropped until the read
- * completes, and Raft resends them. Frames are split at about 1 MiB and before each RAFT_CHANGE
- * (rules 1, 10). Payloads are passed by reference, so the log, the cache and all followers' frames
- * share one copy (docs/adr/0026). */
+ * completes, and Raft resends them. Frames are split at about 1 MiB or 64 entries, and before each
+ * RAFT_CHANGE (rules 1, 10). Payloads are passed by reference, so the log, the cache and all
+ * followers' frames share one copy (docs/adr/0026). */
 #include "raft/node/node_parts.h"
 
 static void out_push(struct tt_node *node, struct node_out *out)
@@ -157,7 +157,8 @@ void node_send_entries(struct tt_node *node, uint64_t peer_id, uint64_t first, u
     for (size_t i = 0; i < count; i++) {
         size_t entry_size = entries[i]->payload ? entries[i]->payload->size : 0;
         bool change = entries[i]->type == RAFT_CHANGE && !NODE_FAULT(node, split_not_at_change);
-        if (i > from && (change || size + entry_size > PEER_ATTACHMENT_SIZE_TARGET)) {
+        bool full = i - from == NODE_FEED_MAX || size + entry_size > PEER_ATTACHMENT_SIZE_TARGET;
+        if (i > from && (change || full)) {
             send_append(node, peer_id, &head, entries + from, i - from);
             head.prev_log_index += i - from;
             head.prev_log_term = entries[i - 1]->term;
@@ -172,10 +173,10 @@ void node_send_entries(struct tt_node *node, uint64_t peer_id, uint64_t first, u
 static void send_append_entries(struct tt_node *node, const struct raft_message *raft)
 {
     const struct raft_append_entries *args = &raft->append_entries;
-    const struct tt_wal_entry *entries[NODE_FEED_MAX];
-    size_t count = tt_size_min(args->n_entries, NODE_FEED_MAX);
     uint64_t first = args->prev_log_index + 1;
     struct node_peer *peer = node_peer(node, raft->server_id);
+    size_t count = tt_size_min(args->n_entries, node_window(node, peer, first));
+    TT_AUTO_FREE const struct tt_wal_entry **entries = tt_xcalloc(count, sizeof *entries);
     for (size_t i = 0; i < count; i++) {
         entries[i] = tt_wal_cache_get(node->cache, first + i);
         if (!entries[i]) {

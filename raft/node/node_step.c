@@ -61,6 +61,7 @@ bool node_step(struct tt_node *node, struct raft_event *event, int *ret_rejectio
     event->capacity = NODE_FAULT(node, space_by_core)
                           ? (unsigned short)tt_u64_min(node->disk_free >> 20, UINT16_MAX)
                           : 0;
+    node_window_update(node);
     int rejection = raft_step(&node->raft, event, &update);
     node->stats.step_count++;
     if (rejection != 0) {

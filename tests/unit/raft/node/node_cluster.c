@@ -29,6 +29,10 @@ static void server_send(void *ctx, uint64_t peer_id, struct tt_bytes *const *par
     struct frame *frame = TT_NEW(struct frame);
     frame->from = server->id;
     frame->to = peer_id;
+    frame->due_ms = server->cluster->now_ms + server->latency_ms;
+    if (peer_id <= server->cluster->count) {
+        frame->due_ms += server->cluster->servers[peer_id - 1].latency_ms;
+    }
     frame->bytes = tt_bytes_join(parts, part_count);
     tt_list_push_back(&server->cluster->frames, &frame->link);
 }
@@ -339,10 +343,15 @@ void cluster_free(struct cluster *cluster)
 
 static bool cluster_deliver(struct cluster *cluster)
 {
-    struct tt_list *link = tt_list_pop_front(&cluster->frames);
-    if (!link) {
+    struct tt_list *link = cluster->frames.next;
+    while (link != &cluster->frames &&
+           TT_CONTAINER_OF(link, struct frame, link)->due_ms > cluster->now_ms) {
+        link = link->next;
+    }
+    if (link == &cluster->frames) {
         return false;
     }
+    tt_list_remove(link);
     struct frame *frame = TT_CONTAINER_OF(link, struct frame, link);
     struct server *from = &cluster->servers[frame->from - 1];
     struct server *to = frame->to <= cluster->count ? &cluster->servers[frame->to - 1] : NULL;

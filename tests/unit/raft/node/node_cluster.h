@@ -27,6 +27,7 @@ struct frame {
     struct tt_list link;
     uint64_t from;
     uint64_t to;
+    uint64_t due_ms; /* time of delivery */
     struct tt_bytes *bytes;
 };
 
@@ -37,6 +38,7 @@ struct server {
     struct tt_clock clock;
     uint64_t timer_ms;
     bool cut;                 /* partitioned: its frames are dropped */
+    uint64_t latency_ms;      /* delay of the frames that it sends or receives */
     bool log_held;            /* log completions are held back */
     struct tt_msg *log_first; /* pending log requests, in order */
     struct tt_msg **log_last;

@@ -1,0 +1,55 @@
+/* Sizes the replication window: the entries that the leader sends a follower before the follower
+ * acknowledges them (docs/adr/0490).
+ * A follower receives at most one window per round trip, so a distant one needs a large window to
+ * keep up. The core counts only entries and has one limit for all followers, while the transport's
+ * queue is limited in bytes. The node therefore derives the count from the sizes of the entries
+ * that each follower needs next, and gives the core the smallest count. */
+#include "raft/node/node_parts.h"
+
+/* Reports whether the peer has acknowledged entries in this term and still responds. */
+static bool is_replicating(const struct tt_node *node, const struct node_peer *peer)
+{
+    return peer->id != 0 && peer->matched_term == raft_current_term(&node->raft) &&
+           node_peer_recent(node, peer->id);
+}
+
+/* Returns the size of a window that starts at the index `first`, in entries. */
+static size_t window_at(const struct tt_node *node, uint64_t first)
+{
+    if (first < tt_wal_cache_first(node->cache)) {
+        return TT_WAL_READ_COUNT_MAX; /* one read from the log, which has its own limit in bytes */
+    }
+    if (tt_wal_cache_bytes(node->cache) < NODE_WINDOW_SIZE) {
+        return NODE_WINDOW_MAX;
+    }
+    size_t count = 0;
+    for (size_t size = 0; size < NODE_WINDOW_SIZE && count < NODE_WINDOW_MAX; count++) {
+        const struct tt_wal_entry *entry = tt_wal_cache_get(node->cache, first + count);
+        if (!entry) {
+            return NODE_WINDOW_MAX; /* the end of the log */
+        }
+        size += entry->payload ? entry->payload->size : 0;
+    }
+    return tt_size_max(count, NODE_WINDOW_MIN);
+}
+
+size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first)
+{
+    /* The core repeats its probe of a silent follower with every heartbeat. */
+    return peer && is_replicating(node, peer) ? window_at(node, first) : NODE_WINDOW_MIN;
+}
+
+void node_window_update(struct tt_node *node)
+{
+    if (raft_state(&node->raft) != RAFT_LEADER) {
+        return;
+    }
+    size_t window = NODE_WINDOW_MAX;
+    for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
+        const struct node_peer *peer = &node->peers[i];
+        if (is_replicating(node, peer)) {
+            window = tt_size_min(window, window_at(node, peer->matched + 1));
+        }
+    }
+    raft_set_max_inflight_entries(&node->raft, (unsigned)window);
+}
