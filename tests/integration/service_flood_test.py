@@ -8,8 +8,7 @@ import unittest
 
 from cluster import Cluster, run_tests, wait_for
 
-# Several Services are created during each round trip of the follower. The log still grows by fewer
-# than the 32 entries that libraft sends per round trip, so the follower keeps up.
+# Several Services are created during each round trip of the follower.
 CONNECTIONS = 2
 INTERVAL_S = 0.02  # between the requests of a connection
 LATENCY_S = 0.04
