@@ -49,9 +49,6 @@ enum {
     NODE_TICK_MS = 50,        /* deadlines, retries */
     NODE_INFO_INTERVAL_MS = 2000,
     NODE_READ_SIZE_MAX = 4 << 20,
-    NODE_WINDOW_SIZE = 4 << 20, /* bytes in flight to a follower at which the window ends */
-    NODE_WINDOW_MIN = 32,       /* entries that may be in flight regardless of their size */
-    NODE_WINDOW_MAX = 2048,     /* entries in flight to a follower */
     NODE_STREAM_RETRY_MS = 1000,
     NODE_STREAM_TIMEOUT_MS = 10000,
 };

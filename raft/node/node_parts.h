@@ -155,7 +155,7 @@ void node_announce_turn(struct tt_node *node);
 /* ---- node_window.c ---- */
 
 /* Returns how many log entries, starting at the index `first`, the leader may send to `peer` at
- * once: between NODE_WINDOW_MIN and NODE_WINDOW_MAX. `peer` may be NULL if it is unknown. */
+ * once. The result is never 0. `peer` is NULL if the peer is unknown. */
 size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first);
 /* Sets the core's limit on the unacknowledged entries per follower. Call it before each step. Does
  * nothing unless this server is the leader. */

@@ -6,6 +6,12 @@
  * that each follower needs next, and gives the core the smallest count. */
 #include "raft/node/node_parts.h"
 
+enum {
+    WINDOW_SIZE = 4 << 20, /* bytes in flight to a follower at which the window ends */
+    WINDOW_MIN = 32,       /* entries that may be in flight regardless of their size */
+    WINDOW_MAX = 2048,     /* entries in flight to a follower */
+};
+
 /* Reports whether the peer has acknowledged entries in this term and still responds. */
 static bool is_replicating(const struct tt_node *node, const struct node_peer *peer)
 {
@@ -19,24 +25,24 @@ static size_t window_at(const struct tt_node *node, uint64_t first)
     if (first < tt_wal_cache_first(node->cache)) {
         return TT_WAL_READ_COUNT_MAX; /* one read from the log, which has its own limit in bytes */
     }
-    if (tt_wal_cache_bytes(node->cache) < NODE_WINDOW_SIZE) {
-        return NODE_WINDOW_MAX;
+    if (tt_wal_cache_bytes(node->cache) < WINDOW_SIZE) {
+        return WINDOW_MAX;
     }
     size_t count = 0;
-    for (size_t size = 0; size < NODE_WINDOW_SIZE && count < NODE_WINDOW_MAX; count++) {
+    for (size_t size = 0; size < WINDOW_SIZE && count < WINDOW_MAX; count++) {
         const struct tt_wal_entry *entry = tt_wal_cache_get(node->cache, first + count);
         if (!entry) {
-            return NODE_WINDOW_MAX; /* the end of the log */
+            return WINDOW_MAX; /* the end of the log */
         }
         size += entry->payload ? entry->payload->size : 0;
     }
-    return tt_size_max(count, NODE_WINDOW_MIN);
+    return tt_size_max(count, WINDOW_MIN);
 }
 
 size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first)
 {
     /* The core repeats its probe of a silent follower with every heartbeat. */
-    return peer && is_replicating(node, peer) ? window_at(node, first) : NODE_WINDOW_MIN;
+    return peer && is_replicating(node, peer) ? window_at(node, first) : WINDOW_MIN;
 }
 
 void node_window_update(struct tt_node *node)
@@ -44,7 +50,7 @@ void node_window_update(struct tt_node *node)
     if (raft_state(&node->raft) != RAFT_LEADER) {
         return;
     }
-    size_t window = NODE_WINDOW_MAX;
+    size_t window = WINDOW_MAX;
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &node->peers[i];
         if (is_replicating(node, peer)) {
