@@ -749,7 +749,9 @@ SSL *tt_tls_context_ssl(struct tt_tls_context *context, struct tt_err *err)
     SSL_CTX_free(ctx);
     if (ssl == NULL) {
         (void)TT_FAIL_SSL(err, TT_ENOMEM, "create a TLS connection");
+        return NULL;
     }
+    tls_verify_install(ssl);
     return ssl;
 }
 

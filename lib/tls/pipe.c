@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pki_internal.h"
+#include "lib/tls/verify.h"
 
 enum {
     CHUNK_SIZE = 1024,
@@ -20,6 +21,7 @@ struct tt_tls_pipe {
     BIO *out;              /* bytes to send */
     struct tt_str request; /* borrowed; empty once written */
     size_t message_count;  /* handshake messages received, including those after the handshake */
+    const char *problem;   /* static; why the certificates were rejected, or NULL */
 };
 
 /* Adds the CAs in `pem` to the trust store. If there are none, no peer is trusted. */
@@ -78,11 +80,13 @@ static int is_acceptable(const SSL *ssl, const SSL_CTX *context, int op, int bit
                                                                data);
 }
 
-static void count_message(int is_sent, int version, int type, const void *bytes, size_t size,
-                          SSL *ssl, void *ctx)
+static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
+                       void *ctx)
 {
     struct tt_tls_pipe *pipe = ctx;
-    (void)version, (void)bytes, (void)size, (void)ssl;
+    const char *problem = tls_verify_message(is_sent, version, type, bytes, size);
+    (void)ssl;
+    pipe->problem = problem != NULL ? problem : pipe->problem;
     pipe->message_count += !is_sent && type == SSL3_RT_HANDSHAKE;
 }
 
@@ -109,7 +113,8 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
     *pipe = (struct tt_tls_pipe){.ssl = ssl, .in = in, .out = out, .request = config->request};
     (void)SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION); /* returns all options */
     SSL_set_security_callback(ssl, is_acceptable);
-    SSL_set_msg_callback(ssl, count_message);
+    tls_verify_install(ssl);
+    SSL_set_msg_callback(ssl, on_message);     /* replaces the installed callback */
     (void)SSL_set_msg_callback_arg(ssl, pipe); /* cannot fail */
     *ret_pipe = pipe;
     return TT_OK;
@@ -121,6 +126,11 @@ void tt_tls_pipe_free(struct tt_tls_pipe *pipe)
         SSL_free(pipe->ssl);
         tt_free(pipe);
     }
+}
+
+bool tt_tls_pipe_has_written(const struct tt_tls_pipe *pipe)
+{
+    return pipe->request.len == 0;
 }
 
 static void drain(struct tt_tls_pipe *pipe, struct tt_buf *send)
@@ -154,6 +164,11 @@ int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt
         return TT_FAIL_SSL(err, TT_ETLS, "TLS");
     }
     int r = SSL_do_handshake(pipe->ssl); /* returns 1 on every call after completion */
+    if (pipe->problem != NULL) {
+        ERR_clear_error();
+        drain(pipe, send); /* send the alert to the peer */
+        return TT_FAIL(err, TT_ETLS, "%s", pipe->problem);
+    }
     if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
         long verify_result = SSL_get_verify_result(pipe->ssl);
         drain(pipe, send); /* send the alert to the peer */

@@ -28,5 +28,7 @@ void tt_tls_pipe_free(struct tt_tls_pipe *pipe); /* accepts NULL */
  * is an error; TT_OK does not mean that the response is complete. */
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
                      struct tt_buf *response, struct tt_err *err) TT_MUST_USE;
+/* Reports whether a step has output the request, which happens when the handshake completes. */
+bool tt_tls_pipe_has_written(const struct tt_tls_pipe *pipe);
 
 #endif

@@ -109,3 +109,76 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
     BIO_free(bio);
     return r != TT_OK ? TT_WRAP(err, r, "%s", ca_path) : TT_OK;
 }
+
+/* ---- the cost of a certificate list ---- */
+
+enum { CERTIFICATES_MAX = 16 };
+
+/* Removes a vector whose length takes `length_size` bytes from the start of `rest` (RFC 8446,
+ * section 3.4), and returns its content. OpenSSL rejects a truncated vector later. */
+static struct tt_str take_vector(struct tt_str *rest, size_t length_size)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < length_size && i < rest->len; i++) {
+        size = size << 8 | (uint8_t)rest->ptr[i];
+    }
+    struct tt_str content = tt_str_head(tt_str_skip(*rest, length_size), size);
+    *rest = tt_str_skip(*rest, length_size + size);
+    return content;
+}
+
+/* Returns why the body of a Certificate message is too expensive, or NULL. OpenSSL decodes the key
+ * of every certificate before it verifies any. A key with explicit curve parameters, which RFC 5480
+ * forbids and Go rejects, can take 200 ms. */
+static const char *check_certificates(struct tt_str body, bool is_tls13)
+{
+    /* Explicit parameters name one of these field types (RFC 3279, section 2.3.5). The content of
+     * an OID has only one encoding, even in BER. */
+    const struct tt_str prime_field = TT_STR("\x2a\x86\x48\xce\x3d\x01\x01");
+    const struct tt_str binary_field = TT_STR("\x2a\x86\x48\xce\x3d\x01\x02");
+    (void)take_vector(&body, is_tls13 ? 1 : 0); /* the request context */
+    struct tt_str list = take_vector(&body, 3);
+    for (size_t count = 0; list.len > 0; count++) {
+        struct tt_str certificate = take_vector(&list, 3);
+        (void)take_vector(&list, is_tls13 ? 2 : 0); /* its extensions */
+        if (count == CERTIFICATES_MAX) {
+            return "the peer sent more than 16 certificates; shorten its certificate chain";
+        }
+        if (tt_str_find_str(certificate, prime_field) >= 0 ||
+            tt_str_find_str(certificate, binary_field) >= 0) {
+            return "the peer sent a certificate with explicit curve parameters; use a named curve";
+        }
+    }
+    return NULL;
+}
+
+const char *tls_verify_message(int is_sent, int version, int type, const void *bytes, size_t size)
+{
+    if (is_sent || type != SSL3_RT_HANDSHAKE || size < SSL3_HM_HEADER_LENGTH ||
+        *(const uint8_t *)bytes != SSL3_MT_CERTIFICATE) {
+        return NULL;
+    }
+    struct tt_str body = tt_str_skip(tt_str(bytes, size), SSL3_HM_HEADER_LENGTH);
+    const char *problem = check_certificates(body, version >= TLS1_3_VERSION);
+    if (problem != NULL) {
+        /* No callback that runs before the parsing can fail, and SSL_set_max_cert_list limits only
+         * bytes. The message is in OpenSSL's own buffer, and a body of zeros is a decode error. */
+        memset((void *)(uintptr_t)body.ptr, 0, body.len);
+    }
+    return problem;
+}
+
+static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
+                       void *ctx)
+{
+    (void)ssl, (void)ctx;
+    (void)tls_verify_message(is_sent, version, type, bytes, size); /* the handshake reports it */
+}
+
+void tls_verify_install(SSL *ssl)
+{
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+    (void)SSL_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION); /* returns all options */
+#endif
+    SSL_set_msg_callback(ssl, on_message);
+}

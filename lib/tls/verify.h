@@ -11,6 +11,8 @@
 #ifndef LIB_TLS_VERIFY_H
 #define LIB_TLS_VERIFY_H
 
+#include <openssl/ssl.h>
+
 #include "lib/tls/identity.h"
 
 /* Extracts the peer's identity after OpenSSL has verified the chain. Returns TT_ETLS unless the
@@ -26,5 +28,13 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
  * identity, from the first CA in `ca_path`. */
 int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_SIZE],
                       struct tt_err *err) TT_MUST_USE;
+
+/* Checks a protocol message before OpenSSL parses it; call it from the message callback
+ * (SSL_set_msg_callback). Returns NULL, or why the message is a certificate list that is too
+ * expensive to parse, in which case it also makes the handshake fail. */
+const char *tls_verify_message(int is_sent, int version, int type, const void *bytes, size_t size);
+/* Installs a message callback that calls tls_verify_message, and disables certificate compression,
+ * which would hide the certificates from it. */
+void tls_verify_install(SSL *ssl);
 
 #endif

@@ -1,6 +1,10 @@
 /* Tests TLS contexts: reloading, CA rotation under load, revocation, and joining with a pinned
  * CA. */
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
 #include "lib/tls/context_revision.h"
+#include "lib/tls/internal.h"
 #include "tests/unit/lib/tls/world.h"
 
 static void reload(struct tt_tls_context *context, bool expected)
@@ -307,10 +311,43 @@ static void incomplete_configurations_are_rejected(void **state)
     assert_null(context);
 }
 
+/* Returns whether the server accepts a client that sends its certificate `count` times. */
+static bool accepts_chain(struct world *world, int count)
+{
+    struct tt_tls_context *client_tls = fixture_context(&world->fixture, false, "user");
+    struct tt_tls_context *server_tls = fixture_context(&world->fixture, true, "server");
+    SSL *client = tt_tls_context_ssl(client_tls, NULL);
+    SSL *server = tt_tls_context_ssl(server_tls, NULL);
+    BIO *ends[2];
+    assert_int_equal(BIO_new_bio_pair(&ends[0], 1 << 16, &ends[1], 1 << 16), 1);
+    SSL_set_bio(client, ends[0], ends[0]);
+    SSL_set_bio(server, ends[1], ends[1]);
+    for (int i = 1; i < count; i++) {
+        assert_int_equal(SSL_add1_chain_cert(client, SSL_get_certificate(client)), 1);
+    }
+    assert_int_equal(SSL_connect(client), -1);
+    assert_int_equal(SSL_accept(server), -1);
+    assert_int_equal(SSL_connect(client), 1);
+    bool is_accepted = SSL_accept(server) == 1;
+    ERR_clear_error();
+    SSL_free(client);
+    SSL_free(server);
+    tt_tls_context_unref(client_tls);
+    tt_tls_context_unref(server_tls);
+    return is_accepted;
+}
+
+static void long_certificate_list_is_rejected(void **state)
+{
+    assert_true(accepts_chain(*state, 16));
+    assert_false(accepts_chain(*state, 17));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reload_without_change_does_nothing),
+        cmocka_unit_test(long_certificate_list_is_rejected),
         cmocka_unit_test(reload_affects_only_new_connections),
         cmocka_unit_test(bad_files_keep_the_old_material),
         cmocka_unit_test(revoked_certificate_is_rejected_until_reinstated),

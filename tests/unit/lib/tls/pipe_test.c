@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include <cmocka.h>
+#include <openssl/core_names.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -249,6 +250,71 @@ static void finite_field_key_exchange_is_not_offered(void **state)
     SSL_free(server);
 }
 
+/* Returns a server whose chain has `count` more certificates, with the given curve encoding. */
+static SSL *server_with_chain(int version, int count, const char *encoding)
+{
+    SSL *server = server_new(NULL);
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    X509 *issuer = X509_dup(SSL_get_certificate(server));
+    assert_int_equal(EVP_PKEY_set_utf8_string_param(key, OSSL_PKEY_PARAM_EC_ENCODING, encoding), 1);
+    assert_int_equal(X509_set_pubkey(issuer, key), 1);
+    assert_true(X509_sign(issuer, key, EVP_sha256()) > 0);
+    assert_int_equal(SSL_set_max_proto_version(server, version), 1);
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(SSL_add1_chain_cert(server, issuer), 1);
+    }
+    X509_free(issuer);
+    EVP_PKEY_free(key);
+    return server;
+}
+
+static void on_server_event(const SSL *server, int event, int value)
+{
+    if (event == SSL_CB_READ_ALERT) {
+        *(int *)SSL_get_app_data(server) = value & 0xff;
+    }
+}
+
+/* Checks that the exchange fails with the alert that shows that no certificate was parsed. */
+static void assert_not_parsed(SSL *server)
+{
+    int alert = 0;
+    assert_int_equal(SSL_set_app_data(server, &alert), 1);
+    SSL_set_info_callback(server, on_server_event);
+    assert_int_equal(exchange(server, &unverified), TT_ETLS);
+    assert_int_equal(alert, SSL_AD_DECODE_ERROR);
+}
+
+static void expensive_certificate_lists_are_not_parsed(void **state)
+{
+    (void)state;
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        assert_int_equal(exchange(server_with_chain(version, 15, "named_curve"), &unverified),
+                         TT_OK);
+        assert_not_parsed(server_with_chain(version, 16, "named_curve"));
+        assert_not_parsed(server_with_chain(version, 1, "explicit"));
+    }
+}
+
+/* A server that trusts the system's CAs for client certificates names all of them. */
+static void long_certificate_request_is_accepted(void **state)
+{
+    (void)state;
+    static const unsigned char text[] = "A certificate authority with a name of the usual length";
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        SSL *server = server_with_chain(version, 2, "named_curve");
+        STACK_OF(X509_NAME) *names = sk_X509_NAME_new_null();
+        for (int i = 0; i < 500; i++) {
+            X509_NAME *name = X509_NAME_new();
+            assert_true(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, text, -1, -1, 0));
+            assert_true(sk_X509_NAME_push(names, name) > 0);
+        }
+        SSL_set_client_CA_list(server, names);
+        SSL_set_verify(server, SSL_VERIFY_PEER, NULL);
+        assert_int_equal(exchange(server, &unverified), TT_OK);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +325,8 @@ int main(void)
         cmocka_unit_test(handshake_messages_are_bounded),
         cmocka_unit_test(renegotiation_is_refused),
         cmocka_unit_test(finite_field_key_exchange_is_not_offered),
+        cmocka_unit_test(expensive_certificate_lists_are_not_parsed),
+        cmocka_unit_test(long_certificate_request_is_accepted),
     };
     /* The host's configuration may restrict the algorithms. */
     assert_int_equal(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL), 1);
