@@ -85,6 +85,9 @@ static struct bucket *bucket_get(struct tt_cpu_share *share, uint64_t account, u
 static uint64_t contended_until_ms(const struct tt_cpu_share *share, uint64_t account,
                                    const struct bucket *bucket)
 {
+    if (share->quiet_factor == TT_CPU_ALWAYS_CONTENDED) {
+        return UINT64_MAX;
+    }
     uint64_t other_ms = account == share->last_account ? share->other_ms : share->last_ms;
     return other_ms == 0 ? 0 : other_ms + bucket->longest_ms * share->quiet_factor;
 }

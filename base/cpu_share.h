@@ -19,6 +19,9 @@ enum {
     TT_CPU_EXEMPT = 0,      /* the account that contends for the thread but is never charged */
 };
 
+/* The `quiet_factor` for CPU time that is always needed by work that records no steps. */
+#define TT_CPU_ALWAYS_CONTENDED UINT32_MAX
+
 struct tt_cpu_share;
 struct tt_cpu_step {
     uint64_t account;

@@ -11,6 +11,7 @@
 #include <dirent.h>
 #include <stdio.h>
 
+#include "base/cpu_share.h"
 #include "base/log.h"
 #include "base/share.h"
 #include "model/kinds/core/pod_slots.h"
@@ -737,6 +738,7 @@ struct sync *sync_new(const struct sync_config *config)
     files_init(&sync->files, config->loop, claims_lane(config->claims));
     sync->pods = tt_map_new(PODS_MAX, pod_free);
     sync->shares = tt_share_pool_new(SHARED_PODS_MAX);
+    sync->cpu = tt_cpu_share_new(config->clock, TT_CPU_ALWAYS_CONTENDED);
     tt_list_init(&sync->checks);
     tt_list_init(&sync->hooks);
     tt_timer_init(&sync->pass, config->loop, pass_fired);
@@ -757,6 +759,7 @@ void sync_free_when_done(struct sync *sync)
     void *closed_ctx = sync->closed_ctx;
     tt_map_free(sync->pods);
     tt_share_pool_free(sync->shares);
+    tt_cpu_share_free(sync->cpu);
     rt_snapshot_free(sync->snapshot);
     tt_free(sync->host_ip);
     tt_free(sync);

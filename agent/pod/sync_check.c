@@ -189,6 +189,8 @@ static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *ta
     const struct probe_subject subject = subject_of(run);
     int r = TT_OK;
     run->probe.timeout_ms = number(spec, "timeoutSeconds", 1) * 1000;
+    run->probe.cpu = run->sp->sync->cpu;
+    run->probe.account = tt_cpu_account(tt_str_c(run->pod->namespace));
     run->probe.done = probe_done;
     run->probe.ctx = run;
     if (http) {

@@ -104,6 +104,7 @@ struct sync {
     char *host_ip;                /* owned; may be a host name of any length */
     struct files files;           /* queue of file jobs */
     struct tt_share_pool *shares; /* owned; divides `pods` among namespaces */
+    struct tt_cpu_share *cpu;     /* owned; divides the time of probes among namespaces */
     struct tt_map *pods;          /* uid -> struct sync_pod */
     struct rt_snapshot *snapshot; /* owned; latest runtime state; NULL = none yet */
     uint64_t snapshot_seq;        /* list_seq of the snapshot; 0 = none yet */
@@ -230,8 +231,7 @@ void sync_checks_cancel(struct sync *sync);
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
 /* Starts writing the pod's status to the API server if it changed. Does nothing during another
- * request for the pod or a retry backoff, or if the pod is finished and has no
- * sandbox or container left. */
+ * request for the pod or a retry backoff, or for a finished pod with no sandbox or container. */
 void sync_report(struct sync_pod *sp);
 /* Starts deleting the Pod object from the API server, with no grace period and its UID as a
  * precondition. Does nothing during another request for the pod or a retry backoff. */

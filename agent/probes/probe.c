@@ -147,6 +147,27 @@ static void on_raw_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     *buf = uv_buf_init(probe->raw, sizeof probe->raw);
 }
 
+/* Processes `size` bytes of probe->raw, or pauses the probe until its account has CPU time again.
+ * The pod determines the cost, for example through its key and the CA names that it sends. */
+static void receive_tls(struct probe *probe, size_t size)
+{
+    if (probe->cpu == NULL) {
+        advance_tls(probe, tt_str(probe->raw, size));
+        return;
+    }
+    struct tt_cpu_step step = tt_cpu_share_begin(probe->cpu, probe->account);
+    uint64_t wait_ms = tt_cpu_share_wait_ms(probe->cpu, probe->account, 0, step.began_ms);
+    if (wait_ms == 0) {
+        advance_tls(probe, tt_str(probe->raw, size));
+        tt_cpu_share_end(probe->cpu, step);
+        return;
+    }
+    (void)uv_read_stop((uv_stream_t *)&probe->tcp); /* cannot fail */
+    probe->unread_size = size;
+    probe->remaining_ms = uv_timer_get_due_in(&probe->timer.uv);
+    tt_timer_start(&probe->timer, wait_ms, 0);
+}
+
 static void on_raw_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
 {
     struct probe *probe = tcp->data;
@@ -154,7 +175,20 @@ static void on_raw_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
     if (size < 0) {
         evaluate_if_complete(probe, true);
     } else if (size > 0) {
-        advance_tls(probe, tt_str(probe->raw, (size_t)size));
+        receive_tls(probe, (size_t)size);
+    }
+}
+
+static void resume_tls(struct probe *probe)
+{
+    size_t size = probe->unread_size;
+    probe->unread_size = 0;
+    tt_timer_start(&probe->timer, probe->remaining_ms, 0);
+    int r = uv_read_start((uv_stream_t *)&probe->tcp, on_raw_alloc, on_raw_read);
+    if (r < 0) {
+        finish(probe, false, uv_strerror(r));
+    } else {
+        receive_tls(probe, size);
     }
 }
 
@@ -211,9 +245,14 @@ static void on_connected(uv_connect_t *connect, int status)
     }
 }
 
-static void timed_out(struct tt_timer *timer)
+static void on_timer(struct tt_timer *timer)
 {
-    finish(TT_CONTAINER_OF(timer, struct probe, timer), false, "timed out");
+    struct probe *probe = TT_CONTAINER_OF(timer, struct probe, timer);
+    if (probe->unread_size > 0) {
+        resume_tls(probe);
+    } else {
+        finish(probe, false, "timed out");
+    }
 }
 
 void probe_start(struct probe *probe, struct tt_loop *loop)
@@ -224,7 +263,7 @@ void probe_start(struct probe *probe, struct tt_loop *loop)
     probe->tcp.data = probe;
     probe->connect.data = probe;
     probe->open = 2;
-    tt_timer_init(&probe->timer, loop, timed_out);
+    tt_timer_init(&probe->timer, loop, on_timer);
     tt_timer_start(&probe->timer, probe->timeout_ms, 0);
     r = uv_ip4_addr(probe->host, probe->port, (struct sockaddr_in *)&address);
     if (r < 0) {

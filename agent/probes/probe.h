@@ -8,6 +8,7 @@
 #define AGENT_PROBES_PROBE_H
 
 #include "base/buf.h"
+#include "base/cpu_share.h"
 #include "base/loop.h"
 #include "base/mem.h"
 
@@ -19,6 +20,10 @@ struct probe {
     size_t request_size;
     bool is_tls;         /* use HTTPS */
     uint64_t timeout_ms; /* from connect to the end of the status line */
+    /* Borrowed; may be NULL. TLS is charged to `account`, and pauses while that exceeds its share.
+     * A pause does not count toward the timeout. */
+    struct tt_cpu_share *cpu;
+    uint64_t account;
     /* Called exactly once, last; may free the probe. */
     void (*done)(struct probe *probe, bool ok, const char *message);
     void *ctx;
@@ -26,9 +31,11 @@ struct probe {
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
-    struct tt_timer timer;   /* fires after timeout_ms */
+    struct tt_timer timer;   /* fires after timeout_ms, or at the end of a pause */
     struct tt_tls_pipe *tls; /* owned; NULL if plaintext or not connected */
     char raw[4096];          /* TLS receive buffer */
+    size_t unread_size;      /* bytes in `raw` during a pause; otherwise 0 */
+    uint64_t remaining_ms;   /* of the timeout, during a pause */
     char response[512];      /* start of the response, for the status line */
     size_t response_size;
     char message[128]; /* failure reason; unused if ok */
