@@ -15,6 +15,7 @@
 #include "api/routes/pods/connect.h"
 #include "api/routes/pods/proxy_links.h"
 #include "api/routes/pods/proxy_target.h"
+#include "api/serve/throttle.h"
 #include "lib/http/response.h"
 #include "lib/http/tunnel.h"
 
@@ -240,6 +241,19 @@ static void read_response(struct proxy *proxy, struct tt_str bytes)
     }
 }
 
+/* Fails the request if its account has exceeded its share since it was admitted, and returns
+ * whether it did. Only a request that the pod has not received may fail with 429. */
+static bool throttle_handshake(struct proxy *proxy)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    if (tt_tls_pipe_has_written(proxy->tls) || api_throttle_resume(proxy->rq, &err) == TT_OK) {
+        return false;
+    }
+    api_fail(proxy->rq, &err); /* proxy_cleanup closes the tunnel */
+    return true;
+}
+
 static void tunnel_data(void *ctx, struct tt_str bytes)
 {
     struct proxy *proxy = ctx;
@@ -250,6 +264,9 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
     }
     if (!proxy->tls) {
         read_response(proxy, bytes);
+        return;
+    }
+    if (throttle_handshake(proxy)) {
         return;
     }
     /* The pod determines the cost of the handshake, for example through its certificates. */
