@@ -5,6 +5,11 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/intmath.h"
+
+enum { RETRY_MS = 500 };
+
+static void on_retry(struct tt_timer *timer);
 
 void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_env *env)
 {
@@ -13,17 +18,22 @@ void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_
                                              .sandbox = env->sandbox,
                                              .fetches_max = GITOPS_FETCHES_MAX};
     tt_list_init(&fetches->queue);
+    fetches->clock = tt_clock_real();
+    /* Git competes with the whole server for CPU time, not only with other fetches. */
+    fetches->cpu = tt_cpu_share_new(fetches->clock, TT_CPU_ALWAYS_CONTENDED);
 }
 
 void gitops_fetches_fini(struct gitops_fetches *fetches)
 {
     tt_free((void *)(uintptr_t)fetches->config.cache_dir);
+    tt_cpu_share_free(fetches->cpu);
 }
 
 static void close_fetcher(struct tt_timer *timer)
 {
     struct gitops_fetches *fetches = TT_CONTAINER_OF(timer, struct gitops_fetches, closer);
     tt_git_fetcher_close(TT_TAKE(fetches->fetcher));
+    tt_timer_close(&fetches->retry, NULL);
     tt_timer_close(timer, NULL);
 }
 
@@ -34,6 +44,7 @@ void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
     fetches->wake = wake;
     if (loop != NULL) {
         tt_timer_init(&fetches->closer, loop, close_fetcher);
+        tt_timer_init(&fetches->retry, loop, on_retry);
     } else if (fetches->running_count == 0) {
         close_fetcher(&fetches->closer);
     }
@@ -42,6 +53,28 @@ void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
 static struct tt_str namespace_of(const struct gitops_fetch_owner *owner)
 {
     return tt_str_head(owner->key, (size_t)tt_str_find(owner->key, '/'));
+}
+
+/* Reports whether the namespace has exceeded its CPU share, and if so schedules on_retry. */
+static bool is_throttled(struct gitops_fetches *fetches, struct tt_str ns)
+{
+    uint64_t now_ms = tt_clock_ms(fetches->clock);
+    if (tt_cpu_share_wait_ms(fetches->cpu, tt_cpu_account(ns), 0, now_ms) == 0) {
+        return false;
+    }
+    if (fetches->loop != NULL && !uv_is_active((uv_handle_t *)&fetches->retry.uv)) {
+        tt_timer_start(&fetches->retry, RETRY_MS, 0);
+    }
+    return true;
+}
+
+/* Charges a fetch that has ended. Its time waiting for the remote is not part of the step. */
+static void charge(const struct gitops_fetch *fetch, uint64_t cpu_ms)
+{
+    uint64_t now_ms = tt_clock_ms(fetch->fetches->clock);
+    const struct tt_cpu_step step = {.account = tt_cpu_account(tt_str_c(fetch->ns)),
+                                     .began_ms = now_ms - tt_u64_min(cpu_ms, now_ms)};
+    tt_cpu_share_record(fetch->fetches->cpu, step, cpu_ms, now_ms);
 }
 
 /* Gives the owner a slot, and returns false if none is available. An owner whose cancelled fetch is
@@ -56,7 +89,7 @@ static bool take_slot(struct gitops_fetches *fetches, struct gitops_fetch_owner 
         vacant = slot->state == FETCH_FREE ? slot : vacant;
         count += slot->state != FETCH_FREE && tt_str_eq_c(ns, slot->ns);
     }
-    if (vacant == NULL || count >= GITOPS_NAMESPACE_FETCHES_MAX) {
+    if (vacant == NULL || count >= GITOPS_NAMESPACE_FETCHES_MAX || is_throttled(fetches, ns)) {
         return false;
     }
     *vacant = (struct gitops_fetch){.fetches = fetches, .owner = owner, .state = FETCH_RESERVED};
@@ -82,21 +115,33 @@ static void request_pass(struct gitops_fetch *fetch)
     }
 }
 
-/* Frees the slot and passes it to the first waiting owner whose namespace may have it. */
+/* Gives up to `count` slots to the first waiting owners whose namespaces may have them. */
+static void serve_queue(struct gitops_fetches *fetches, size_t count)
+{
+    for (struct tt_list *at = fetches->queue.next; at != &fetches->queue && count > 0;) {
+        struct gitops_fetch_owner *owner = TT_CONTAINER_OF(at, struct gitops_fetch_owner, link);
+        at = at->next;
+        if (take_slot(fetches, owner)) {
+            leave_queue(fetches, owner);
+            request_pass(owner->fetch);
+            count--;
+        }
+    }
+}
+
+static void on_retry(struct tt_timer *timer)
+{
+    serve_queue(TT_CONTAINER_OF(timer, struct gitops_fetches, retry), GITOPS_FETCHES_MAX);
+}
+
+/* Frees the slot and passes it to a waiting owner. */
 static void free_slot(struct gitops_fetch *fetch)
 {
     struct gitops_fetches *fetches = fetch->fetches;
     tt_git_manifests_free(fetch->manifests);
     tt_free(fetch->error);
     *fetch = (struct gitops_fetch){.state = FETCH_FREE};
-    for (struct tt_list *at = fetches->queue.next; at != &fetches->queue; at = at->next) {
-        struct gitops_fetch_owner *owner = TT_CONTAINER_OF(at, struct gitops_fetch_owner, link);
-        if (take_slot(fetches, owner)) {
-            leave_queue(fetches, owner);
-            request_pass(owner->fetch);
-            return;
-        }
-    }
+    serve_queue(fetches, 1);
 }
 
 bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
@@ -127,6 +172,7 @@ static void on_fetched(void *ctx, const struct tt_git_outcome *outcome)
     struct gitops_fetch *fetch = ctx;
     struct gitops_fetches *fetches = fetch->fetches;
     fetches->running_count--;
+    charge(fetch, outcome->cpu_us / 1000);
     tt_histogram_observe(&fetches->duration, tt_clock_ns(tt_clock_real()) - fetch->started_ns);
     fetch->manifests = outcome->manifests;
     fetch->commit = outcome->commit;

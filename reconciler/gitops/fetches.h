@@ -1,6 +1,6 @@
 /* Schedules the fetches of all GitRepositories. A fetch occupies a slot until it is released, so
- * the slots also bound the manifests in memory. A namespace has a few slots at most, and owners
- * that find none wait in order.
+ * the slots also bound the manifests in memory. A namespace has a few slots at most, and gets none
+ * while its fetches exceed their share of CPU time. Owners that find no slot wait in order.
  *
  * Ownership: an owner holds at most one fetch, until gitops_fetch_release.
  * Thread: the engine's loop; any thread may write the metrics.
@@ -8,6 +8,7 @@
 #ifndef RECONCILER_GITOPS_FETCHES_H
 #define RECONCILER_GITOPS_FETCHES_H
 
+#include "base/cpu_share.h"
 #include "base/metrics.h"
 #include "base/poke.h"
 #include "reconciler/engine/domain.h"
@@ -50,6 +51,9 @@ struct gitops_fetches {
     struct tt_list queue;
     _Atomic uint64_t running_count, waiting_count, result_counts[FETCH_RESULT_COUNT];
     struct tt_histogram duration;
+    const struct tt_clock *clock; /* borrowed; for `cpu` */
+    struct tt_cpu_share *cpu;     /* owned; by namespace */
+    struct tt_timer retry;        /* offers free slots to the owners that wait for CPU time */
 };
 
 /* Initializes a zeroed struct. */

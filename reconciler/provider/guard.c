@@ -46,9 +46,18 @@ struct guard {
     bool is_orphaned;         /* the server has died */
 };
 
+static uint64_t children_cpu_us(void)
+{
+    struct rusage usage = {.ru_maxrss = 0};
+    (void)getrusage(RUSAGE_CHILDREN, &usage); /* cannot fail for valid arguments */
+    return (uint64_t)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000000 +
+           (uint64_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
+}
+
 static void report(enum guard_outcome outcome, int value)
 {
-    const struct guard_report message = {.outcome = (int32_t)outcome, .value = value};
+    const struct guard_report message = {
+        .outcome = (int32_t)outcome, .value = value, .cpu_us = children_cpu_us()};
     /* Fails only if the server has died. */
     TT_IGNORE(write(TT_GUARD_REPORT_FD, &message, sizeof message) < 0);
 }

@@ -23,6 +23,7 @@ enum guard_outcome {
 struct guard_report {
     int32_t outcome; /* enum guard_outcome */
     int32_t value;   /* depends on the outcome */
+    uint64_t cpu_us; /* CPU time of the processes that have been reaped */
 };
 
 /* Runs the guard, a supervisor that starts PROGRAM with resource limits and kills its processes on

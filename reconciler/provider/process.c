@@ -149,7 +149,8 @@ static void complete(struct tt_process_call *call)
                                  .exit_status = report.value,
                                  .out = tail_of(call, PIPE_OUT),
                                  .log = tail_of(call, PIPE_LOG),
-                                 .message = tt_err_cause(&err)};
+                                 .message = tt_err_cause(&err),
+                                 .cpu_us = report.cpu_us};
     end.is_out_truncated = call->is_truncated[PIPE_OUT];
     TT_IGNORE(tt_dir_remove_tree(call->dir, NULL)); /* in case the guard was killed */
     call->runner->call_count--;

@@ -45,6 +45,7 @@ struct tt_process_end {
     struct tt_str log;     /* the tail of stderr */
     bool is_out_truncated; /* `out` is truncated */
     const char *message;   /* the error, unless code is TT_OK */
+    uint64_t cpu_us;       /* CPU time of the process and its descendants, also if killed */
 };
 
 struct tt_process_request {

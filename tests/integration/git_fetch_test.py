@@ -95,6 +95,10 @@ class Case(unittest.TestCase):
 
 
 class Refs(Case):
+    def test_reports_the_cpu_time_of_git(self):
+        self.repository.commit({"zeros.bin": bytes(32 * MIB)}, "Add a file that takes time to hash")
+        self.assertGreater(self.fetch()["cpu_us"], 20_000)
+
     def test_follows_a_branch_and_downloads_only_changes(self):
         second = self.repository.commit({"image.png": noise(MIB // 4)}, "Add \x1b[1m" + "é" * 300)
         outcome = self.fetch(branch="main", ancestor=self.first)

@@ -63,6 +63,7 @@ static void respond(void *ctx, const struct tt_git_outcome *outcome)
     yyjson_mut_obj_add_sint(doc, root, "time", outcome->commit.time_s);
     yyjson_mut_obj_add_str(doc, root, "author", outcome->commit.author);
     yyjson_mut_obj_add_str(doc, root, "subject", outcome->commit.subject);
+    yyjson_mut_obj_add_uint(doc, root, "cpu_us", outcome->cpu_us);
     if (manifests != NULL) {
         add_manifests(doc, root, manifests);
     }

@@ -14,6 +14,7 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/intmath.h"
 #include "base/printable.h"
 #include "base/sm.h"
@@ -229,6 +230,7 @@ static void finish(struct tt_git_fetch *fetch)
 static void run_job(struct tt_work *work)
 {
     struct tt_git_fetch *fetch = TT_CONTAINER_OF(work, struct tt_git_fetch, work);
+    uint64_t began_ns = tt_clock_thread_ns();
     if (tt_sm_state(&fetch->sm) == RESOLVING) {
         TT_IGNORE(git_remote_resolve(&fetch->remote, &fetch->err));
     } else if (tt_sm_state(&fetch->sm) == ACQUIRING) {
@@ -240,6 +242,7 @@ static void run_job(struct tt_work *work)
             TT_IGNORE(TT_FAIL(&fetch->err, TT_ETIMEOUT, "the fetch timed out while parsing"));
         }
     }
+    fetch->outcome.cpu_us += (tt_clock_thread_ns() - began_ns) / 1000;
 }
 
 static void job_done(struct tt_work *work)
@@ -417,6 +420,7 @@ static void command_done(void *ctx, const struct tt_process_end *end)
     const struct step *step = step_of(fetch);
     bool is_stopped = fetch->output.len > 0 && !step->connects;
     fetch->call = NULL;
+    fetch->outcome.cpu_us += end->cpu_us;
     if (fetch->output.len == 0) {
         tt_buf_str(&fetch->output, tt_str_head(end->out, step->output_size_max + 1));
     }

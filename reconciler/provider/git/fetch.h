@@ -60,6 +60,7 @@ struct tt_git_outcome {
     /* NULL after an error and if `is_unchanged`. Otherwise it has at least one object or problem:
      * a missing or empty directory is a problem. Free it with tt_git_manifests_free. */
     struct tt_git_manifests *manifests;
+    uint64_t cpu_us; /* CPU time of Git and of the fetcher's threads, also after an error */
 };
 
 struct tt_git_request {

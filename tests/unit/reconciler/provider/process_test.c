@@ -18,6 +18,7 @@ struct world {
     bool is_done;                 /* that call completed; its result follows */
     int code, exit_status;
     bool is_out_cut;
+    uint64_t cpu_us;
     char out[TEXT_SIZE], log[TEXT_SIZE], message[TEXT_SIZE];
 };
 
@@ -53,6 +54,7 @@ static void done(void *ctx, const struct tt_process_end *end)
     world->is_done = true;
     world->code = end->code;
     world->exit_status = end->exit_status;
+    world->cpu_us = end->cpu_us;
     world->is_out_cut = end->is_out_truncated;
     (void)snprintf(world->out, TEXT_SIZE, "%.*s", TT_STR_ARG(end->out));
     (void)snprintf(world->log, TEXT_SIZE, "%.*s", TT_STR_ARG(end->log));
@@ -208,6 +210,16 @@ static void death_by_signal_is_reported(void **state)
     assert_string_equal(world->message, "the program was killed by signal 9");
 }
 
+static void cpu_time_includes_killed_descendants(void **state)
+{
+    struct world *world = *state;
+    /* The subshell uses 5 clock ticks in user mode, then kills its parent and keeps running. */
+    const char *script = "(until read -r _ _ _ _ _ _ _ _ _ _ _ _ _ ticks _ </proc/self/stat &&"
+                         " [ $ticks -ge 5 ]; do :; done; kill -KILL $$; exec sleep 1000) & wait";
+    assert_int_equal(run(world, script, PLAIN), TT_ETIMEOUT);
+    assert_true(world->cpu_us >= 40000);
+}
+
 static void resource_limits_are_enforced(void **state)
 {
     struct world *world = *state;
@@ -273,6 +285,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(timeout_kills_the_process_and_its_children),
         cmocka_unit_test(cancelled_process_can_clean_up),
         cmocka_unit_test(death_by_signal_is_reported),
+        cmocka_unit_test(cpu_time_includes_killed_descendants),
         cmocka_unit_test(resource_limits_are_enforced),
         cmocka_unit_test(nothing_outlives_the_server),
     };

@@ -1,0 +1,101 @@
+/* Tests the CPU share of fetches on a virtual clock. This file replaces the Git fetcher. */
+#include "reconciler/gitops/fetches.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+struct tt_git_fetcher {
+    struct tt_git_request request; /* of the latest fetch */
+};
+
+struct tt_git_fetcher *tt_git_fetcher_new(struct tt_loop *loop, const struct tt_git_config *config)
+{
+    (void)loop, (void)config;
+    return TT_NEW(struct tt_git_fetcher);
+}
+
+void tt_git_fetcher_close(struct tt_git_fetcher *fetcher)
+{
+    tt_free(fetcher);
+}
+
+int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_request *request,
+                       struct tt_git_fetch **ret_fetch, struct tt_err *err)
+{
+    (void)err;
+    fetcher->request = *request;
+    *ret_fetch = NULL;
+    return TT_OK;
+}
+
+void tt_git_fetch_cancel(struct tt_git_fetch *fetch)
+{
+    (void)fetch;
+}
+
+static uint64_t read_clock(void *ctx)
+{
+    return *(uint64_t *)ctx * 1000000;
+}
+
+/* Runs a fetch that uses `cpu_ms`. Its owner releases it early, which must not avoid the charge. */
+static void run_fetch(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner,
+                      uint64_t cpu_ms)
+{
+    assert_true(gitops_fetch_reserve(fetches, owner));
+    gitops_fetch_start(owner->fetch, &(struct tt_git_request){.timeout_ms = 1});
+    gitops_fetch_release(fetches, owner);
+    const struct tt_git_request *request = &fetches->fetcher->request;
+    request->done(request->ctx,
+                  &(struct tt_git_outcome){.code = TT_ETIMEOUT, .cpu_us = cpu_ms * 1000});
+}
+
+static void namespace_beyond_its_share_waits(void **state)
+{
+    uint64_t now_ms = 100000;
+    const struct tt_clock clock = {read_clock, read_clock, &now_ms};
+    struct tt_loop *loop =
+        tt_loop_new(&(struct tt_loop_config){.name = "test", .mailbox_max = 4}, NULL);
+    struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
+    struct gitops_fetch_owner owners[] = {
+        {.key = TT_STR("greedy/a")}, {.key = TT_STR("greedy/b")}, {.key = TT_STR("other/a")}};
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        tt_list_init(&owners[i].link);
+    }
+    gitops_fetches_init(fetches, &(struct tt_domain_env){.data_dir = "."});
+    gitops_fetches_attach(fetches, loop, NULL);
+    fetches->clock = &clock;
+
+    run_fetch(fetches, &owners[0], TT_CPU_BURST_MS);
+    run_fetch(fetches, &owners[0], TT_CPU_BURST_MS);
+    assert_false(gitops_fetch_reserve(fetches, &owners[0]));
+    assert_false(gitops_fetch_reserve(fetches, &owners[1]));
+    run_fetch(fetches, &owners[2], 100);
+    assert_int_equal(fetches->waiting_count, 2);
+
+    now_ms += TT_CPU_BURST_MS * TT_CPU_DIVISOR;
+    while (fetches->waiting_count > 0) {
+        assert_true(uv_is_active((uv_handle_t *)&fetches->retry.uv));
+        uv_sleep(10);
+        (void)uv_run(tt_loop_uv(loop), UV_RUN_NOWAIT);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(owners[i].fetch->needs_pass);
+        gitops_fetch_release(fetches, &owners[i]);
+    }
+    gitops_fetches_attach(fetches, NULL, NULL);
+    tt_loop_free(loop);
+    gitops_fetches_fini(fetches);
+    tt_free(fetches);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_beyond_its_share_waits)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
