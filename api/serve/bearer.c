@@ -120,13 +120,12 @@ bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *to
 
 /* ---- validation ---- */
 
-int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
-                   struct tt_str text, struct tt_account_token *ret_token, struct tt_err *err)
+int api_token_verify(struct tt_api_worker *worker, struct tt_version *version,
+                     struct tt_arena *arena, struct tt_str text, struct tt_account_token *ret_token,
+                     struct tt_err *err)
 {
-    const struct tt_api_config *config = &worker->api->config;
     const struct tt_token_keys *keys = NULL;
-    uint64_t wall_ms = tt_clock_wall_ms(config->clock);
-    TT_AUTO(tt_arena) objects = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
+    uint64_t wall_ms = tt_clock_wall_ms(worker->api->config.clock);
     int r = api_token_keys(worker, version, &keys, err);
     if (r == TT_OK && !keys) {
         return TT_FAIL(err, TT_ENOTFOUND, "this cluster has not signed any tokens yet");
@@ -134,11 +133,24 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
     if (r == TT_OK) {
         r = tt_account_token_read(arena, keys, text, wall_ms, ret_token, err);
     }
-    if (r == TT_OK) {
-        r = tt_login_token_check(version, ret_token, &worker->key, err);
-    }
-    const struct tt_token_source source = {version, config->sealer, objects, wall_ms};
-    return r ? r : tt_token_check_cached(&source, worker->bearers.objects, ret_token, err);
+    return r ? r : tt_login_token_check(version, ret_token, &worker->key, err);
+}
+
+int api_token_check_objects(struct tt_api_worker *worker, struct tt_version *version,
+                            const struct tt_account_token *token, struct tt_err *err)
+{
+    const struct tt_api_config *config = &worker->api->config;
+    TT_AUTO(tt_arena) objects = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
+    const struct tt_token_source source = {version, config->sealer, objects,
+                                           tt_clock_wall_ms(config->clock)};
+    return tt_token_check_cached(&source, worker->bearers.objects, token, err);
+}
+
+int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
+                   struct tt_str text, struct tt_account_token *ret_token, struct tt_err *err)
+{
+    int r = api_token_verify(worker, version, arena, text, ret_token, err);
+    return r ? r : api_token_check_objects(worker, version, ret_token, err);
 }
 
 /* Revalidates a cached token's expiry, key and objects. */

@@ -69,6 +69,13 @@ int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,
 int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
                    struct tt_str text, struct tt_account_token *ret_token,
                    struct tt_err *err) TT_MUST_USE;
+/* Does the part of api_token_read whose cost is constant: all but the check of bound objects. */
+int api_token_verify(struct tt_api_worker *worker, struct tt_version *version,
+                     struct tt_arena *arena, struct tt_str text, struct tt_account_token *ret_token,
+                     struct tt_err *err) TT_MUST_USE;
+/* Does the rest of api_token_read, whose cost depends on the size of the bound objects. */
+int api_token_check_objects(struct tt_api_worker *worker, struct tt_version *version,
+                            const struct tt_account_token *token, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the token's audiences include its own issuer, which is the API server's
  * audience. */
 bool api_token_has_api_audience(const struct tt_account_token *token);

@@ -6,14 +6,16 @@
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
 
+#define SERVICE_ACCOUNT_PREFIX "system:serviceaccount:"
+
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
 
 /* Returns the caller's account. Anonymous callers are exempt, because one of them could otherwise
- * make a load balancer's health checks fail; see api_throttle_public for the exception. */
+ * make a load balancer's health checks fail; see run_as for the exceptions. */
 static uint64_t account_of(const struct tt_subject *subject)
 {
-    const struct tt_str prefix = TT_STR("system:serviceaccount:");
+    const struct tt_str prefix = TT_STR(SERVICE_ACCOUNT_PREFIX);
     struct tt_str name = subject->user;
     if (subject->kind != TT_SUBJECT_SITE && !tt_auth_uses_rbac(subject)) {
         return TT_CPU_EXEMPT;
@@ -50,14 +52,14 @@ int api_throttle_admit(struct api_request *rq, struct tt_err *err)
     return check(rq, 0, err);
 }
 
-int api_throttle_public(struct api_request *rq, struct tt_str ns,
-                        int (*handle)(struct api_request *rq, struct tt_err *err),
-                        struct tt_err *err)
+/* Runs `handle`, and charges an anonymous caller to the account `name`, which is NULL if the arena
+ * is full. */
+static int run_as(struct api_request *rq, const char *name,
+                  int (*handle)(struct api_request *rq, struct tt_err *err), struct tt_err *err)
 {
     if (rq->subject.kind != TT_SUBJECT_ANONYMOUS) {
         return handle(rq, err);
     }
-    const char *name = tt_arena_printf(rq->arena, "system:anonymous:%.*s", TT_STR_ARG(ns));
     if (name == NULL) {
         return api_no_memory(err);
     }
@@ -71,6 +73,22 @@ int api_throttle_public(struct api_request *rq, struct tt_str ns,
     r = handle(rq, err);
     tt_cpu_share_end(cpu, step);
     return r;
+}
+
+int api_throttle_public(struct api_request *rq, struct tt_str ns,
+                        int (*handle)(struct api_request *rq, struct tt_err *err),
+                        struct tt_err *err)
+{
+    const char *name = tt_arena_printf(rq->arena, "system:anonymous:%.*s", TT_STR_ARG(ns));
+    return run_as(rq, name, handle, err);
+}
+
+int api_throttle_login(struct api_request *rq, struct tt_str ns,
+                       int (*handle)(struct api_request *rq, struct tt_err *err),
+                       struct tt_err *err)
+{
+    const char *name = tt_arena_printf(rq->arena, SERVICE_ACCOUNT_PREFIX "%.*s:", TT_STR_ARG(ns));
+    return run_as(rq, name, handle, err);
 }
 
 int api_throttle_resume(struct api_request *rq, struct tt_err *err)

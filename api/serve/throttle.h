@@ -19,6 +19,12 @@ int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 int api_throttle_public(struct api_request *rq, struct tt_str ns,
                         int (*handle)(struct api_request *rq, struct tt_err *err),
                         struct tt_err *err) TT_MUST_USE;
+/* Runs `handle` for a login with a ServiceAccount token of the namespace `ns`. An anonymous caller
+ * is charged to the account of that namespace's ServiceAccounts, so verify the token's signature
+ * first. */
+int api_throttle_login(struct api_request *rq, struct tt_str ns,
+                       int (*handle)(struct api_request *rq, struct tt_err *err),
+                       struct tt_err *err) TT_MUST_USE;
 /* Returns TT_EBUSY if a suspended request must not continue, because its account has exceeded its
  * CPU share or its client has too much unsent or retained data. Without this check, a client could
  * have many requests admitted before the first one is charged for its CPU time or its response. A

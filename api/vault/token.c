@@ -7,6 +7,7 @@
 #include "api/auth/jwt.h"
 #include "api/auth/login_token.h"
 #include "api/serve/audit/audit.h"
+#include "api/serve/throttle.h"
 #include "api/vault/call.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -45,15 +46,27 @@ static yyjson_mut_val *auth_of(const struct vault_call *call, const struct tt_su
 
 /* ---- login ---- */
 
+/* The state of a call while api_throttle_login runs. */
+struct login {
+    struct tt_version *version;
+    struct tt_account_token token;
+};
+
+/* Returns the code of a login whose token check returned `r`. Keeps the message of the error. */
+static int login_code(int r, struct tt_err *err)
+{
+    if (r == TT_ENOTFOUND) {
+        r = err->code = TT_EUNAUTHORIZED;
+    }
+    return r;
+}
+
 static int verify_jwt(struct api_request *rq, struct tt_version *version, struct tt_str jwt,
                       struct tt_account_token *ret_token, struct tt_err *err)
 {
-    int r = api_token_read(rq->worker, version, rq->arena, jwt, ret_token, err);
-    if (r == TT_ENOTFOUND) {
-        return err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
-    }
+    int r = api_token_verify(rq->worker, version, rq->arena, jwt, ret_token, err);
     if (r != TT_OK) {
-        return r;
+        return login_code(r, err);
     }
     if (!api_token_has_api_audience(ret_token)) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the token has the wrong audience: expected %.*s",
@@ -80,20 +93,20 @@ static int respond_login(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-static int exchange(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int issue_token(struct api_request *rq, struct tt_err *err)
 {
     struct vault_call *call = rq->dialect_op;
+    const struct login *state = TT_TAKE(call->state);
     const struct tt_token_keys *keys = NULL;
-    struct tt_account_token token;
+    struct tt_account_token token = state->token;
     struct tt_subject subject;
     char uuid[TT_UUID_TEXT_SIZE];
     TT_AUTO_BUF struct tt_buf text;
     int r;
     tt_buf_init(&text, TT_JWT_SIZE_MAX);
-    struct tt_str jwt = tt_str_trim(tt_json_mut_get_text(call->in, "jwt"));
-    if ((r = verify_jwt(rq, version, jwt, &token, err)) != TT_OK ||
-        (r = api_token_keys(rq->worker, version, &keys, err)) != TT_OK) {
-        return r;
+    if ((r = api_token_check_objects(rq->worker, state->version, &token, err)) != TT_OK ||
+        (r = api_token_keys(rq->worker, state->version, &keys, err)) != TT_OK) {
+        return login_code(r, err);
     }
     const struct tt_token_key *key = tt_token_keys_at(keys, 0);
     tt_uuid_v4(uuid);
@@ -113,6 +126,25 @@ static int exchange(struct api_request *rq, struct tt_version *version, struct t
     const struct tt_audit_event event = {
         .verb = TT_STR("login"), .user = subject.user, .key = account_key(rq, &token)};
     return api_audit_commit(rq, &event, respond_login, err);
+}
+
+/* Charges the login to the token's namespace. An invalid token is charged to no account, because
+ * anyone could use up the share of that account. */
+static int exchange(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct vault_call *call = rq->dialect_op;
+    struct login *state = tt_arena_alloc(rq->arena, sizeof *state);
+    if (state == NULL) {
+        return api_no_memory(err);
+    }
+    struct tt_str jwt = tt_str_trim(tt_json_mut_get_text(call->in, "jwt"));
+    int r = verify_jwt(rq, version, jwt, &state->token, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    state->version = version;
+    call->state = state;
+    return api_throttle_login(rq, state->token.ns, issue_token, err);
 }
 
 static void login(struct vault_call *call)

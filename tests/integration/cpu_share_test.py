@@ -68,6 +68,30 @@ class CpuShare(unittest.TestCase):
         wait_for("a ThrottlingException", is_signer_throttled, step_s=0)
         wait_for("the refill", lambda: self.signer.call("ListStateMachines")[0] == 200)
 
+    def test_vault_logins_share_the_account_of_their_namespace(self):
+        planner, bob = (self.enterContext(self.cluster.client(user=user)) for user in ("", "bob"))
+        plan = {"namespace": "default", "objects": [wide("b")] * 2}
+        accounts = "/api/v1/namespaces/kube-system/serviceaccounts"
+        self.cluster.call("POST", accounts, {"metadata": {"name": "other"}}, codes=(201,))
+        own, other = (
+            self.cluster.call("POST", f"{path}/token", {}, codes=(201,))["status"]["token"]
+            for path in (f"{NS}/serviceaccounts/signer", f"{accounts}/other")
+        )
+        forged = f"{own.rpartition('.')[0]}.{other.rpartition('.')[2]}"
+
+        def login(jwt):
+            return planner.call("POST", "/v1/auth/kubernetes/login", {"jwt": jwt}).code
+
+        def is_throttled():
+            self.assertEqual(bob.call("GET", f"{NS}/secrets").code, 200)
+            planner.call("POST", "/tutti/v1/plan", plan, self.bearer)
+            codes = [login(jwt) for jwt in (own, forged, other)]
+            self.assertEqual(codes[1:], [403, 200])
+            return codes[0] == 429
+
+        wait_for("a 429", is_throttled, step_s=0)
+        wait_for("the refill", lambda: login(own) == 200)
+
     def test_anonymous_webhook_requests_are_throttled_per_namespace(self):
         large = {"name": "app", "annotations": {f"{i:x}": "" for i in range(60000)}}
         spec = {"url": "https://example.com/app.git", "serviceAccountName": "planner",
