@@ -68,7 +68,7 @@ static void overlay_build(struct tt_scan *scan, struct tt_str from, struct tt_st
             all[kept++] = all[i];
         }
     }
-    scan->overlays = all;
+    scan->overlays = tt_xrealloc(all, (kept + 1) * sizeof *all); /* a scan can stay open for long */
     scan->overlay_count = kept;
 }
 
@@ -146,6 +146,11 @@ const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key)
         }
     }
     return tt_version_get(scan->version, key);
+}
+
+size_t tt_scan_size(const struct tt_scan *scan)
+{
+    return scan->overlay_count * sizeof *scan->overlays;
 }
 
 void tt_scan_free(struct tt_scan *scan)

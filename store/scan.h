@@ -1,4 +1,4 @@
-/* Repositions a range scan (version.h), for readers that know which keys they need.
+/* Measures a range scan (version.h), and repositions it for readers that know their keys.
  *
  * Ownership: as in version.h.
  * Thread: the scan's.
@@ -12,5 +12,7 @@
  * the key is absent or beyond the scan's range. `key` must not precede the range, and must be
  * greater than the key of the previous call. Do not use tt_scan_next on the same scan. */
 const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key);
+/* Returns the bytes that the scan holds for the keys that have changed since its revision. */
+size_t tt_scan_size(const struct tt_scan *scan);
 
 #endif

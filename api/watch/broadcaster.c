@@ -5,12 +5,14 @@
  * returns the watch to catching and blocks it until drained; missed events are reread from history.
  * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
  * not stall the loop.
- * Compacted history ends a watch with ERROR 410. Being blocked for STALL_MS ends it with a final
- * BOOKMARK. A watch that is cancelled during a list traversal is freed afterwards. */
+ * Compacted history ends a watch with ERROR 410, a tenant's even during its listing. Being blocked
+ * for STALL_MS ends it with a final BOOKMARK. A watch that is cancelled during a list traversal is
+ * freed afterwards. */
 #include "api/watch/broadcaster.h"
 
 #include "api/watch/event.h"
 #include "api/watch/shares.h"
+#include "base/cpu_share.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/keys.h"
@@ -24,6 +26,7 @@ enum {
     LIVE_SLICE_MS = 50, /* per account and version; generous, as catching up shares no lines */
     WORK_SLICE_MS = 2,  /* per account and tt_broadcaster_work */
     STALL_MS = 4500,    /* plus one tick: closed within 5 s */
+    SLOW_LISTING_MS = 5000,
     BOOKMARK_MS = 1000,
     BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
     BOOKMARK_RARE_MS = 60000,   /* sparse interval otherwise */
@@ -56,6 +59,7 @@ struct tt_watch {
     size_t uncharged_size;              /* bytes sent since the last charge */
     uint64_t blocked_ms;                /* when the sink became full; valid if blocked */
     uint64_t deadline_ms;               /* 0: none */
+    uint64_t slow_ms;                   /* from then on, compaction ends the listing */
     uint64_t bookmark_ms;               /* when the next bookmark is due */
     uint64_t resume_revision;           /* newest revision sent; the client resumes there */
     uint64_t last_bookmark_ms;          /* when the last bookmark was sent */
@@ -486,7 +490,6 @@ static void finish_listing(struct tt_watch *watch)
     }
     tt_scan_free(watch->scan);
     watch->scan = NULL;
-    watch->sent = watch->list_revision;
     watch->state = STATE_CATCHING;
 }
 
@@ -624,7 +627,7 @@ static int seek_start(struct tt_watch *watch, const struct tt_watch_config *conf
         tt_buf_str(&to, from);
         tt_buf_char(&to, '\0');
     }
-    watch->list_revision = tt_version_revision(config->version);
+    watch->sent = watch->list_revision = tt_version_revision(config->version);
     return tt_scan_new(config->version, from, tt_buf_view(&to), 0, &watch->scan, err);
 }
 
@@ -664,6 +667,9 @@ int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_con
     watch->deadline_ms = config->deadline_ms;
     watch->last_bookmark_ms = tt_clock_ms(broadcaster->clock);
     watch->bookmark_ms = watch->last_bookmark_ms + BOOKMARK_MS;
+    watch->slow_ms = config->account != TT_CPU_EXEMPT
+                         ? tt_clock_ms(broadcaster->clock) + SLOW_LISTING_MS
+                         : UINT64_MAX;
     tt_list_init(&watch->in_all);
     tt_list_init(&watch->in_bucket);
     int r = join(watch, config, err);
@@ -736,6 +742,12 @@ static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
 
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 {
+    /* The watch could not continue after its listing, and its scan retains replaced objects. */
+    if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms &&
+        watch->list_revision < watch->broadcaster->compacted) {
+        expire(watch, watch->broadcaster->compacted);
+        return;
+    }
     if (watch->blocked && now_ms - watch->blocked_ms >= STALL_MS) {
         if (watch->state == STATE_CATCHING) {
             send_bookmark(watch, true);

@@ -31,6 +31,12 @@ bool tt_http_may_allocate(struct tt_http_exchange *ex)
     return http_conn_may_retain(ex->conn, ex->retained_bytes);
 }
 
+void tt_http_retain(struct tt_http_exchange *ex, size_t size)
+{
+    ex->buffer_size += size;
+    http_exchange_charge(ex);
+}
+
 void tt_http_on_closed(struct tt_http_exchange *ex, void (*closed)(void *ctx), void *ctx)
 {
     ex->on_closed = closed;

@@ -22,6 +22,9 @@ bool tt_http_is_backlogged(const struct tt_http_exchange *ex);
  * true for a client with a server, agent or site certificate. Call it before each step that
  * allocates in the exchange's arena; the next call, for any exchange, charges that step. */
 bool tt_http_may_allocate(struct tt_http_exchange *ex);
+/* Charges the tenant for `size` bytes that the handler holds outside the exchange's arena, until
+ * the exchange is closed. Only the larger of this and the largest copied write is charged. */
+void tt_http_retain(struct tt_http_exchange *ex, size_t size);
 /* Calls `closed` when the exchange has sent its last byte or is lost, so that a handler can count
  * it against a limit of its own after ending the response. Replaces an earlier callback. */
 void tt_http_on_closed(struct tt_http_exchange *ex, void (*closed)(void *ctx), void *ctx);

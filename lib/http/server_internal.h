@@ -98,7 +98,7 @@ struct tt_http_exchange {
     bool is_paused;        /* the handler has paused input */
     bool wants_drain;      /* a write was rejected */
     size_t retained_bytes; /* last charged */
-    size_t buffer_size;    /* largest copied write; the handler may keep a buffer of this size */
+    size_t buffer_size;    /* held by the handler: the largest copied write, or tt_http_retain */
     size_t part_size;      /* largest write in the queue, which is freed only once it is sent */
     void (*on_closed)(void *ctx); /* may be NULL */
     void *closed_ctx;

@@ -1,9 +1,13 @@
 #!/usr/bin/env python3
-"""Tests lists by label in collections that are large enough for an index.
+"""Tests lists that are large enough for an index or for streaming.
 
 Usage: api_lists_test.py --server PATH-OF-api_testd [unittest arguments]
 """
+import http.client
+
 import api_test
+from api_test import CONFIGMAPS
+from cluster import HANG_S, wait_for
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 
@@ -27,6 +31,25 @@ class IndexedLists(api_test.ApiTest):
         self.assertEqual(self.page()[0], ["s03", "s23", "s50"])
         second, _ = self.page(f"&continue={metadata['continue']}")
         self.assertEqual(first + second, ["s03", "s23", "s43", "s63"])
+
+
+class SlowLists(api_test.ApiTest):
+    def begin(self, user):
+        connection = self.server.connect_slow(user)
+        self.addCleanup(connection.close)
+        connection.request("GET", CONFIGMAPS)
+        return connection.getresponse()
+
+    def test_compaction_aborts_a_tenants_slow_list(self):
+        """An open list retains every object that is replaced meanwhile."""
+        for i in range(12):
+            self.create(f"big{i}", a="x" * 900_000)
+        admin, tenant = self.begin("admin"), self.begin("reader")
+        self.server.compact(self.create("later")["metadata"]["resourceVersion"])
+        aborted = 'tutti_api_requests_total{verb="list",code="0"}'
+        wait_for("the abort", lambda: aborted in self.call("GET", "/metrics").text, HANG_S, 0.2)
+        self.assertIn(b"big11", admin.read())
+        self.assertRaises((http.client.HTTPException, OSError), tenant.read)
 
 
 if __name__ == "__main__":

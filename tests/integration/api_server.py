@@ -97,7 +97,7 @@ class Server:
             "127.0.0.1", self.port, context=context, timeout=HANG_S
         )
 
-    def connect_slow(self):
+    def connect_slow(self, user="admin"):
         """Returns a connection with small TCP buffers, so that unread data stays in the server."""
         connection = self.connect()
         plain = socket.socket()
@@ -105,7 +105,7 @@ class Server:
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 14)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
         plain.connect(("127.0.0.1", self.port))
-        context = self.context("admin")
+        context = self.context(user)
         connection.sock = context.wrap_socket(plain, server_hostname="127.0.0.1")
         return connection
 

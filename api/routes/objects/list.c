@@ -14,7 +14,8 @@
  * The scan pauses at an object that needs its conversion webhook, and converts a batch from there.
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
- * the current revision. */
+ * the current revision. A tenant's slow stream is aborted once its pinned version is compacted.
+ * Until then, the history retains the replaced objects anyway. */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
@@ -24,13 +25,16 @@
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "api/watch/undecryptable.h"
+#include "lib/http/retained.h"
 #include "model/crd/conversion.h"
 #include "model/render/table.h"
+#include "store/scan.h"
 
 enum {
     CHUNK_ITEMS = 64,
     CONVERT_ITEMS = 32, /* objects per batch of conversions */
     CHUNK_SIZE = 64 << 10,
+    SLOW_MS = 5000,        /* a shorter list survives compaction, which any tenant can cause */
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
     PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
@@ -41,9 +45,12 @@ enum {
 struct lister {
     struct tt_api_worker *worker; /* borrowed */
     struct api_indexes *indexes;  /* owned */
+    struct tt_list streams;       /* struct list_op of the tenants' lists that are being streamed */
 };
 
 struct list_op {
+    struct api_request *rq;        /* borrowed */
+    struct tt_list link;           /* in lister->streams, or unlinked */
     struct api_range whole;        /* range of the whole collection */
     struct tt_str from, to;        /* remaining range; in the arena */
     uint64_t at_revision;          /* of the scan; 0 for the version's own */
@@ -53,6 +60,7 @@ struct list_op {
     size_t sent_size;              /* their bytes */
     uint64_t expected;             /* remaining count from the token; 0 if unknown */
     uint64_t remaining;            /* objects after this page; 0 if not reported */
+    uint64_t slow_ms;              /* monotonic; when the stream becomes slow */
     struct tt_str token;           /* of the next page; "" at the end */
     enum tt_table_include include; /* for tables */
     struct tt_scan *scan;          /* owned; pins its version; NULL when not scanning */
@@ -69,6 +77,7 @@ struct list_op {
 static void list_cleanup(struct api_request *rq)
 {
     struct list_op *op = rq->op;
+    tt_list_remove(&op->link);
     api_newest_free(op->newest);
     op->newest = NULL;
     api_candidates_free(TT_TAKE(op->found));
@@ -460,6 +469,19 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
     }
 }
 
+static void begin_stream(struct api_request *rq, struct list_op *op)
+{
+    struct lister *lister = api_state(rq->worker, &api_list_feature);
+    if (rq->account != TT_CPU_EXEMPT) {
+        op->slow_ms = api_now_ms(rq->worker) + SLOW_MS;
+        tt_list_push_back(&lister->streams, &op->link);
+    }
+    tt_http_retain(rq->ex, tt_scan_size(op->scan) + api_candidates_size(op->found) +
+                               api_newest_size(op->newest));
+    api_stream_begin(rq, "application/json", on_drain);
+    pump(rq);
+}
+
 static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
     int r = next_chunk(rq, op, err);
@@ -477,8 +499,7 @@ static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err
         tt_buf_fini(&keep);
         return TT_OK;
     }
-    api_stream_begin(rq, "application/json", on_drain);
-    pump(rq);
+    begin_stream(rq, op);
     return TT_OK;
 }
 
@@ -602,6 +623,8 @@ static int handle_list(struct api_request *rq, struct tt_err *err)
         return api_no_memory(err);
     }
     memset(op, 0, sizeof *op);
+    tt_list_init(&op->link);
+    op->rq = rq;
     rq->op = op;
     op->limit = rq->query.limit;
     if (!tt_table_include_parse(rq->query.include_object, &op->include)) {
@@ -638,6 +661,7 @@ static int lister_open(struct tt_api_worker *worker, void **ret_state, struct tt
     (void)err;
     struct lister *lister = TT_NEW(struct lister);
     lister->worker = worker;
+    tt_list_init(&lister->streams);
     lister->indexes =
         api_indexes_new(worker->api->config.sealer, worker->scratch, API_INDEX_SIZE_MAX);
     *ret_state = lister;
@@ -647,8 +671,17 @@ static int lister_open(struct tt_api_worker *worker, void **ret_state, struct tt
 static void lister_tick(void *state, struct tt_version *version)
 {
     struct lister *lister = state;
-    (void)version;
-    api_indexes_expire(lister->indexes, api_now_ms(lister->worker));
+    uint64_t now_ms = api_now_ms(lister->worker);
+    for (struct tt_list *node = lister->streams.next, *next; node != &lister->streams;
+         node = next) {
+        const struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);
+        next = node->next;
+        if (now_ms >= op->slow_ms &&
+            tt_version_revision(op->version) < tt_version_compacted(version)) {
+            api_stream_abort(op->rq);
+        }
+    }
+    api_indexes_expire(lister->indexes, now_ms);
 }
 
 static void lister_free(void *state)

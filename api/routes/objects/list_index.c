@@ -350,6 +350,11 @@ const struct tt_item *api_candidates_next(struct api_candidates *candidates, str
     return item;
 }
 
+size_t api_candidates_size(const struct api_candidates *candidates)
+{
+    return candidates != NULL ? candidates->keys.cap : 0;
+}
+
 void api_candidates_free(struct api_candidates *candidates)
 {
     if (candidates != NULL) {

@@ -50,6 +50,8 @@ struct api_candidates *api_indexes_find(struct api_indexes *indexes,
 
 /* Returns the next candidate that exists in `scan`, in key order, or NULL after the last. */
 const struct tt_item *api_candidates_next(struct api_candidates *candidates, struct tt_scan *scan);
+/* Returns the memory of the candidates in bytes, or 0 for NULL. */
+size_t api_candidates_size(const struct api_candidates *candidates);
 void api_candidates_free(struct api_candidates *candidates); /* accepts NULL */
 
 #endif

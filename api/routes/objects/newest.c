@@ -83,6 +83,11 @@ bool api_newest_is_over_limit(const struct api_newest *newest)
     return newest->returned > API_NEWEST_MAX;
 }
 
+size_t api_newest_size(const struct api_newest *newest)
+{
+    return newest != NULL ? newest->count * sizeof *newest->entries : 0;
+}
+
 void api_newest_free(struct api_newest *newest)
 {
     if (newest != NULL) {

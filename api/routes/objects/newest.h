@@ -23,6 +23,8 @@ const struct tt_item *api_newest_next(struct api_newest *newest);
 /* Reports whether the iterator has returned more than API_NEWEST_MAX items. The next page of the
  * list must then start with the item returned last. */
 bool api_newest_is_over_limit(const struct api_newest *newest);
+/* Returns the memory of the iterator's entries in bytes, or 0 for NULL. */
+size_t api_newest_size(const struct api_newest *newest);
 void api_newest_free(struct api_newest *newest); /* accepts NULL */
 
 #endif

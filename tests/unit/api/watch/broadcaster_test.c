@@ -606,6 +606,27 @@ static void compaction_under_a_blocked_watch_is_an_error_event(void **state)
     assert_line(client, 0, "ERROR", "\"code\":410");
 }
 
+static void compaction_ends_slow_initial_events(void **state)
+{
+    struct bench *bench = *state;
+    struct client *client = &bench->client[0];
+    struct tt_watch_config config = config_for(bench, 0);
+    (void)put(bench, "a", "x", "1");
+    config.account = tt_cpu_account(TT_STR("a"));
+    client->full = true;
+    start_list(bench, 0, &config);
+    compact(bench, put(bench, "a", "x", "2"));
+    publish(bench);
+    bench->now_ms += 4000;
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
+    assert_false(client->ended);
+    tt_watch_drained(client->watch); /* the client is slow, but not stalled */
+    work(bench);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms + 1000);
+    assert_true(client->ended);
+    assert_line(client, 0, "ERROR", "\"code\":410");
+}
+
 static void the_number_of_watches_is_bounded_per_client(void **state)
 {
     struct bench *bench = *state;
@@ -728,6 +749,7 @@ int main(void)
         TEST(throttled_bookmarks_stay_ahead_of_compaction),
         TEST(compacted_revision_is_rejected),
         TEST(compaction_under_a_blocked_watch_is_an_error_event),
+        TEST(compaction_ends_slow_initial_events),
         TEST(the_number_of_watches_is_bounded_per_client),
         TEST(expensive_watches_yield_and_miss_nothing),
         TEST(watches_pause_beyond_their_share),

@@ -2,6 +2,7 @@
  * are built by hand (RFC 9113 section 4.1): 24 bits length, 8 type, 8 flags and 32 stream. */
 #include <nghttp2/nghttp2.h>
 
+#include "lib/http/retained.h"
 #include "tests/unit/lib/http/raw.h"
 #include "tests/unit/lib/http/web_call.h"
 
@@ -293,6 +294,25 @@ static void slow_reader_holds_no_more_than_the_backlog(void **state)
     web_down(&web);
 }
 
+static void memory_of_a_handler_counts_against_the_tenant(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw[2];
+    web_up(&web, NULL);
+    for (size_t i = 0; i < 2; i++) {
+        raw_connect(&web, &raw[i], web.h1_tls);
+        raw_text(&raw[i], "GET /stream HTTP/1.1\r\nHost: a\r\n\r\n");
+        assert_true(raw_wait(&web, &raw[i], "\r\n\r\n", 1));
+    }
+    assert_true(tt_http_may_allocate(web.held[1]));
+    tt_http_retain(web.held[0], 128 << 20);
+    assert_false(tt_http_may_allocate(web.held[1]));
+    raw_end(&web, &raw[0]);
+    raw_end(&web, &raw[1]);
+    web_down(&web);
+}
+
 static void connections_of_a_client_are_limited(void **state)
 {
     (void)state;
@@ -379,6 +399,7 @@ int main(void)
         cmocka_unit_test(ping_flood_ends_the_connection),
         cmocka_unit_test(garbage_after_preface_ends_the_connection),
         cmocka_unit_test(slow_reader_holds_no_more_than_the_backlog),
+        cmocka_unit_test(memory_of_a_handler_counts_against_the_tenant),
         cmocka_unit_test(connections_of_a_client_are_limited),
         cmocka_unit_test(incomplete_request_times_out),
         cmocka_unit_test(body_bytes_of_a_client_are_limited),

@@ -90,6 +90,7 @@ static int list(struct world *w, const char *selector)
         }
     }
     assert_null(next);
+    assert_true(api_candidates_size(candidates) >= (size_t)count * sizeof PODS);
     api_candidates_free(candidates);
     return count;
 }
