@@ -292,10 +292,10 @@ static struct tt_bytes *rendered_line(struct watch_context *context, const char 
         struct tt_table_list_meta meta = {.revision = row->revision};
         tt_table_begin(&buf, form->kind, &meta, form->columns);
         struct tt_table_style style = {form->kind, form->include, tt_clock_wall_ms(context->clock)};
-        r = tt_table_row(&buf, context->arena, &style, row, &err);
+        r = tt_table_row(&buf, context->other, &style, row, &err);
         tt_table_end(&buf);
     } else {
-        r = tt_object_write_metadata(&buf, context->arena, row, &err);
+        r = tt_object_write_metadata(&buf, context->other, row, &err);
     }
     tt_buf_c(&buf, "}\n");
     if (r) {
@@ -315,7 +315,9 @@ static struct tt_bytes *build_line(struct watch_context *context, enum watch_eve
     if (text.len <= splice) {
         return NULL;
     }
-    text = tt_object_text(form->kind, context->arena, text, side->item->mod_revision, &splice);
+    /* Any number of watches can each encode the change, so this memory must not accumulate. */
+    tt_arena_reset(context->other);
+    text = tt_object_text(form->kind, context->other, text, side->item->mod_revision, &splice);
     if (text.len == 0) {
         return NULL;
     }

@@ -31,7 +31,7 @@ struct watch_context {
     uint64_t revision;                /* revision of the change and its events */
     struct watch_side now, before;    /* text and root are computed on demand */
     bool is_compared, is_status_only; /* cached result: only the status differs */
-    struct tt_arena *other;           /* owned; holds a side converted for matching */
+    struct tt_arena *other;           /* owned; scratch for one match or one line */
     const struct tt_kind *kind;       /* kind of the cached lines; others encode their own */
     /* Cached lines by event and format, each holding a reference. NULL: not encoded yet. */
     struct tt_bytes *lines[WATCH_EVENT_COUNT][TT_WATCH_FORM_COUNT];

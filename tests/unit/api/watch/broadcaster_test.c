@@ -627,6 +627,32 @@ static void compaction_ends_slow_initial_events(void **state)
     assert_line(client, 0, "ERROR", "\"code\":410");
 }
 
+/* A table's first event is encoded separately for each watch. */
+static void many_table_watches_cause_no_lost_events(void **state)
+{
+    enum { WATCHES = 40, VALUES = 200000 };
+    struct bench *bench = *state;
+    uint64_t unused_ns = 0;
+    TT_AUTO_BUF struct tt_buf json;
+    bench->client[0].clock_ns = &unused_ns;
+    for (unsigned i = 0; i < WATCHES; i++) {
+        struct tt_watch_config config = config_for(bench, 0);
+        config.form = TT_WATCH_TABLE;
+        config.client = tt_str_c(tt_arena_printf(bench->arena, "u%u", i));
+        assert_int_equal(start(bench, 0, &config), TT_OK);
+    }
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(&json, "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"x\"},"
+                    "\"a\":[0");
+    for (unsigned i = 0; i < VALUES; i++) {
+        tt_buf_c(&json, ",0");
+    }
+    tt_buf_append(&json, "]}", 3);
+    (void)store_fixture_put(&bench->fixture, "o/core/configmaps/a/x", json.ptr);
+    publish(bench);
+    assert_int_equal(bench->client[0].count, WATCHES);
+}
+
 static void the_number_of_watches_is_bounded_per_client(void **state)
 {
     struct bench *bench = *state;
@@ -750,6 +776,7 @@ int main(void)
         TEST(compacted_revision_is_rejected),
         TEST(compaction_under_a_blocked_watch_is_an_error_event),
         TEST(compaction_ends_slow_initial_events),
+        TEST(many_table_watches_cause_no_lost_events),
         TEST(the_number_of_watches_is_bounded_per_client),
         TEST(expensive_watches_yield_and_miss_nothing),
         TEST(watches_pause_beyond_their_share),
