@@ -224,7 +224,7 @@ static void write_cells(struct tt_buf *buf, const struct tt_kind *kind, const st
     for (size_t i = 0; i < count; i++) {
         tt_buf_c(buf, i > 0 ? "," : "");
         if (tt_str_eq(columns[i].type, TT_STR("integer")) && tt_str_to_i64(cells[i], &number)) {
-            tt_buf_str(buf, cells[i]);
+            tt_buf_printf(buf, "%lld", (long long)number); /* "007" is not valid JSON */
         } else {
             tt_json_quote(buf, cells[i]);
         }

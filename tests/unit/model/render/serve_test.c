@@ -139,6 +139,20 @@ static void table_rows_honor_include_object(void **state)
     assert_true(yyjson_is_null(at(root, "/rows/2/object")));
 }
 
+/* The integer column of a custom resource can select a string. */
+static void integer_cells_are_valid_json(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_column column = {.type = TT_STR("integer"), .value = TT_STR(".data.a")};
+    struct tt_kind kind = *tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("ConfigMap"));
+    const struct tt_table_style style = {&kind, TT_INCLUDE_NONE, 0};
+    const struct tt_table_row row = {.stored = TT_STR("{\"data\":{\"a\":\"007\"}}"), .first = true};
+    kind.columns = &column;
+    kind.column_count = 1;
+    assert_int_equal(tt_table_row(&f->buf, f->arena, &style, &row, &f->err), TT_OK);
+    assert_string_equal(yyjson_get_raw(at(parsed(f), "/cells/0")), "7");
+}
+
 static void aggregated_discovery_lists_everything_once(void **state)
 {
     struct fixture *f = *state;
@@ -287,6 +301,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(cells_match_the_golden_file),
         T(table_rows_honor_include_object),
+        T(integer_cells_are_valid_json),
         T(aggregated_discovery_lists_everything_once),
         T(legacy_discovery_agrees),
         T(openapi_has_the_fields_kubectl_needs),
