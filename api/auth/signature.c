@@ -1,6 +1,7 @@
 /* Happy path: build the canonical request, hash it with the time and scope, sign the result with
  * the key derived from the secret, and compare in constant time. A duplicated header is rejected,
- * because one value could be signed and the other used. */
+ * because one value could be signed and the other used. The caller is not authenticated yet, so no
+ * CPU share applies, and the work must stay linear in the size of the request. */
 #include "api/auth/signature.h"
 
 #include <openssl/core_names.h>
@@ -14,8 +15,9 @@ enum {
     DIGEST_SIZE = 32,
     CANONICAL_SIZE_MAX = 64 << 10, /* headers; the body contributes only its digest */
     SECRET_SIZE_MAX = 256,
-    DATE_SIZE = 8,  /* "20260102" */
-    TIME_SIZE = 16, /* "20260102T030405Z" */
+    SCOPE_PARTS = 4, /* date, region, service and "aws4_request"; each costs an HMAC */
+    DATE_SIZE = 8,   /* "20260102" */
+    TIME_SIZE = 16,  /* "20260102T030405Z" */
 };
 #define ALGORITHM "AWS4-HMAC-SHA256"
 
@@ -64,6 +66,15 @@ static bool cut_field(struct tt_str field, const char *name, struct tt_str *ret)
     return true;
 }
 
+static size_t count_parts(struct tt_str scope)
+{
+    size_t count = 1;
+    for (size_t i = 0; i < scope.len; i++) {
+        count += scope.ptr[i] == '/';
+    }
+    return count;
+}
+
 int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_signature,
                        struct tt_err *err)
 {
@@ -89,6 +100,10 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
         !tt_str_ends(out.scope, TT_STR("/events/aws4_request"))) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
                        "the credential must be scoped to the service states or events");
+    }
+    if (count_parts(out.scope) != SCOPE_PARTS) {
+        return TT_FAIL(err, TT_EUNAUTHORIZED,
+                       "the credential must have the form KEY/DATE/REGION/SERVICE/aws4_request");
     }
     *ret_signature = out;
     return TT_OK;
@@ -145,16 +160,20 @@ static int write_canonical(struct tt_signature_hasher *hasher, struct tt_buf *bu
 {
     static const char *const needed[] = {"host", "x-amz-date", "x-amz-target"};
     char body[DIGEST_SIZE * 2 + 1];
-    struct tt_str rest = signature->headers, name;
+    struct tt_str rest = signature->headers, name, previous = TT_STR("");
     size_t found = 0;
     tt_buf_c(buf, "POST\n/\n\n");
     while (rest.len > 0 && tt_str_cut(&rest, ';', &name)) {
+        if (tt_str_cmp(previous, name) >= 0) {
+            return TT_FAIL(err, TT_EUNAUTHORIZED, "SignedHeaders must be sorted and unique");
+        }
+        previous = name;
         struct tt_str value = tt_signature_header(request, name);
         if (value.ptr == NULL) {
             return TT_FAIL(err, TT_EUNAUTHORIZED, "signed header is missing or duplicated: %.*s",
                            TT_STR_ARG(tt_str_head(name, 80)));
         }
-        found += found < 3 && tt_str_eq_c(name, needed[found]); /* the list is sorted */
+        found += found < 3 && tt_str_eq_c(name, needed[found]);
         tt_buf_str(buf, name);
         tt_buf_char(buf, ':');
         write_value(buf, value);

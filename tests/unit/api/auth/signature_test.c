@@ -112,6 +112,30 @@ static void target_header_must_be_signed(void **state)
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_EUNAUTHORIZED);
 }
 
+/* Each repetition would process the header's value again. */
+static void signed_headers_must_not_repeat(void **state)
+{
+    struct signed_request request;
+    (void)state;
+    init_request(&request);
+    request.http.authorization =
+        TT_STR(SCOPE "SignedHeaders=host;host;x-amz-date;x-amz-target, " DIGEST);
+    assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_EUNAUTHORIZED);
+    request.http.authorization =
+        TT_STR(SCOPE "SignedHeaders=host;x-amz-date;x-amz-target;host, " DIGEST);
+    assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_EUNAUTHORIZED);
+}
+
+/* Each part of the scope costs an HMAC. */
+static void scope_must_have_four_parts(void **state)
+{
+    const struct tt_str header = TT_STR(
+        "AWS4-HMAC-SHA256 Credential=shop.key/20260102/a/b/states/aws4_request, " NAMES DIGEST);
+    struct tt_signature signature;
+    (void)state;
+    assert_int_equal(tt_signature_parse(header, &signature, NULL), TT_EUNAUTHORIZED);
+}
+
 static void malformed_authorization_is_rejected(void **state)
 {
     static const char *const bad[] = {"",
@@ -136,6 +160,8 @@ int main(void)
         cmocka_unit_test(signature_is_valid_for_five_minutes),
         cmocka_unit_test(duplicate_header_is_rejected),
         cmocka_unit_test(target_header_must_be_signed),
+        cmocka_unit_test(signed_headers_must_not_repeat),
+        cmocka_unit_test(scope_must_have_four_parts),
         cmocka_unit_test(malformed_authorization_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
