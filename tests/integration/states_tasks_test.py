@@ -283,6 +283,22 @@ class StatesTasksTest(StatesCase):
         test.join(HANG_S)
         self.assertEqual((found[0]["status"], found[0]["output"]), ("SUCCEEDED", '"packed"'))
 
+    def test_null_input_is_preserved(self):
+        activity = self.states.good("CreateActivity", name="Null")["activityArn"]
+        state = {"Type": "Task", "Resource": activity, "End": True}
+        params = {"definition": json.dumps(state), "roleArn": ROLE, "input": "null"}
+        test = threading.Thread(target=self.client(*self.key).good, args=["TestState"],
+                                kwargs=params)  # fmt: skip
+        test.start()
+        polled = self.states.good("GetActivityTask", activityArn=activity)
+        self.states.good("SendTaskSuccess", taskToken=polled["taskToken"], output="1")
+        test.join(HANG_S)
+        self.assertEqual(polled["input"], "null")
+        arn = self.machine("PassesNull")
+        started = self.states.good("StartExecution", stateMachineArn=arn, input="null")
+        found = self.end(started["executionArn"], HANG_S)
+        self.assertEqual((found["input"], found["output"]), ("null", "null"))
+
     def test_teststate_needs_permission_to_write_the_state_machine(self):
         rules = [
             {"apiGroups": ["workflow.tutti.dev"], "resources": ["executions"], "verbs": ["*"]},
