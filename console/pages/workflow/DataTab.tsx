@@ -24,7 +24,7 @@ export default function DataTab({ object: { metadata, spec, status } }: ObjectPr
   return (
     <>
       <div className="columns">
-        <Text title="Input" text={pretty(spec.input ?? {})} />
+        <Text title="Input" text={pretty(spec.input === undefined ? {} : spec.input)} />
         <Output status={status} />
       </div>
       <Async of={machine} what="the definition">

@@ -17,7 +17,7 @@ export function StartButton({ label, namespace, spec }: Props) {
   const { stateMachine, alias, version } = spec;
   const [isOpen, setOpen] = useState(false);
   const [draft, setDraft] = useDraft(`input ${location.pathname}`);
-  const input = draft ?? pretty(spec.input ?? {});
+  const input = draft ?? pretty(spec.input === undefined ? {} : spec.input);
   const error = jsonError(input);
   const target = [stateMachine, alias || version].filter(Boolean).join(':');
   const start = async () => {
