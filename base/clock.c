@@ -10,6 +10,8 @@
 
 static const int64_t day_s = 86400;
 static const int64_t days_before_1970 = 719468; /* since 0000-03-01 */
+static const int64_t year_1_s = -62135596800;
+static const int64_t year_10000_s = 253402300800;
 
 static uint64_t real_monotonic_ns(void *ctx)
 {
@@ -230,6 +232,9 @@ bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time)
     }
     int64_t wall_s =
         days_of_civil(civil) * day_s + (int64_t)((hour * 60 + minute) * 60 + second) - offset_s;
+    if (wall_s < year_1_s || wall_s >= year_10000_s) {
+        return false; /* an offset or a leap second has moved it out of the range of tt_time */
+    }
     *ret_time = (struct tt_time){.wall_s = wall_s, .fraction = ms, .digits = 3};
     return true;
 }

@@ -47,6 +47,12 @@ static void times_before_1970_round_trip(void **state)
     }
     assert_true(tt_time_read(TT_STR("1970-01-01T01:00:00+02:00"), &time));
     assert_int_equal(time.wall_s, -3600);
+    assert_true(tt_time_read(TT_STR("9999-12-31T23:59:59Z"), &time));
+    assert_true(tt_time_read(TT_STR("0001-01-01T01:00:00+01:00"), &time));
+    /* In UTC, these are outside the years 1 to 9999. */
+    assert_false(tt_time_read(TT_STR("9999-12-31T23:59:59-23:00"), &time));
+    assert_false(tt_time_read(TT_STR("9999-12-31T23:59:60Z"), &time));
+    assert_false(tt_time_read(TT_STR("0001-01-01T00:59:59+01:00"), &time));
 }
 
 static void offsets_and_fractions_are_understood(void **state)
