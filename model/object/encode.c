@@ -42,8 +42,8 @@ static bool is_head(struct tt_str name)
            tt_str_eq(name, TT_STR("metadata"));
 }
 
-static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
-                        struct tt_err *err)
+static int encode_as_is(const struct tt_object *object, size_t size_max, struct tt_buf *buf,
+                        uint32_t *ret_splice, struct tt_err *err)
 {
     size_t start = buf->len, i, n;
     yyjson_mut_val *metadata = yyjson_mut_obj_get(object->root, "metadata"), *key, *item;
@@ -68,10 +68,8 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
         tt_json_mut_write(buf, object->versions);
     }
     tt_buf_char(buf, '}');
-    if (!tt_buf_ok(buf) || (buf->len - start > TT_OBJECT_GROWN_MAX &&
-                            buf->len - start > tt_object_json_max(object->kind))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the object is larger than %d bytes",
-                       (int)tt_object_json_max(object->kind));
+    if (!tt_buf_ok(buf) || buf->len - start > size_max) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the object is larger than %zu bytes", size_max);
     }
     *ret_splice = (uint32_t)splice;
     return TT_OK;
@@ -110,7 +108,7 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
         return r;
     }
     size_t start = buf->len;
-    r = encode_as_is(&stored, buf, ret_splice, err);
+    r = encode_as_is(&stored, tt_object_json_max(stored.kind), buf, ret_splice, err);
     if (r != TT_OK) {
         return r;
     }
@@ -174,13 +172,16 @@ static struct tt_str convert_stored(const struct tt_kind *kind, struct tt_arena 
     TT_AUTO_BUF struct tt_buf text;
     struct tt_object object;
     uint32_t new_splice;
-    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    /* An alias can double the size, by quoting fields in an annotation, and a list fails unless all
+     * its objects can be converted. */
+    size_t size_max = kind->alias != NULL ? (size_t)TT_JSON_SIZE_MAX : (size_t)TT_OBJECT_GROWN_MAX;
+    tt_buf_init(&text, size_max);
     if (tt_object_stored(kind, arena, stored, 0, &object, NULL) != TT_OK ||
         (needs_defaults && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
         return TT_STR("");
     }
     object.versions = NULL; /* not sent to clients */
-    if (encode_as_is(&object, &text, &new_splice, NULL) != TT_OK) {
+    if (encode_as_is(&object, size_max, &text, &new_splice, NULL) != TT_OK) {
         return TT_STR("");
     }
     char *copy = tt_arena_strndup(arena, text.ptr, text.len);

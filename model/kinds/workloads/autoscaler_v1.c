@@ -10,7 +10,8 @@ static const struct {
                  {"spec.behavior", ANNOTATION "behavior"},
                  {"status.currentMetrics", ANNOTATION "current-metrics"},
                  {"status.conditions", ANNOTATION "conditions"}};
-enum { ANNOTATED_COUNT = sizeof annotated / sizeof annotated[0], TEXT_SIZE_MAX = 1 << 20 };
+enum { ANNOTATED_COUNT = sizeof annotated / sizeof annotated[0] };
+enum { SCRATCH_CHUNK = 4 << 10, SCRATCH_MAX = 64 << 20 };
 
 static bool is_cpu_metric(yyjson_mut_val *metric, const char *part)
 {
@@ -41,7 +42,7 @@ static bool to_annotation(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t inde
     yyjson_mut_val *value = tt_json_mut_get(root, annotated[index].path);
     yyjson_mut_val *annotations = tt_json_mut_get(root, "metadata.annotations");
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
     if (value == NULL) {
         return true;
     }
@@ -83,16 +84,18 @@ static bool from_annotation(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t in
     yyjson_mut_val *annotations = tt_json_mut_get(root, "metadata.annotations");
     struct tt_str name = tt_str_c(annotated[index].annotation);
     struct tt_str text = tt_json_mut_str_of(tt_json_member(annotations, name));
-    yyjson_doc *parsed =
-        text.len > 0 ? yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW) : NULL;
-    yyjson_mut_val *value = yyjson_val_mut_copy(doc, yyjson_doc_get_root(parsed));
-    bool is_list = yyjson_mut_is_arr(value);
-    yyjson_doc_free(parsed);
-    if (value == NULL || is_list != (index != 1)) { /* behavior is not a list */
+    if (text.len == 0) {
         return true;
     }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_doc *parsed = NULL;
+    if (tt_json_read_strict(scratch, text, &parsed, NULL) != TT_OK ||
+        yyjson_is_arr(yyjson_doc_get_root(parsed)) != (index != 1)) { /* behavior is not a list */
+        return true;
+    }
+    yyjson_mut_val *value = yyjson_val_mut_copy(doc, yyjson_doc_get_root(parsed));
     (void)tt_json_remove(annotations, name);
-    return tt_json_set(doc, root, annotated[index].path, value);
+    return value != NULL && tt_json_set(doc, root, annotated[index].path, value);
 }
 
 static bool add_cpu_metric(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *list,

@@ -107,6 +107,40 @@ static void fields_missing_from_v1_round_trip(void **state)
     assert_null(strstr(again.ptr, "autoscaling.alpha.kubernetes.io"));
 }
 
+/* The annotation escapes each backslash and quote again. */
+static void largest_object_can_be_read_through_alias(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_kind *v1 =
+        tt_kinds_kind(f->kinds, TT_STR("autoscaling/v1"), TT_STR("HorizontalPodAutoscaler"));
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    const char *name = strstr(scaler, "memory");
+    tt_buf_append(&text, scaler, (size_t)(name - scaler));
+    while (text.len + sizeof scaler < TT_OBJECT_GROWN_MAX) {
+        tt_buf_c(&text, "\\\"");
+    }
+    tt_buf_c(&text, name);
+    uint32_t splice = (uint32_t)(strstr(scaler, "\"name\":\"a\"") - scaler);
+    assert_true(tt_object_text(v1, f->arena, tt_buf_view(&text), 0, &splice).len > text.len);
+}
+
+static void annotation_with_duplicate_keys_is_not_converted(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_kind *v1 =
+        tt_kinds_kind(f->kinds, TT_STR("autoscaling/v1"), TT_STR("HorizontalPodAutoscaler"));
+    uint32_t splice;
+    struct tt_str text =
+        store(f, v1,
+              "{\"metadata\":{\"name\":\"a\",\"namespace\":\"d\",\"annotations\":{"
+              "\"autoscaling.alpha.kubernetes.io/behavior\":"
+              "\"{\\\"scaleUp\\\":{},\\\"scaleUp\\\":{}}\"}},\"spec\":{\"maxReplicas\":5,"
+              "\"scaleTargetRef\":{\"kind\":\"Deployment\",\"name\":\"w\"}}}",
+              &splice);
+    assert_null(strstr(text.ptr, "\"behavior\":{"));
+}
+
 /* A status update must not change the annotations that temporarily hold parts of the spec. */
 static void status_update_through_alias_keeps_spec(void **state)
 {
@@ -187,6 +221,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(events_convert_between_api_groups, setup, teardown),
         cmocka_unit_test_setup_teardown(fields_missing_from_v1_round_trip, setup, teardown),
+        cmocka_unit_test_setup_teardown(largest_object_can_be_read_through_alias, setup, teardown),
+        cmocka_unit_test_setup_teardown(annotation_with_duplicate_keys_is_not_converted, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(status_update_through_alias_keeps_spec, setup, teardown),
         cmocka_unit_test_setup_teardown(field_selectors_are_translated, setup, teardown),
         cmocka_unit_test_setup_teardown(stored_version_is_swapped, setup, teardown),
