@@ -1,5 +1,5 @@
-/* One check per format. Numeric formats (int32, double) only specify a width and are checked with
- * the type. */
+/* One check per format. Numeric formats (int32, double) only specify a width and are checked in
+ * validate.c. */
 #include "model/crd/format.h"
 
 #include <arpa/inet.h>
@@ -42,10 +42,13 @@ static bool is_cidr(struct tt_str text)
     return (bits <= 32 && is_ipv4(address)) || (bits <= 128 && is_ipv6(address));
 }
 
+/* Reports whether text is an RFC 3339 time that Go can parse, which excludes a lower-case T or Z
+ * and a leap second. */
 static bool is_time(struct tt_str text)
 {
     struct tt_time ignored;
-    return tt_time_read(text, &ignored);
+    return tt_time_read(text, &ignored) && text.ptr[10] == 'T' && text.ptr[17] != '6' &&
+           text.ptr[text.len - 1] != 'z';
 }
 
 /* Reports whether text is a date such as "2026-12-18". */

@@ -3,6 +3,7 @@
  * depth of the schema, which is a parsed document. */
 #include "model/crd/validate.h"
 
+#include <float.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -78,12 +79,23 @@ static bool is_on(yyjson_mut_val *schema, const char *name)
 
 /* ---- types ---- */
 
+bool schema_integer(yyjson_mut_val *val, int64_t *ret)
+{
+    double number;
+    if (tt_json_mut_to_i64(val, ret)) {
+        return true;
+    }
+    if (!tt_json_to_double(val, &number) || number != trunc(number) || fabs(number) > 0x1p53) {
+        return false;
+    }
+    *ret = (int64_t)number;
+    return true;
+}
+
 static bool is_integer(yyjson_mut_val *val)
 {
     int64_t ignored;
-    double number;
-    return tt_json_mut_to_i64(val, &ignored) ||
-           (tt_json_to_double(val, &number) && number == trunc(number) && isfinite(number));
+    return schema_integer(val, &ignored);
 }
 
 static bool has_type(yyjson_mut_val *val, struct tt_str type)
@@ -177,6 +189,21 @@ static bool check_enum(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
 }
 
 /* ---- numbers and strings ---- */
+
+/* Checks that a number fits in the Go type that its format names. */
+static bool check_width(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                        const struct tt_field_path *path)
+{
+    yyjson_mut_val *format = keyword(schema, "format");
+    double number;
+    if (format == NULL || !tt_json_to_double(val, &number)) {
+        return true;
+    }
+    bool fits = yyjson_mut_equals_str(format, "int32")
+                    ? number >= INT32_MIN && number <= INT32_MAX
+                    : !yyjson_mut_equals_str(format, "float") || fabs(number) <= (double)FLT_MAX;
+    return fits || invalid(ctx, val, path, format_message(ctx, "must be of type ", format, ""));
+}
 
 static bool check_number(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                          const struct tt_field_path *path)
@@ -454,6 +481,40 @@ static bool check_required(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
     return ok;
 }
 
+/* Checks that an embedded resource has the apiVersion and kind that Go needs to decode it. */
+static bool check_type_meta(struct checker *ctx, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    static const char *const names[] = {"apiVersion", "kind"};
+    bool ok = true;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_json_mut_str_of(yyjson_mut_obj_get(val, names[i])).len == 0) {
+            ok = false;
+            rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, names[i],
+                       "Required value: must be a non-empty string");
+        }
+    }
+    return ok;
+}
+
+/* Rejects a top-level field such as "Kind". Go clients determine the type of an object with a
+ * decoder that ignores case, and that also equates the Kelvin sign with k and the long s with s. */
+static bool check_root_name(struct checker *ctx, const struct tt_field_path *path)
+{
+    static const char *const names[] = {"kind", "\u212aind", "apiVersion", "apiVer\u017fion"};
+    if (tt_str_eq_c(path->name, "kind") || tt_str_eq_c(path->name, "apiVersion")) {
+        return true;
+    }
+    for (size_t i = 0; !ctx->is_quiet && i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_nocase(path->name, tt_str_c(names[i]))) {
+            rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, "",
+                       "Forbidden: the name differs from kind or apiVersion only in case");
+            return false;
+        }
+    }
+    return true;
+}
+
 yyjson_mut_val *schema_old_field(yyjson_mut_obj_iter *at, struct tt_str name, uint64_t *work)
 {
     yyjson_mut_val *next = yyjson_mut_obj_iter_next(at);
@@ -475,6 +536,9 @@ static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
     size_t count = yyjson_mut_obj_size(val), i, n;
     bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &size, count);
     ok = check_required(ctx, schema, val, path) && ok;
+    if (is_on(schema, "x-kubernetes-embedded-resource")) {
+        ok = check_type_meta(ctx, val, path) && ok;
+    }
     yyjson_mut_obj_iter at = {.max = 0};
     (void)yyjson_mut_obj_iter_init(old, &at); /* NULL has no fields */
     yyjson_mut_obj_foreach(val, i, n, key, item)
@@ -485,6 +549,7 @@ static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
             own = others; /* unlike for CEL rules, Kubernetes reports map.key, not map[key] */
         }
         yyjson_mut_val *before = schema_old_field(&at, here.name, &ctx->work);
+        ok = (path != NULL || before != NULL || check_root_name(ctx, &here)) && ok;
         ok = (own == NULL || check(ctx, own, item, before, &here)) && ok;
     }
     return ok;
@@ -556,7 +621,7 @@ static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *v
     } else if (yyjson_mut_is_str(val)) {
         ok = check_text(ctx, schema, val, path);
     } else {
-        ok = check_number(ctx, schema, val, path);
+        ok = check_width(ctx, schema, val, path) && check_number(ctx, schema, val, path);
     }
     return check_junctors(ctx, schema, val, path) && ok;
 }

@@ -1,6 +1,6 @@
 /* One walk over the tree and its schema. Values without a built-in type, such as the fields of a
- * custom resource, are checked only for depth and range. The walk stops at the depth limit, so it
- * also bounds the recursion of the JSON writer that follows it.
+ * custom resource, are checked only for depth and range, and their integers are normalized. The
+ * walk stops at the depth limit, so it also bounds the recursion of the JSON writer that follows.
  * Source of the rules: Go's encoding/json and time packages, and metav1.Time and MicroTime. */
 #include "model/object/storable.h"
 
@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "lib/json/stored.h"
+#include "model/crd/validate.h"
 #include "model/object/deletion.h"
 #include "model/schema/quantity.h"
 
@@ -22,6 +23,7 @@ struct walk {
     bool repairs;                   /* replace invalid values instead of failing */
     bool has_changed;
     bool is_kubernetes; /* Go clients decode the kind into Kubernetes' own types */
+    bool keeps_deep;    /* allow the parser's depth limit, as earlier releases did */
     unsigned depth;     /* containers around the current value */
     struct tt_err *err; /* borrowed; may be NULL */
 };
@@ -41,6 +43,18 @@ static bool is_finite(yyjson_mut_val *val)
            (tt_json_to_double(val, &value) && isfinite(value));
 }
 
+/* Reports whether a number is written without a fraction and an exponent. */
+static bool is_plain_integer(yyjson_mut_val *val)
+{
+    const char *raw = yyjson_mut_get_raw(val);
+    for (size_t i = 0; raw != NULL && i < yyjson_mut_get_len(val); i++) {
+        if (raw[i] == '.' || raw[i] > '9') {
+            return false;
+        }
+    }
+    return !yyjson_mut_is_real(val);
+}
+
 /* Reports whether `val` is an integer up to `max`, and rewrites forms such as 3.0 and 3e2. */
 static bool fit_integer(struct walk *walk, yyjson_mut_val *val, int64_t max)
 {
@@ -48,12 +62,8 @@ static bool fit_integer(struct walk *walk, yyjson_mut_val *val, int64_t max)
     if (!tt_json_mut_to_i64(val, &value) || value > max || value < -max - 1) {
         return false;
     }
-    const char *raw = yyjson_mut_get_raw(val);
-    for (size_t i = 0; raw != NULL && i < yyjson_mut_get_len(val); i++) {
-        if (raw[i] == '.' || raw[i] > '9') {
-            walk->has_changed = true;
-            return yyjson_mut_set_sint(val, value);
-        }
+    if (!is_plain_integer(val)) {
+        walk->has_changed |= yyjson_mut_set_sint(val, value);
     }
     return true;
 }
@@ -113,6 +123,17 @@ static const char *fit_scalar(struct walk *walk, enum tt_type_kind kind, yyjson_
     return NULL;
 }
 
+/* Rewrites forms such as 3.0 in an integer field of a custom resource. Other values are left to
+ * the validation of its schema, which may have changed since they were stored. */
+static void normalize_custom(struct walk *walk, enum tt_type_kind kind, yyjson_mut_val *val)
+{
+    int64_t value;
+    bool is_integer_field = kind == TT_TYPE_INT64 || kind == TT_TYPE_INT_OR_STRING;
+    if (is_integer_field && schema_integer(val, &value) && !is_plain_integer(val)) {
+        walk->has_changed |= yyjson_mut_set_sint(val, value);
+    }
+}
+
 static bool has_shape(enum tt_type_kind kind, yyjson_mut_val *val)
 {
     switch (kind) {
@@ -147,14 +168,18 @@ static bool has_shape(enum tt_type_kind kind, yyjson_mut_val *val)
 static const char *fit(struct walk *walk, const struct tt_type *type, yyjson_mut_val *val)
 {
     _Static_assert(TT_JSON_STORED_DEPTH_MAX == 60, "the message states the limit");
-    unsigned depth_max = walk->repairs ? TT_JSON_DEPTH_MAX : TT_JSON_STORED_DEPTH_MAX;
+    unsigned depth_max = walk->keeps_deep ? TT_JSON_DEPTH_MAX : TT_JSON_STORED_DEPTH_MAX;
     if (unsafe_yyjson_is_ctn(val) && walk->depth == depth_max) {
         return "nested at most 60 levels deep";
     }
     if ((unsafe_yyjson_is_raw(val) || unsafe_yyjson_is_num(val)) && !is_finite(val)) {
         return "within the range of a 64-bit floating-point number";
     }
-    if (type == NULL || type->by_schema || unsafe_yyjson_is_null(val)) {
+    if (type == NULL || unsafe_yyjson_is_null(val)) {
+        return NULL;
+    }
+    if (type->by_schema) {
+        normalize_custom(walk, type->kind, val);
         return NULL;
     }
     return has_shape(type->kind, val) ? fit_scalar(walk, type->kind, val)
@@ -245,7 +270,7 @@ int tt_object_check_storable(const struct tt_object *object, struct tt_err *err)
 
 bool tt_object_repair(const struct tt_object *object)
 {
-    struct walk walk = {.object = object, .repairs = true};
+    struct walk walk = {.object = object, .repairs = true, .keeps_deep = true};
     return walk_object(&walk) == TT_OK && walk.has_changed;
 }
 

@@ -12,8 +12,8 @@
 
 /* Checks the nesting depth (TT_JSON_STORED_DEPTH_MAX), that each number fits in a float64, and that
  * each known field has the type of its schema, unless that is a CRD's. Rewrites values that have an
- * equivalent which Go accepts, such as 3.0 in an integer field. An object that is being deleted is
- * repaired instead of rejected, so that this check never blocks a deletion. */
+ * equivalent which Go accepts, such as 3.0 in any integer field. An object that is being deleted is
+ * repaired instead of rejected, to the same depth, so that this check never blocks a deletion. */
 int tt_object_check_storable(const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Replaces with null, which decodes as unset, each value that has the wrong type, does not fit in a
  * float64, or is nested beyond the parser's limit (TT_JSON_DEPTH_MAX). Also rewrites values to the

@@ -131,6 +131,80 @@ static void invalid_values_are_rejected_with_their_path(void **state)
     }
 }
 
+static const char typed_schema[] =
+    CRONTAB("{\"type\":\"object\",\"properties\":{"
+            "\"count\":{\"type\":\"integer\"},"
+            "\"small\":{\"type\":\"integer\",\"format\":\"int32\"},"
+            "\"ratio\":{\"type\":\"number\",\"format\":\"float\"},"
+            "\"port\":{\"x-kubernetes-int-or-string\":true},"
+            "\"at\":{\"type\":\"string\",\"format\":\"date-time\"},"
+            "\"inner\":{\"type\":\"object\",\"x-kubernetes-embedded-resource\":true,"
+            "\"x-kubernetes-preserve-unknown-fields\":true}}}},"
+            /* The root preserves unknown fields; the macro closes one more object. */
+            "\"x-kubernetes-preserve-unknown-fields\":true,\"example\":{",
+            ",\"additionalPrinterColumns\":[{\"name\":\"Port\",\"type\":\"integer\","
+            "\"jsonPath\":\".spec.port\"}]");
+
+static void values_that_go_cannot_decode_are_rejected(void **state)
+{
+    static const char *const cases[][2] = {
+        {OBJECT("\"count\":1e30"), "spec.count"},
+        {OBJECT("\"count\":9223372036854775808"), "spec.count"},
+        {OBJECT("\"port\":1e30"), "spec.port"},
+        {OBJECT("\"small\":2147483648"), "spec.small"},
+        {OBJECT("\"ratio\":1e39"), "spec.ratio"},
+        {OBJECT("\"at\":\"2026-01-02t03:04:05Z\""), "spec.at"},
+        {OBJECT("\"at\":\"2026-01-02T03:04:05z\""), "spec.at"},
+        {OBJECT("\"at\":\"2016-12-31T23:59:60Z\""), "spec.at"},
+        {OBJECT("\"inner\":{\"kind\":\"A\"}"), "spec.inner.apiVersion"},
+        {OBJECT("\"inner\":{\"kind\":5,\"apiVersion\":\"v1\"}"), "spec.inner.kind"},
+        {"{\"metadata\":{\"name\":\"x\"},\"Kind\":5}", "Kind"},
+        {"{\"metadata\":{\"name\":\"x\"},\"apiver\u017fion\":5}", "apiver\u017fion"},
+    };
+    struct fixture *f = *state;
+    struct tt_object object;
+    define(f, typed_schema, 7);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        if (create(f, crontab(f), cases[i][0], &object) != TT_EINVALID ||
+            !tt_str_eq_c(f->issues.items[0].field, cases[i][1])) {
+            fail_msg("%s", cases[i][0]);
+        }
+    }
+    assert_int_equal(create(f, crontab(f),
+                            OBJECT("\"count\":9223372036854775807,\"small\":-2147483648,"
+                                   "\"at\":\"2026-01-02T03:04:05.6+01:00\","
+                                   "\"inner\":{\"kind\":\"A\",\"apiVersion\":\"v1\"}"),
+                            &object),
+                     TT_OK);
+}
+
+static void integers_are_stored_without_fraction_or_exponent(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object object;
+    uint32_t splice;
+    define(f, typed_schema, 7);
+    assert_int_equal(create(f, crontab(f),
+                            OBJECT("\"count\":3.0,\"small\":1e3,\"port\":8E1,\"ratio\":2.0"),
+                            &object),
+                     TT_OK);
+    tt_buf_reset(&f->buf);
+    assert_int_equal(tt_object_encode(&object, &f->buf, &splice, NULL), TT_OK);
+    assert_true(tt_str_ends(tt_buf_view(&f->buf),
+                            TT_STR("{\"count\":3,\"small\":1000,\"port\":80,\"ratio\":2.0}}")));
+}
+
+static void integer_cells_are_valid_json(void **state)
+{
+    struct fixture *f = *state;
+    define(f, typed_schema, 7);
+    const struct tt_table_style style = {.kind = crontab(f), .include = TT_INCLUDE_NONE};
+    const struct tt_table_row row = {.stored = TT_STR(OBJECT("\"port\":\"007\"")), .first = true};
+    tt_buf_reset(&f->buf);
+    assert_int_equal(tt_table_row(&f->buf, f->arena, &style, &row, NULL), TT_OK);
+    assert_true(tt_str_starts(tt_buf_view(&f->buf), TT_STR("{\"cells\":[\"x\",7]")));
+}
+
 static void invalid_definitions_are_rejected(void **state)
 {
     static const struct {
@@ -414,6 +488,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(objects_are_defaulted_and_pruned),
         T(invalid_values_are_rejected_with_their_path),
+        T(values_that_go_cannot_decode_are_rejected),
+        T(integers_are_stored_without_fraction_or_exponent),
+        T(integer_cells_are_valid_json),
         T(invalid_definitions_are_rejected),
         T(validation_work_is_bounded),
         T(comparing_the_items_of_a_set_is_charged),

@@ -90,6 +90,8 @@ static void values_that_go_cannot_decode_are_rejected(void **state)
     assert_int_equal(set_raw(world, "spec.leaseTransitions", "2147483648", NULL), TT_EINVALID);
     assert_int_equal(set_raw(world, "spec.leaseTransitions", "\"1\"", NULL), TT_EINVALID);
     assert_int_equal(set_raw(world, "spec.renewTime", "\"\"", NULL), TT_EINVALID);
+    assert_int_equal(set_raw(world, "spec.renewTime", NULL, "9999-12-31T23:59:59-23:00"),
+                     TT_EINVALID);
     assert_int_equal(set_raw(world, "metadata.labels", "{\"a\":1}", NULL), TT_EINVALID);
     assert_int_equal(set_raw(world, "any", "[-1e400]", NULL), TT_EINVALID);
     assert_int_equal(set_raw(world, "any", "[1e308,18446744073709551616]", NULL), 1);
@@ -157,6 +159,15 @@ static void damaged_object_can_be_deleted_before_its_repair(void **state)
     assert_null(tt_version_get(version, TT_STR(LEASE_KEY)));
 }
 
+static void depth_limit_holds_during_deletion(void **state)
+{
+    struct world *world = *state;
+    store_damaged(world, "\"spec\":{}");
+    world_delete(world, lease_ref());
+    assert_int_equal(set_raw(world, "any", nested(world, TT_JSON_STORED_DEPTH_MAX), NULL), 1);
+    assert_stored(world, "[null]]");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +177,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(damaged_object_is_repaired, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_object_can_be_deleted_before_its_repair, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(depth_limit_holds_during_deletion, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
