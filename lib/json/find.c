@@ -250,3 +250,22 @@ bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str n
            tt_str_eq(tt_str_head(a, in_a.begin), tt_str_head(b, in_b.begin)) &&
            tt_str_eq(tt_str_skip(a, in_a.end), tt_str_skip(b, in_b.end));
 }
+
+size_t tt_json_find_count(struct tt_str text)
+{
+    size_t count = text.len > 0;
+    bool in_string = false;
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (in_string) {
+            in_string = c != '"';
+            i += c == '\\';
+        } else if (c == '{' || c == '[') {
+            count += i + 1 < text.len && text.ptr[i + 1] != '}' && text.ptr[i + 1] != ']';
+        } else {
+            in_string = c == '"';
+            count += c == ',' || c == ':';
+        }
+    }
+    return count;
+}

@@ -26,5 +26,7 @@ struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);
  * `name`, which either may lack. Member order matters. Returns false if only one has `name` and it
  * is the first of several members. */
 bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name);
+/* Returns the number of values and keys in the JSON `text`, including containers. */
+size_t tt_json_find_count(struct tt_str text);
 
 #endif

@@ -2,8 +2,10 @@
  * resourceVersion back in for responses. */
 #include "model/object/object.h"
 
+#include "lib/json/find.h"
 #include "model/crd/conversion.h"
 #include "model/object/decode.h"
+#include "model/object/deletion.h"
 #include "model/object/renames.h"
 #include "model/object/secret.h"
 #include "model/object/storable.h"
@@ -111,6 +113,12 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
     r = encode_as_is(&stored, tt_object_json_max(stored.kind), buf, ret_splice, err);
     if (r != TT_OK) {
         return r;
+    }
+    struct tt_str text = tt_str_skip(tt_buf_view(buf), start);
+    if (stored.kind->schema != NULL && text.len / 2 >= TT_CUSTOM_VALUES_MAX &&
+        !tt_object_is_deleting(&stored) && tt_json_find_count(text) > TT_CUSTOM_VALUES_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the object has more than %d JSON values and keys",
+                       TT_CUSTOM_VALUES_MAX);
     }
     tt_renames_store(buf, start);
     return tt_buf_ok(buf) ? TT_OK : TT_TOO_LARGE(err, "the object");

@@ -10,6 +10,11 @@
 
 #include "model/object/object.h"
 
+/* Limits on the number of JSON values and keys, so that a request has the memory to patch any
+ * object and thereby remove its finalizers. Clients are held to the first. The second applies to
+ * every writer of a custom resource, such as a Stack that repeats a parameter. */
+enum { TT_OBJECT_VALUES_MAX = 200000, TT_CUSTOM_VALUES_MAX = 300000 };
+
 /* Checks the nesting depth (TT_JSON_STORED_DEPTH_MAX), that each number fits in a float64, and that
  * each known field has the type of its schema, unless that is a CRD's. Rewrites values that have an
  * equivalent which Go accepts, such as 3.0 in any integer field. An object that is being deleted is

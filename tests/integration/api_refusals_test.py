@@ -26,6 +26,18 @@ class MalformedBodies(ApiTest):
         self.assertEqual(response.code, 201, response.text)
         return response
 
+    def test_number_of_values_is_limited(self):
+        def create(count):
+            spec = {"containers": [{"name": "c", "image": "x", "args": ["", '",'] * count}]}
+            body = {"metadata": {"name": "many"}, "template": {"spec": spec}}
+            text = json.dumps(body, separators=(",", ":"))
+            path = "/api/v1/namespaces/default/podtemplates?dryRun=All"
+            return self.server.call("POST", path, text,
+                                    headers={"Content-Type": "application/json"})  # fmt: skip
+
+        self.assertEqual(create(90000).code, 201)
+        self.rejected(create(100000), 413, "RequestEntityTooLarge", "200000 JSON values")
+
     def test_malformed_delete_options_delete_nothing(self):
         created = self.create("stays")
         path = CONFIGMAPS + "/stays"

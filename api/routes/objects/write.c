@@ -17,10 +17,12 @@
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "base/egress.h"
+#include "lib/json/find.h"
 #include "model/audit/changes.h"
 #include "model/integration/unserved.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/pack.h"
+#include "model/object/storable.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
@@ -569,6 +571,28 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
                    is_agent ? "a node agent" : "a client", size_max);
 }
 
+/* Limits the number of values in a client's object. Each takes at least two bytes. */
+static int check_values(struct api_request *rq, const struct api_write *op,
+                        struct tt_version *version, struct tt_err *err)
+{
+    if (op->action != API_WRITE_PUT || op->is_system || rq->subject.kind == TT_SUBJECT_AGENT ||
+        op->text.len / 2 < TT_OBJECT_VALUES_MAX) {
+        return TT_OK;
+    }
+    size_t count = tt_json_find_count(op->text);
+    const struct tt_item *old = tt_version_get(version, op->key);
+    struct tt_str before;
+    if (count <= TT_OBJECT_VALUES_MAX ||
+        (old != NULL &&
+         tt_item_text(old, rq->worker->api->config.sealer, rq->arena, &before, NULL) == TT_OK &&
+         tt_json_find_count(before) >= count)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ETOOLARGE,
+                   "a client may not grow an object beyond %d JSON values and keys",
+                   TT_OBJECT_VALUES_MAX);
+}
+
 static int rely_on_rbac(const struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_compare rows[API_RBAC_ROWS_MAX];
@@ -610,6 +634,9 @@ static int run_admission(struct api_request *rq, struct api_write *op, struct tt
     }
     if (r == TT_OK) {
         r = check_growth(rq, op, version, err);
+    }
+    if (r == TT_OK) {
+        r = check_values(rq, op, version, err);
     }
     if (r == TT_OK && rq->query.planned_at > 0) {
         r = api_write_check_plan(rq, op, version, err);

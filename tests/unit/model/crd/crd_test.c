@@ -6,6 +6,7 @@
 
 #include "model/crd/crd.h"
 #include "model/object/object.h"
+#include "model/object/storable.h"
 #include "model/render/discovery.h"
 #include "model/render/openapi.h"
 #include "model/render/table.h"
@@ -192,6 +193,31 @@ static void integers_are_stored_without_fraction_or_exponent(void **state)
     assert_int_equal(tt_object_encode(&object, &f->buf, &splice, NULL), TT_OK);
     assert_true(tt_str_ends(tt_buf_view(&f->buf),
                             TT_STR("{\"count\":3,\"small\":1000,\"port\":80,\"ratio\":2.0}}")));
+}
+
+static void the_number_of_values_is_limited(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, 64 << 20);
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_object object;
+    uint32_t splice;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    tt_buf_c(&text, "{\"metadata\":{\"name\":\"x\"},\"values\":[0");
+    for (size_t i = 0; i < TT_CUSTOM_VALUES_MAX; i++) {
+        tt_buf_c(&text, ",0");
+    }
+    tt_buf_c(&text, "]}");
+    define(f, typed_schema, 7);
+    assert_int_equal(tt_object_stored(crontab(f), arena, tt_buf_view(&text), 0, &object, NULL),
+                     TT_OK);
+    tt_buf_reset(&text);
+    assert_int_equal(tt_object_encode(&object, &text, &splice, NULL), TT_ETOOLARGE);
+    /* The limit never blocks a deletion. */
+    assert_true(tt_json_set_str(object.doc, object.root, "metadata.deletionTimestamp",
+                                TT_STR("2026-01-02T03:04:05Z")));
+    tt_buf_reset(&text);
+    assert_int_equal(tt_object_encode(&object, &text, &splice, NULL), TT_OK);
 }
 
 static void integer_cells_are_valid_json(void **state)
@@ -490,6 +516,7 @@ int main(void)
         T(invalid_values_are_rejected_with_their_path),
         T(values_that_go_cannot_decode_are_rejected),
         T(integers_are_stored_without_fraction_or_exponent),
+        T(the_number_of_values_is_limited),
         T(integer_cells_are_valid_json),
         T(invalid_definitions_are_rejected),
         T(validation_work_is_bounded),
