@@ -20,6 +20,9 @@
 
 static const char *const data_fields[] = {"data", "binaryData"};
 enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };
+/* Each field costs a search of the object. A Placement's spec.local and a resource's ignoreChanges
+ * have at most 64 each. */
+enum { LOCAL_FIELDS_MAX = 256 };
 
 static bool is_data(const struct tt_kind *kind)
 {
@@ -39,14 +42,22 @@ static bool mark(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *field,
     return tt_json_put_str(doc, marks, tt_str_c(name), value);
 }
 
+/* Reports whether the site may own the field. A path with a trailing dot could be removed from the
+ * manifest but not read, so the object would be created without that field. */
+static bool may_be_local(const struct deliver_input *input, yyjson_val *field)
+{
+    struct tt_str path = tt_json_str_of(field);
+    return tt_placed_may_be_local(tt_json_get_str(input->desired, "kind"), path) &&
+           !tt_str_ends(path, TT_STR("."));
+}
+
 static void strip_local_fields(const struct deliver_input *input, yyjson_mut_val *object)
 {
     yyjson_val *field;
     size_t index, count;
     yyjson_arr_foreach(input->local_fields, index, count, field)
     {
-        if (tt_placed_may_be_local(tt_json_get_str(input->desired, "kind"),
-                                   tt_json_str_of(field))) {
+        if (may_be_local(input, field)) {
             (void)tt_json_remove_path(object, yyjson_get_str(field)); /* may be absent */
         }
     }
@@ -61,7 +72,7 @@ static bool set_local_fields(const struct deliver_input *input, yyjson_mut_doc *
     yyjson_arr_foreach(input->local_fields, index, count, field)
     {
         const char *name = yyjson_get_str(field);
-        yyjson_val *value = name != NULL ? tt_json_get(input->desired, name) : NULL;
+        yyjson_val *value = may_be_local(input, field) ? tt_json_get(input->desired, name) : NULL;
         ok = ok && (value == NULL || tt_json_set(doc, yyjson_mut_doc_get_root(doc), name,
                                                  yyjson_val_mut_copy(doc, value)));
     }
@@ -84,6 +95,12 @@ static struct tt_str owner_of(yyjson_mut_val *object)
 
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
+    if (yyjson_arr_size(input->local_fields) > LOCAL_FIELDS_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the object has more than %d site-owned fields: shorten spec.local in the "
+                       "Placement",
+                       LOCAL_FIELDS_MAX);
+    }
     int r = tt_json_mutable(input->arena, input->desired, ret_doc, err);
     if (r != TT_OK) {
         return r;

@@ -152,21 +152,15 @@ static int authorize_dependency(struct authorizer *authorizer,
 
 /* Reports whether the object runs at the site as the ServiceAccount that it names on the hub. Its
  * writer was authorized for that ServiceAccount, and the site restricts its actions. */
-static bool keeps_account(const struct placement_binding *binding)
+static bool keeps_account(const struct tt_kinds *kinds, const struct placement_binding *binding)
 {
     static const char field[] = "spec.serviceAccountName";
     struct tt_str account = tt_json_get_str(binding->source, field);
-    bool is_local = false;
-    yyjson_val *item;
-    size_t index, count;
-    yyjson_arr_foreach(binding->local, index, count, item)
-    {
-        is_local |=
-            tt_str_eq_c(tt_json_str_of(item), field) &&
-            tt_placed_may_be_local(tt_json_get_str(binding->source, "kind"), tt_str_c(field));
-    }
-    return !is_local && account.len > 0 &&
-           tt_str_eq(account, tt_json_mut_get_str(binding->object, field));
+    const struct tt_kind *kind =
+        tt_kinds_kind(kinds, tt_json_get_str(binding->source, "apiVersion"),
+                      tt_json_get_str(binding->source, "kind"));
+    return account.len > 0 && tt_str_eq(account, tt_json_mut_get_str(binding->object, field)) &&
+           kind != NULL && !tt_delivered_depends_on_local(kind, binding->local);
 }
 
 static int authorize_binding(struct authorizer *authorizer, const struct placement_binding *binding,
@@ -179,7 +173,7 @@ static int authorize_binding(struct authorizer *authorizer, const struct placeme
         return authorize_dependency(authorizer, binding, err);
     }
     if (!tt_delivered_needs_authorization(binding->group, binding->plural) ||
-        (authorizer->uses_own_identity && keeps_account(binding))) {
+        (authorizer->uses_own_identity && keeps_account(authorizer->pass->kinds, binding))) {
         return TT_OK;
     }
     int r = use_source(authorizer, binding->source, err);

@@ -19,9 +19,10 @@ VERSIONS = {
     "RoleBinding": RBAC, "Ingress": "networking.k8s.io/v1", "PodDisruptionBudget": "policy/v1",
     "NetworkPolicy": "networking.k8s.io/v1", "HorizontalPodAutoscaler": "autoscaling/v2",
     "Stack": "infra.tutti.dev/v1", "Placement": "site.tutti.dev/v1", "Widget": "example.com/v1",
-    "StateMachine": "workflow.tutti.dev/v1",
+    "StateMachine": "workflow.tutti.dev/v1", "IdlePolicy": "cost.tutti.dev/v1",
 }  # fmt: skip
-PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies"}
+PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies",
+           "IdlePolicy": "idlepolicies"}  # fmt: skip
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 WIDGETS = {
     "metadata": {"name": "widgets.example.com"},
@@ -375,6 +376,23 @@ class Applications(unittest.TestCase):
         self.patch("Role", "author", rules=[])
         self.wait_condition("Paused", "resource deploy requires permission")
         self.assertNotIn("remove", self.deliveries()["statemachines.deploy"])
+
+    def test_service_account_cannot_be_site_local(self):
+        """Without its ServiceAccount, the IdlePolicy would run as the site agent's user."""
+        edit = {"kind": "ClusterRole", "name": "edit"}
+        self.create(manifest("ServiceAccount", "idle"),
+                    manifest("RoleBinding", "idle", roleRef=edit,
+                             subjects=[{"kind": "ServiceAccount", "name": "idle"}]),
+                    manifest("IdlePolicy", "idle",
+                             spec={"selector": {}, "serviceAccountName": "idle"}))  # fmt: skip
+        self.create(placement(kinds=["IdlePolicy"], local=["spec.serviceAccountName."]))
+        self.wait_condition("Paused", "cannot authorize spec.serviceAccountName")
+        self.assertEqual(self.deliveries(), {})
+        self.patch("Placement", "all", spec={"local": ["spec.idleHours"]})
+        wait_for("the Delivery", self.deliveries)
+        many = {"spec": {"local": [f"spec.f{index}" for index in range(65)]}}
+        status = self.hub.call("PATCH", self.path("Placement", "all"), many, MERGE, codes=(422,))
+        self.assertIn("at most 64", status["message"])
 
     def test_events_are_not_placed(self):
         about = {"kind": "Pod", "name": "web", "namespace": self.namespace}

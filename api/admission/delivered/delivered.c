@@ -305,6 +305,18 @@ bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural)
     return is_needed;
 }
 
+bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local)
+{
+    const struct delivered object = {.kind = kind, .local = local, .is_written_by_agent = true};
+    for (size_t i = 0; local != NULL && i < RULE_COUNT; i++) {
+        if (admission_plugin_applies(rules[i].plugin, kind) &&
+            check_identity(&rules[i], &object, NULL) != TT_OK) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manifest,
                            yyjson_val *local, struct tt_err *err)
 {

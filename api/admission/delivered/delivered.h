@@ -14,6 +14,9 @@
 /* Reports whether objects of this resource can act with or refer to other permissions, as Stacks
  * and StateMachines do, so that tt_authorize_delivered checks their content. */
 bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural);
+/* Reports whether `local`, the fields that the site owns, overlaps a field on which the permissions
+ * of an object of this kind depend, such as its ServiceAccount. `local` may be NULL. */
+bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local);
 /* Checks that admission->subject, which must not be NULL, has the permissions that `manifest` uses
  * at a site, including those of the resources of a Stack, or may act as the ServiceAccount that it
  * names. Accepts any manifest from a superuser. `local` lists the fields that the site owns, and

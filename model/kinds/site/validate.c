@@ -4,7 +4,7 @@
 #include "model/object/strategy.h"
 #include "model/schema/validation.h"
 
-enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 16, SKIPPED_MAX = 64 };
+enum { NAMESPACE_SIZE_MAX = 63, KINDS_MAX = 16, SKIPPED_MAX = 64, LOCAL_MAX = 64 };
 
 /* Limits the name so that the site's namespace name is valid. */
 static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
@@ -74,6 +74,11 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
                      tt_json_mut_get(val, "count") == NULL;
     yyjson_mut_val *field;
     size_t index, count;
+    if (!is_stored && yyjson_mut_arr_size(tt_json_mut_get(val, "local")) > LOCAL_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "local", "Too many: must have at most %d items",
+                   LOCAL_MAX);
+        return;
+    }
     yyjson_mut_arr_foreach(tt_json_mut_get(val, "local"), index, count, field)
     {
         struct tt_str name = tt_json_mut_str_of(field);

@@ -154,11 +154,56 @@ static void local_fields_are_owned_by_the_site(void **state)
     tt_kinds_unref(kinds);
 }
 
+/* Decides on the creation of the Deployment, with `path` listed `count` times as site-owned. */
+static int create_with_local(struct tt_arena *arena, const char *path, size_t count,
+                             yyjson_mut_val **ret_body)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL, *fields = NULL;
+    enum deliver_action action;
+    tt_buf_init(&text, 1 << 16);
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_printf(&text, "%c\"%s\"", i == 0 ? '[' : ',', path);
+    }
+    tt_buf_char(&text, ']');
+    assert_int_equal(tt_json_read(arena, tt_buf_view(&text), &fields, NULL), TT_OK);
+    assert_int_equal(tt_json_read(arena, tt_str_c(deployment), &doc, NULL), TT_OK);
+    const struct deliver_input input = {.arena = arena,
+                                        .owner = TT_STR(OWNER),
+                                        .desired = tt_json_get(yyjson_doc_get_root(doc), "object"),
+                                        .local_fields = yyjson_doc_get_root(fields)};
+    return deliver_decide(&input, &action, ret_body, NULL);
+}
+
+static void local_fields_remove_nothing_from_a_new_object(void **state)
+{
+    static const char *const paths[] = {"spec.paused", "spec.paused.", "spec.", "metadata"};
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 1 << 20);
+    (void)state;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        yyjson_mut_val *body = NULL;
+        assert_int_equal(create_with_local(arena, paths[i], 1, &body), TT_OK);
+        assert_true(yyjson_mut_is_true(tt_json_mut_get(body, "spec.paused")));
+        assert_non_null(tt_json_mut_get(body, "metadata.annotations"));
+    }
+}
+
+static void local_fields_are_limited(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 1 << 20);
+    yyjson_mut_val *body = NULL;
+    (void)state;
+    assert_int_equal(create_with_local(arena, "spec.a", 256, &body), TT_OK);
+    assert_int_equal(create_with_local(arena, "spec.a", 257, &body), TT_EBADREQUEST);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_state_has_expected_action),
         cmocka_unit_test(local_fields_are_owned_by_the_site),
+        cmocka_unit_test(local_fields_remove_nothing_from_a_new_object),
+        cmocka_unit_test(local_fields_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
