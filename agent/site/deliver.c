@@ -63,6 +63,7 @@ struct deliver {
     struct tt_map *watches;         /* owned; at most WATCHES_MAX */
     struct tt_map *tasks;           /* owned; by Delivery name */
     struct tt_share_pool *slots;    /* owned; divides the runs among namespaces */
+    struct tt_cpu_share *cpu;       /* owned; divides the loop's time among namespaces */
     size_t running;                 /* running tasks, including deleted ones */
     struct tt_timer timer;          /* fires when the next task is due */
     uint64_t timer_ms;              /* monotonic deadline; UINT64_MAX = not armed */
@@ -110,6 +111,7 @@ static void free_when_done(struct deliver *deliver)
     tt_map_free(deliver->tasks);
     tt_map_free(deliver->watches);
     tt_share_pool_free(deliver->slots);
+    tt_cpu_share_free(deliver->cpu);
     tt_kinds_unref(deliver->kinds);
     tt_free(deliver);
     closed(closed_ctx);
@@ -169,6 +171,8 @@ static void run(struct deliver *deliver, struct task *task)
                                         .live = &task->live,
                                         .report_done = &task->reported,
                                         .contention = &task->contention,
+                                        .cpu = deliver->cpu,
+                                        .account = tt_cpu_account(namespace_of(task)),
                                         .watch = watch_kind,
                                         .done = run_done,
                                         .ctx = task};
@@ -179,6 +183,18 @@ static void run(struct deliver *deliver, struct task *task)
     task->slot = tt_share_take(deliver->slots, namespace_of(task));
     deliver->running++;
     deliver_run(&order);
+}
+
+/* Reports whether the namespace may start a run. If it has exceeded its share of CPU time, lowers
+ * *next_ms to the end of its wait. */
+static bool may_start(const struct deliver *deliver, struct tt_str ns, uint64_t *next_ms)
+{
+    uint64_t now = now_ms(deliver);
+    uint64_t wait_ms = tt_cpu_share_wait_ms(deliver->cpu, tt_cpu_account(ns), 0, now);
+    if (wait_ms > 0) {
+        *next_ms = tt_u64_min(*next_ms, now + wait_ms);
+    }
+    return wait_ms == 0 && tt_share_has_room(deliver->slots, ns);
 }
 
 /* Starts the tasks that are due. Those beyond their namespace's share start when another run
@@ -198,7 +214,7 @@ static void timer_fired(struct tt_timer *timer)
         if (now < task->due_ms) {
             next_ms = tt_u64_min(next_ms, task->due_ms);
         } else if (!tt_str_eq(namespace_of(task), full_ns) &&
-                   tt_share_has_room(deliver->slots, namespace_of(task))) {
+                   may_start(deliver, namespace_of(task), &next_ms)) {
             run(deliver, task);
         } else {
             full_ns = namespace_of(task);
@@ -417,6 +433,8 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
     deliver->tasks = tt_map_new(TASKS_MAX, NULL);
     deliver->watches = tt_map_new(WATCHES_MAX, NULL);
     deliver->slots = tt_share_pool_new(RUNNING_MAX);
+    /* Heartbeats and proxied requests need the loop too. */
+    deliver->cpu = tt_cpu_share_new(config->clock, TT_CPU_ALWAYS_CONTENDED);
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);

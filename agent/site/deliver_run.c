@@ -5,7 +5,10 @@
  * concurrent change causes a retry. A rejection (missing permission, invalid object) is reported to
  * the hub with its reason. A missing namespace is created if the site allows it, and never
  * deleted. A Job whose immutable template has changed is deleted once a dry run has accepted its
- * replacement, which the next run creates. */
+ * replacement, which the next run creates.
+ *
+ * A step of a run lasts from its start or a response until the next request or its end, and is
+ * charged to the object's namespace. A run beyond the namespace's share ends before it merges. */
 #include "agent/site/deliver_run.h"
 
 #include "agent/request.h"
@@ -31,6 +34,8 @@ struct run {
     struct tt_arena *arena;             /* owned; wiped when freed */
     yyjson_val *delivery;               /* parsed */
     enum tt_placed_readiness readiness; /* of the object's kind */
+    struct tt_cpu_step step;            /* the current one */
+    struct request pending;             /* in flight; only `done` remains valid */
     struct tt_api_resource resource;
     const struct tt_kind *kind;   /* NULL: a custom resource */
     struct tt_str live;           /* the object that a write replaces; in the arena */
@@ -48,9 +53,18 @@ struct run {
     bool is_settled;              /* the object has reached its desired state */
 };
 
+static void response_received(void *ctx, int status, struct tt_str response,
+                              const struct tt_err *err)
+{
+    struct run *run = ctx;
+    run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
+    run->pending.done(run, status, response, err);
+}
+
 static void end(struct run *run, enum deliver_result result)
 {
     const struct deliver_order order = run->order;
+    tt_cpu_share_end(order.cpu, run->step);
     if (result != DELIVER_DONE) {
         tt_buf_reset(order.live);
     }
@@ -63,8 +77,12 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
                         const struct request *request)
 {
     struct tt_err err;
+    struct request metered = *request;
     tt_err_init(&err);
-    if (request_send(client, request, &err) == TT_OK) {
+    run->pending = *request;
+    metered.done = response_received;
+    if (request_send(client, &metered, &err) == TT_OK) {
+        tt_cpu_share_end(run->order.cpu, run->step);
         return;
     }
     if (err.code != TT_ECANCELED) {
@@ -328,8 +346,12 @@ static bool has_new_template(const struct run *run)
 {
     yyjson_val *annotations = tt_json_get(parse(run, run->live), "metadata.annotations");
     yyjson_val *last = parse(run, tt_json_str_of(yyjson_obj_get(annotations, TT_LAST_APPLIED)));
-    return last != NULL && !yyjson_equals(tt_json_get(last, "spec.template"),
-                                          tt_json_get(run->delivery, "spec.object.spec.template"));
+    yyjson_mut_doc *doc = tt_json_new(run->arena);
+    /* yyjson_equals would take quadratic time for members in a different order. */
+    yyjson_mut_val *before = yyjson_val_mut_copy(doc, tt_json_get(last, "spec.template"));
+    yyjson_mut_val *desired =
+        yyjson_val_mut_copy(doc, tt_json_get(run->delivery, "spec.object.spec.template"));
+    return before != NULL && desired != NULL && !tt_json_equal(before, desired);
 }
 
 /* Deletes the Job unless the site rejects its replacement. A server reports the name conflict only
@@ -514,6 +536,11 @@ static void read_status(struct run *run, struct tt_str live)
 /* Computes and executes the action. `live` is the local object, or empty if it does not exist. */
 static void decide(struct run *run, struct tt_str live)
 {
+    if (tt_cpu_share_wait_ms(run->order.cpu, run->order.account, 0,
+                             tt_clock_ms(run->order.config->clock)) > 0) {
+        end(run, DELIVER_RETRY);
+        return;
+    }
     struct tt_err local_err;
     tt_err_init(&local_err);
     const struct deliver_input input = {
@@ -650,6 +677,7 @@ void deliver_run(const struct deliver_order *order)
     struct run *run = TT_NEW(struct run);
     yyjson_doc *doc = NULL;
     run->order = *order;
+    run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(run->arena);
     if (tt_json_read(run->arena, order->json, &doc, NULL) != TT_OK) {

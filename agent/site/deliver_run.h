@@ -10,6 +10,7 @@
 
 #include "agent/site/deliver.h"
 #include "base/contention.h"
+#include "base/cpu_share.h"
 #include "model/schema/registry.h"
 
 extern const struct tt_api_resource deliver_resource;
@@ -27,6 +28,8 @@ struct deliver_order {
     struct tt_buf *live;                 /* borrowed; last written object; empty = read it */
     uint64_t *report_done;               /* borrowed; hash of the last report; 0 = use status */
     struct tt_contention *contention;    /* borrowed; counts the writes of this generation */
+    struct tt_cpu_share *cpu;            /* borrowed; is charged for each step of the run */
+    uint64_t account;                    /* of the object's namespace, in `cpu` */
     /* Called when an object whose status changes over time exists. Borrows its arguments. */
     void (*watch)(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */

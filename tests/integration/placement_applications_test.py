@@ -290,6 +290,18 @@ class Applications(unittest.TestCase):
         self.wait_condition("Refused", "restartPolicy")
         self.assertEqual(image(), "once:2", "an invalid replacement deletes nothing")
 
+    def test_job_with_an_unrecorded_template_is_kept(self):
+        """The last-applied annotation has only a hash of a large manifest."""
+        pod = template("large", restartPolicy="Never")
+        pod["spec"]["containers"][0]["args"] = ["x" * 300000]
+        self.create(manifest("Job", "large", spec={"suspend": True, "template": pod}),
+                    placement(kinds=["Job"]))  # fmt: skip
+        uid = wait_for("the Job", lambda: self.placed("Job", "large"))["metadata"]["uid"]
+        change = {"completionMode": "Indexed", "completions": 1}
+        self.patch("Placement", "all", spec={"overrides": [{"sites": {}, "spec": change}]})
+        self.wait_condition("Refused", "immutable")
+        self.assertEqual(self.placed("Job", "large")["metadata"]["uid"], uid)
+
     def application(self, database, version):
         """Returns the resources of a Stack that holds a template Stack and its Placement."""
         web = deployment("web", image="web:${parameters.version}",
