@@ -10,6 +10,7 @@
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
+enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
 
 /* Returns the caller's account. Anonymous callers are exempt, because one of them could otherwise
  * make a load balancer's health checks fail; see run_as for the exceptions. */
@@ -46,9 +47,21 @@ static int check(struct api_request *rq, uint64_t overdraft_ms, struct tt_err *e
                    rq->retry_after_s);
 }
 
+/* Reports whether a site is writing its heartbeat. That has an account of its own, because tenants
+ * determine the cost of the site's other requests, and missed heartbeats cause failovers. */
+static bool is_heartbeat(const struct api_request *rq)
+{
+    return rq->subject.kind == TT_SUBJECT_SITE &&
+           tt_str_starts(rq->http->path, TT_STR("/apis/site.tutti.dev/v1/sites/")) &&
+           tt_str_ends(rq->http->path, TT_STR("/status"));
+}
+
 int api_throttle_admit(struct api_request *rq, struct tt_err *err)
 {
     rq->account = account_of(&rq->subject);
+    if (is_heartbeat(rq)) {
+        rq->account ^= HEARTBEAT_ACCOUNT_BIT;
+    }
     return check(rq, 0, err);
 }
 

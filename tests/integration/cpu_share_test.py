@@ -12,6 +12,7 @@ import select
 import unittest
 
 from cluster import HANG_S, Client, Cluster, free_ports, run_tests, wait_for
+from link import Link
 from states import States
 
 NS = "/api/v1/namespaces/default"
@@ -114,6 +115,36 @@ class CpuShare(unittest.TestCase):
         self.assertEqual(notify("other"), 401)
         self.assertEqual(anonymous.call("GET", "/healthz").code, 200)
         self.assertEqual(self.signer.call("ListStateMachines")[0], 200)
+
+    def test_large_deliveries_do_not_throttle_the_heartbeats_of_their_site(self):
+        link = Link("north", self.cluster, self.cluster)
+        link.join()
+        space, group = "namespaces/site-north", "/apis/site.tutti.dev/v1"
+        wait_for("the site's namespace",
+                 lambda: self.cluster.call("GET", f"/api/v1/{space}", codes=(200, 404)).get("spec"))
+        delivery = {"metadata": {"name": "wide"}, "spec": {"object": wide("a")}}
+        self.cluster.call("POST", f"{group}/{space}/deliveries", delivery, codes=(201,))
+        site, bob = map(self.enterContext, (link.client(), self.cluster.client(user="bob")))
+        headers = {"Content-Type": "application/merge-patch+json",
+                   "Accept": "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"}
+        numbers = itertools.count(1)
+
+        def report(path, field):
+            """Uses a dry run, because the share would refill during a slow commit."""
+            self.assertEqual(bob.call("GET", f"{NS}/secrets").code, 200)
+            status = {"status": {field: next(numbers)}}
+            return site.call("PATCH", f"{group}/{path}/status?dryRun=All", status, headers).code
+
+        def report_delivery():
+            return report(f"{space}/deliveries/wide", "replicas")
+
+        began_s = self.cpu_s()
+        self.assertLessEqual({report_delivery() for _ in range(10)}, {200, 429})
+        if self.cpu_s() - began_s < 10 * 0.015:
+            self.skipTest("the requests may be too short to be charged")
+        for _ in range(5):
+            wait_for("a 429", lambda: report_delivery() == 429, HANG_S, step_s=0)
+            self.assertEqual(report("sites/north", "heartbeat"), 200)
 
     def test_large_secrets_are_not_read_for_unauthenticated_requests(self):
         self.assertEqual(self.signer.call("ListStateMachines")[0], 200)
