@@ -138,13 +138,24 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                : TT_TOO_LARGE(err, "the object");
 }
 
+static struct tt_str last_applied_of(yyjson_mut_val *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
+    return tt_json_mut_str_of(tt_json_member(annotations, TT_STR(TT_LAST_APPLIED)));
+}
+
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
                  yyjson_mut_doc *desired_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
 {
     yyjson_mut_val *live = yyjson_mut_doc_get_root(live_doc);
     yyjson_mut_val *desired = yyjson_mut_doc_get_root(desired_doc);
-    yyjson_mut_val *last = NULL;
-    tt_applied_get(input->arena, live, &last);
+    yyjson_mut_val *last = desired;
+    /* A large manifest is recorded as a hash, for which tt_applied_get also returns the fields that
+     * the site has set. */
+    if (last_applied_of(live).len == 0 ||
+        !tt_str_eq(last_applied_of(live), last_applied_of(desired))) {
+        tt_applied_get(input->arena, live, &last);
+    }
     strip_local_fields(input, last);
     bool ok = input->kind == NULL || (tt_object_normalize(input->kind, live_doc, live) &&
                                       tt_object_normalize(input->kind, live_doc, last) &&

@@ -300,6 +300,8 @@ class Applications(unittest.TestCase):
         change = {"completionMode": "Indexed", "completions": 1}
         self.patch("Placement", "all", spec={"overrides": [{"sites": {}, "spec": change}]})
         self.wait_condition("Refused", "immutable")
+        self.patch("Placement", "all", spec={"overrides": None})
+        self.wait_objects(1)
         self.assertEqual(self.placed("Job", "large")["metadata"]["uid"], uid)
 
     def application(self, database, version):
