@@ -10,9 +10,10 @@ struct tt_http_splice {
     struct tt_http_exchange *ex;   /* NULL: dropped */
     struct tt_http_splice_events events;
     void *ctx;
-    struct tt_buf held; /* client output not yet accepted */
-    struct tt_buf sent; /* filter output for the tunnel; empty between calls */
-    bool is_accepted;   /* the exchange was upgraded */
+    struct tt_buf held;  /* client output not yet accepted */
+    struct tt_buf sent;  /* filter output for the tunnel; empty between calls */
+    bool is_accepted;    /* the exchange was upgraded */
+    bool is_filter_done; /* the filter has ended the session and receives no more input */
 };
 
 static void splice_free(struct tt_http_splice *splice)
@@ -25,11 +26,14 @@ static void splice_free(struct tt_http_splice *splice)
 /* Sends the filter's output to the tunnel, and closes the tunnel on error. */
 static void send_filtered(struct tt_http_splice *splice, int code)
 {
-    if (splice->tunnel && splice->sent.len > 0 &&
-        tt_http_tunnel_write(splice->tunnel, tt_buf_view(&splice->sent)) != TT_OK) {
+    if (!tt_buf_ok(&splice->sent) || !tt_buf_ok(&splice->held)) {
+        code = TT_ETOOLARGE; /* for example, the client sends pings but reads no response */
+    } else if (splice->tunnel && splice->sent.len > 0 &&
+               tt_http_tunnel_write(splice->tunnel, tt_buf_view(&splice->sent)) != TT_OK) {
         code = TT_ECLOSED;
     }
     tt_buf_reset(&splice->sent);
+    splice->is_filter_done = code != TT_OK;
     if (code != TT_OK && splice->tunnel) {
         tt_http_tunnel_close(splice->tunnel);
     }
@@ -142,8 +146,8 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
 
 void tt_http_splice_data(struct tt_http_splice *splice, struct tt_str bytes)
 {
-    if (!splice->tunnel) {
-        return; /* the tunnel has closed; its last bytes are being sent */
+    if (!splice->tunnel || splice->is_filter_done) {
+        return; /* the tunnel has closed or is closing; its last bytes are being sent */
     }
     const struct tt_http_filter *filter = splice->events.filter;
     if (filter) {

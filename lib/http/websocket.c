@@ -80,9 +80,12 @@ bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
 {
     *ret_code = TT_OK;
     while (!socket->in_payload && input->len > 0) {
-        socket->head[socket->head_size++] = (uint8_t)input->ptr[0];
-        *input = tt_str_skip(*input, 1);
-        if (socket->head_size >= 2 && socket->head_size == expected_head_size(socket)) {
+        /* An invalid header stays complete, so that further input fails again. */
+        if (socket->head_size < expected_head_size(socket)) {
+            socket->head[socket->head_size++] = (uint8_t)input->ptr[0];
+            *input = tt_str_skip(*input, 1);
+        }
+        if (socket->head_size == expected_head_size(socket)) {
             *ret_code = begin_payload(socket);
             if (*ret_code != TT_OK) {
                 return false;

@@ -68,6 +68,9 @@ static void protocol_violations_are_reported(void **state)
         int code = TT_OK;
         assert_false(tt_websocket_next(&socket, &input, &chunk, &code));
         assert_int_equal(code, TT_EPROTO);
+        input = TT_STR("\x82\x80\0\0\0\0"); /* valid, but the error is permanent */
+        assert_false(tt_websocket_next(&socket, &input, &chunk, &code));
+        assert_int_equal(code, TT_EPROTO);
     }
 }
 
