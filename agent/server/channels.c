@@ -42,11 +42,12 @@ static const char *choose_protocol(struct tt_str offered, bool is_ports)
 }
 
 bool channels_init(struct channels *channels, const struct tt_http_request *request,
-                   const struct rt_session *session)
+                   const struct rt_session *session, struct session_filter *filter)
 {
     bool is_websocket = tt_str_eq_nocase(request->upgrade, TT_STR("websocket"));
     struct tt_str key = tt_http_handshake(request, "sec-websocket-key");
     channels->session = *session;
+    channels->filter = filter;
     channels->protocol = is_websocket && key.len > 0
                              ? choose_protocol(tt_http_handshake(request, "sec-websocket-protocol"),
                                                is_ports(channels))
@@ -105,8 +106,7 @@ static int handle_message(struct channels *channels, const struct tt_websocket_c
 {
     struct tt_str bytes = chunk->bytes;
     if (is_ports(channels)) {
-        tt_buf_str(to_tunnel, bytes);
-        return TT_OK;
+        return session_filter_spdy(channels->filter, bytes, to_tunnel);
     }
     if (chunk->is_first && bytes.len == 0) {
         return TT_OK; /* kubectl's keepalive */
@@ -117,6 +117,10 @@ static int handle_message(struct channels *channels, const struct tt_websocket_c
         if (r != TT_OK) {
             return r;
         }
+    }
+    if (channels->stream == stream_of(CHANNEL_SIZE) &&
+        session_filter_charge(channels->filter, bytes.len) != TT_OK) {
+        return TT_ETOOLARGE;
     }
     if (channels->is_close && bytes.len > 0) {
         channels->is_close = false;
@@ -159,7 +163,7 @@ static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
     int code = TT_OK;
     if (is_ports(channels)) {
         tt_websocket_put(to_client, TT_WEBSOCKET_BINARY, TT_STR(""), bytes);
-        return TT_OK;
+        return session_filter_observe(channels->filter, bytes);
     }
     while (tt_spdy_next(&channels->spdy, &bytes, &event, &code)) {
         if (event.kind == TT_SPDY_PING) {

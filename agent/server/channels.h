@@ -11,13 +11,11 @@
 #ifndef AGENT_SERVER_CHANNELS_H
 #define AGENT_SERVER_CHANNELS_H
 
-#include "agent/runtime/runtime.h"
-#include "lib/http/spdy.h"
-#include "lib/http/splice.h"
-#include "lib/http/websocket.h"
+#include "agent/server/session_filter.h"
 
 struct channels {
     struct rt_session session;             /* the requested streams */
+    struct session_filter *filter;         /* borrowed; enforces the session's limits */
     const char *protocol;                  /* negotiated subprotocol; static */
     char accept[TT_WEBSOCKET_ACCEPT_SIZE]; /* Sec-WebSocket-Accept value */
     struct tt_websocket socket;            /* parser of client data */
@@ -30,7 +28,7 @@ extern const struct tt_http_filter channels_filter; /* its context is a struct c
  * subprotocol from the request. Returns false if the request is not a WebSocket handshake or offers
  * no supported subprotocol; it must then go to the runtime untranslated. */
 bool channels_init(struct channels *channels, const struct tt_http_request *request,
-                   const struct rt_session *session);
+                   const struct rt_session *session, struct session_filter *filter);
 void channels_fini(struct channels *channels); /* accepts a zeroed struct */
 
 #endif

@@ -1,7 +1,8 @@
 /* For each request, the runtime supplies a streaming URL, and the two connections are spliced
  * (lib/http/splice.h) until either side closes. The runtime speaks the same protocols as API
- * clients, except for the newer WebSocket ones, which channels.h translates. If the client
- * disconnects during the runtime call, the session is freed when that call completes. */
+ * clients, except for the newer WebSocket ones, which channels.h translates. Client input always
+ * passes session_filter.h. If the client disconnects during the runtime call, the session is freed
+ * when that call completes. */
 #include "agent/server/sessions.h"
 
 #include <stdio.h>
@@ -16,6 +17,7 @@
 enum {
     SESSIONS_MAX = 256,
     REQUESTS_MAX = 192, /* limit for /connect; the rest is for interactive use */
+    STREAMS_MAX = 8192, /* of port forwarding, which uses two for each connection */
     HOST_SIZE = 64
 };
 
@@ -24,6 +26,7 @@ struct sessions {
     struct tt_list all;
     struct tt_share_pool *shares;         /* owned; divides SESSIONS_MAX among namespaces */
     struct tt_share_pool *request_shares; /* owned; divides REQUESTS_MAX */
+    struct forwarded_streams *streams;    /* owned */
     size_t count;
     bool is_closing; /* freed with the last session */
 };
@@ -36,6 +39,7 @@ struct session {
     struct sync_running target;
     struct rt_call call;           /* RT_SESSION; ctx is this */
     struct tt_http_splice *splice; /* NULL until connected */
+    struct session_filter *filter; /* owned; NULL for /connect and until admitted */
     struct channels channels;      /* WebSocket translation; zeroed if unused */
     bool is_opening;               /* the runtime call is in flight */
     bool is_accepted;              /* 101 has been sent, and the response has not ended */
@@ -46,6 +50,7 @@ static void free_when_done(struct sessions *sessions)
     if (sessions->is_closing && sessions->count == 0) {
         tt_share_pool_free(sessions->shares);
         tt_share_pool_free(sessions->request_shares);
+        forwarded_streams_free(sessions->streams);
         tt_free(sessions);
     }
 }
@@ -58,6 +63,7 @@ static void session_free(struct session *session)
     tt_share_release(session->share);
     tt_share_release(session->request_share);
     channels_fini(&session->channels);
+    session_filter_free(session->filter);
     tt_free(session);
     free_when_done(sessions);
 }
@@ -158,6 +164,7 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
 static int connect_runtime(struct session *session, struct tt_err *err)
 {
     const struct rt_call *call = &session->call;
+    const struct tt_http_request *request = tt_http_request(session->ex);
     bool is_ports = call->session.kind == RT_SESSION_PORTS;
     const struct tt_http_repeated version = {
         {TT_STR("x-stream-protocol-version"),
@@ -170,9 +177,12 @@ static int connect_runtime(struct session *session, struct tt_err *err)
                                            .handshake = &version};
     char host[HOST_SIZE];
     int r = parse_url(call->url, host, &tunnel, err);
-    if (channels_init(&session->channels, tt_http_request(session->ex), &call->session)) {
+    if (channels_init(&session->channels, request, &call->session, session->filter)) {
         events.filter = &channels_filter;
         events.filter_ctx = &session->channels;
+    } else {
+        events.filter = session_filter_for(request->upgrade);
+        events.filter_ctx = session->filter;
     }
     return r != TT_OK ? r
                       : tt_http_splice_start(session->ex, &tunnel, &events, session,
@@ -252,7 +262,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     if (path->count != (has_container ? 4 : 3)) {
         return TT_FAIL(err, TT_ENOTFOUND, "not found");
     }
-    if (request->upgrade.len == 0) {
+    if (session_filter_for(request->upgrade) == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "a session needs an upgrade to SPDY or WebSocket");
     }
     const struct sync_target target = {.namespace = path->segment[1],
@@ -269,6 +279,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
         query.session.has_tty = session->target.has_tty;
         query.session.has_stderr = query.session.has_stderr && !session->target.has_tty;
     }
+    session->filter = session_filter_new(sessions->streams, target.namespace, kind);
     session->call = (struct rt_call){.verb = RT_SESSION,
                                      .id = session->target.id,
                                      .command = query.command,
@@ -358,6 +369,7 @@ struct sessions *sessions_new(const struct sessions_config *config)
     sessions->config = *config;
     sessions->shares = tt_share_pool_new(SESSIONS_MAX);
     sessions->request_shares = tt_share_pool_new(REQUESTS_MAX);
+    sessions->streams = forwarded_streams_new(STREAMS_MAX, tt_clock_real());
     tt_list_init(&sessions->all);
     return sessions;
 }

@@ -3,15 +3,32 @@
  * only stored blocks, each followed by an empty block that makes the reader flush its output. */
 #include "lib/http/spdy.h"
 
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include "base/mem.h"
+#include "lib/http/spdy_dictionary.h"
+
 enum {
     HEAD = 8,
     VERSION = 0x8003,
     SYN_STREAM = 1,
     SYN_REPLY = 2,
     RST_STREAM = 3,
+    SETTINGS = 4,
     PING = 6,
+    GOAWAY = 7,
+    WINDOW_UPDATE = 9,
+    STATUS_CANCEL = 5,
+    SYN_STREAM_FIELDS = 10, /* bytes before the header block */
     FLAG_FIN = 1,
     BLOCK_MAX = 4096, /* bytes of headers; a zlib stored block holds 65,535 */
+};
+
+struct spdy_inflater {
+    z_stream stream;
+    char block[TT_SPDY_RECEIVED_BLOCK_SIZE_MAX + 1];    /* a full buffer means too large */
+    struct tt_http_header headers[TT_SPDY_HEADERS_MAX]; /* point into block */
 };
 
 static void put_u16(struct tt_buf *out, uint32_t value)
@@ -92,6 +109,20 @@ void tt_spdy_pong(uint32_t id, struct tt_buf *out)
     put_u32(out, id);
 }
 
+void tt_spdy_reset(uint32_t id, struct tt_buf *out)
+{
+    put_control(out, RST_STREAM, 8);
+    put_u32(out, id);
+    put_u32(out, STATUS_CANCEL);
+}
+
+void tt_spdy_goaway(struct tt_buf *out)
+{
+    put_control(out, GOAWAY, 8);
+    put_u32(out, 0); /* the server has opened no stream */
+    put_u32(out, 0); /* no error */
+}
+
 /* ---- reading ---- */
 
 void tt_spdy_init(struct tt_spdy *spdy)
@@ -103,6 +134,10 @@ void tt_spdy_init(struct tt_spdy *spdy)
 void tt_spdy_fini(struct tt_spdy *spdy)
 {
     tt_buf_fini(&spdy->control);
+    if (spdy->inflater != NULL) {
+        (void)inflateEnd(&spdy->inflater->stream); /* cannot fail */
+        tt_free(TT_TAKE(spdy->inflater));
+    }
 }
 
 /* Fills `buf` up to `required` bytes. Returns false if more input is needed. */
@@ -133,18 +168,105 @@ static bool take_data(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy
     return true;
 }
 
-/* Decodes a control frame. Returns false if the frame is ignored. */
-static bool read_control(const struct tt_buf *frame, struct tt_spdy_event *ret_event)
+/* Decodes the complete frame in spdy->control. Returns TT_ENOTFOUND if the frame is ignored. */
+typedef int control_reader(struct tt_spdy *spdy, struct tt_spdy_event *ret_event);
+
+static int read_server_control(struct tt_spdy *spdy, struct tt_spdy_event *ret_event)
 {
+    const struct tt_buf *frame = &spdy->control;
     uint32_t type = get_u32(frame->ptr) & 0xffff;
     if (frame->len < HEAD + 4 || (type != SYN_REPLY && type != RST_STREAM && type != PING)) {
-        return false;
+        return TT_ENOTFOUND;
     }
     *ret_event = (struct tt_spdy_event){.kind = type == SYN_REPLY    ? TT_SPDY_REPLY
                                                 : type == RST_STREAM ? TT_SPDY_RESET
                                                                      : TT_SPDY_PING,
                                         .id = get_u32(frame->ptr + HEAD) & 0x7fffffff};
-    return type != PING || ret_event->id % 2 == 0; /* an odd ID is the reply to a client ping */
+    /* An odd ID is the reply to a client ping. */
+    return type != PING || ret_event->id % 2 == 0 ? TT_OK : TT_ENOTFOUND;
+}
+
+/* Returns the decompressed header block, or an empty string if it is invalid or too large. */
+static struct tt_str inflate_block(struct tt_spdy *spdy, struct tt_str compressed)
+{
+    if (spdy->inflater == NULL) {
+        spdy->inflater = TT_NEW(struct spdy_inflater);
+        (void)inflateInit(&spdy->inflater->stream); /* after a failure, inflate fails too */
+    }
+    z_stream *stream = &spdy->inflater->stream;
+    stream->next_in = (const Bytef *)compressed.ptr;
+    stream->avail_in = (uInt)compressed.len;
+    stream->next_out = (Bytef *)spdy->inflater->block;
+    stream->avail_out = sizeof spdy->inflater->block;
+    int r = inflate(stream, Z_SYNC_FLUSH);
+    if (r == Z_NEED_DICT && inflateSetDictionary(stream, (const Bytef *)SPDY_DICTIONARY,
+                                                 sizeof SPDY_DICTIONARY - 1) == Z_OK) {
+        r = inflate(stream, Z_SYNC_FLUSH);
+    }
+    return r == Z_OK && stream->avail_in == 0 && stream->avail_out > 0
+               ? tt_str(spdy->inflater->block, sizeof spdy->inflater->block - stream->avail_out)
+               : TT_STR("");
+}
+
+/* Takes a string with a 32-bit size from *block. Returns false if it is incomplete. */
+static bool take_string(struct tt_str *block, struct tt_str *ret_text)
+{
+    if (block->len < 4 || get_u32(block->ptr) > block->len - 4) {
+        return false;
+    }
+    *ret_text = tt_str(block->ptr + 4, get_u32(block->ptr));
+    *block = tt_str_skip(*block, 4 + ret_text->len);
+    return true;
+}
+
+static int read_headers(struct tt_spdy *spdy, struct tt_str compressed, struct tt_spdy_event *event)
+{
+    struct tt_str block = inflate_block(spdy, compressed);
+    struct tt_http_header *headers = spdy->inflater->headers;
+    if (block.len < 4 || get_u32(block.ptr) > TT_SPDY_HEADERS_MAX) {
+        return TT_EPROTO;
+    }
+    event->headers = headers;
+    event->header_count = get_u32(block.ptr);
+    block = tt_str_skip(block, 4);
+    for (size_t i = 0; i < event->header_count; i++) {
+        if (!take_string(&block, &headers[i].name) || !take_string(&block, &headers[i].value)) {
+            return TT_EPROTO;
+        }
+    }
+    return block.len == 0 ? TT_OK : TT_EPROTO;
+}
+
+static int read_client_control(struct tt_spdy *spdy, struct tt_spdy_event *ret_event)
+{
+    const char *head = spdy->control.ptr;
+    struct tt_str body = tt_str_skip(tt_buf_view(&spdy->control), HEAD);
+    if (body.len < 4) {
+        return TT_EPROTO;
+    }
+    *ret_event = (struct tt_spdy_event){.id = get_u32(body.ptr) & 0x7fffffff};
+    switch (get_u32(head) & 0xffff) {
+    case SYN_STREAM:
+        ret_event->kind = TT_SPDY_OPEN;
+        ret_event->is_end = (get_u32(head + 4) >> 24 & FLAG_FIN) != 0;
+        return body.len > SYN_STREAM_FIELDS && ret_event->id % 2 == 1
+                   ? read_headers(spdy, tt_str_skip(body, SYN_STREAM_FIELDS), ret_event)
+                   : TT_EPROTO;
+    case RST_STREAM:
+        ret_event->kind = TT_SPDY_RESET;
+        return TT_OK;
+    case PING:
+        ret_event->kind = TT_SPDY_PING;
+        return TT_OK;
+    case GOAWAY:
+        ret_event->kind = TT_SPDY_GOAWAY;
+        return TT_OK;
+    case SETTINGS:
+    case WINDOW_UPDATE:
+        return TT_ENOTFOUND;
+    default:
+        return TT_EPROTO;
+    }
 }
 
 static void begin_data(struct tt_spdy *spdy, uint32_t id, uint32_t flags, uint32_t size)
@@ -155,8 +277,8 @@ static void begin_data(struct tt_spdy *spdy, uint32_t id, uint32_t flags, uint32
     tt_buf_reset(&spdy->control);
 }
 
-bool tt_spdy_next(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_event *ret_event,
-                  int *ret_code)
+static bool next_event(struct tt_spdy *spdy, control_reader *read_control, struct tt_str *input,
+                       struct tt_spdy_event *ret_event, int *ret_code)
 {
     *ret_code = TT_OK;
     while (spdy->data.id != 0 || input->len > 0) {
@@ -179,12 +301,25 @@ bool tt_spdy_next(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_eve
         } else if (!collect(&spdy->control, HEAD + size, input)) {
             return false;
         } else {
-            bool is_event = read_control(&spdy->control, ret_event);
+            int r = read_control(spdy, ret_event);
             tt_buf_reset(&spdy->control);
-            if (is_event) {
-                return true;
+            if (r != TT_ENOTFOUND) {
+                *ret_code = r;
+                return r == TT_OK;
             }
         }
     }
     return false;
+}
+
+bool tt_spdy_next(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_event *ret_event,
+                  int *ret_code)
+{
+    return next_event(spdy, read_server_control, input, ret_event, ret_code);
+}
+
+bool tt_spdy_next_from_client(struct tt_spdy *spdy, struct tt_str *input,
+                              struct tt_spdy_event *ret_event, int *ret_code)
+{
+    return next_event(spdy, read_client_control, input, ret_event, ret_code);
 }

@@ -33,7 +33,7 @@ static void send_filtered(struct tt_http_splice *splice, int code)
         code = TT_ECLOSED;
     }
     tt_buf_reset(&splice->sent);
-    splice->is_filter_done = code != TT_OK;
+    splice->is_filter_done |= code != TT_OK;
     if (code != TT_OK && splice->tunnel) {
         tt_http_tunnel_close(splice->tunnel);
     }
@@ -54,7 +54,7 @@ static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_
         return;
     }
     splice->is_accepted = true;
-    if (filter) {
+    if (filter && filter->begin) {
         header_count = filter->begin(splice->events.filter_ctx, &splice->sent, own);
         headers = own;
         send_filtered(splice, TT_OK);
@@ -104,9 +104,10 @@ static void tunnel_writable(void *ctx)
 static void tunnel_closed(void *ctx, const struct tt_err *err)
 {
     struct tt_http_splice *splice = ctx;
+    const struct tt_http_filter *filter = splice->events.filter;
     splice->tunnel = NULL;
-    if (splice->ex && splice->is_accepted && splice->events.filter) {
-        splice->events.filter->end(splice->events.filter_ctx, &splice->held);
+    if (splice->ex && splice->is_accepted && filter && filter->end) {
+        filter->end(splice->events.filter_ctx, &splice->held);
     }
     if (!splice->ex) {
         splice_free(splice);
@@ -127,7 +128,7 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
     splice->ctx = ctx;
     tt_buf_init(&splice->held, HELD_MAX);
     tt_buf_init(&splice->sent, HELD_MAX);
-    if (!events->filter) {
+    if (!events->filter || !events->filter->begin) {
         config.method = request->method == TT_HTTP_POST ? "POST" : "GET";
         config.upgrade = request->upgrade;
         config.handshake = request->handshake;

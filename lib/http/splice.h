@@ -15,11 +15,10 @@
 #include "lib/http/tunnel.h"
 
 struct tt_http_splice;
-/* Translates for a client that uses a different protocol than the tunnel. Each callback appends the
- * bytes to send. */
+/* Validates or translates the bytes of a splice. Each callback appends the bytes to send. */
 struct tt_http_filter {
     /* Called when the tunnel opens. Returns the number of protocol headers for the client's
-     * response. */
+     * response. NULL: the client and the backend negotiate the protocol themselves. */
     size_t (*begin)(void *filter, struct tt_buf *to_tunnel, struct tt_http_header headers[4]);
     /* Translates client input. A negative result means that the session is over or the input is
      * invalid. */
@@ -29,7 +28,7 @@ struct tt_http_filter {
      * invalid. */
     int (*from_tunnel)(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
                        struct tt_buf *to_client);
-    /* Appends final bytes after the tunnel closes. */
+    /* Appends final bytes after the tunnel closes. May be NULL. */
     void (*end)(void *filter, struct tt_buf *to_client);
 };
 struct tt_http_splice_events {
@@ -41,8 +40,8 @@ struct tt_http_splice_events {
 };
 /* Starts proxying the upgrade request `ex` to the backend that `tunnel` describes, and stores the
  * proxy in *ret_splice. The caller calls tt_http_upgrade from `accepted`. Ignores the events and
- * `ctx` of `tunnel` and, without a filter, takes its method, upgrade and handshake from the
- * request. If this function returns an error, no event is delivered. */
+ * `ctx` of `tunnel` and, unless a filter has `begin`, takes its method, upgrade and handshake from
+ * the request. If this function returns an error, no event is delivered. */
 int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunnel_config *tunnel,
                          const struct tt_http_splice_events *events, void *ctx,
                          struct tt_http_splice **ret_splice, struct tt_err *err) TT_MUST_USE;

@@ -236,20 +236,54 @@ class SessionsTest(unittest.TestCase):
         process.communicate()
 
     def test_ports_are_forwarded_over_websocket_channels(self):
+        session = self.upgrade(f"portforward?ports=1,{self.port}", "v4.channel.k8s.io")
+        received = b""
+        message = b"\2GET / HTTP/1.0\r\n\r\n"  # each port has a data and an error channel
+        session.sendall(bytes([0x82, 0x80 | len(message)]) + bytes(4) + message)
+        while b"hello" not in received and (more := session.recv(4096)):
+            received += more
+        self.assertIn(b"hello", received)
+
+    def upgrade(self, path, protocol):
+        """Returns the socket of a new session. `protocol` is a WebSocket subprotocol or SPDY."""
         connection = self.cluster.client().open()
         self.addCleanup(connection.close)
         connection.connect()
-        connection.sock.sendall(
-            f"GET {PODS}/shell/portforward?ports=1,{self.port} HTTP/1.1\r\nHost: localhost\r\n"
-            "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-            "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
-            "Sec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n".encode())
-        received = connection.sock.recv(4096)
-        message = b"\2GET / HTTP/1.0\r\n\r\n"  # each port has a data and an error channel
-        connection.sock.sendall(bytes([0x82, 0x80 | len(message)]) + bytes(4) + message)
-        while b"hello" not in received and (more := connection.sock.recv(4096)):
-            received += more
-        self.assertIn(b"hello", received)
+        connection.sock.settimeout(HANG_S)
+        headers = ("SPDY/3.1\r\nX-Stream-Protocol-Version: v4.channel.k8s.io" if protocol == "SPDY"
+                   else "websocket\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+                   f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: {protocol}")  # fmt: skip
+        connection.sock.sendall(f"GET {PODS}/shell/{path} HTTP/1.1\r\nHost: localhost\r\n"
+                                f"Connection: Upgrade\r\nUpgrade: {headers}\r\n\r\n".encode())
+        head = b""
+        while not head.endswith(b"\r\n\r\n") and (byte := connection.sock.recv(1)):
+            head += byte
+        self.assertIn(b" 101 ", head)
+        return connection.sock
+
+    def test_hostile_frames_end_only_their_session(self):
+        def frame(payload):
+            return b"\x82\xfe" + len(payload).to_bytes(2, "big") + bytes(4) + payload
+
+        shell = "exec?container=main&command=sleep&command=3600&stdin=true&stdout=true&tty=true"
+        endless_size = frame(b'\4"' + b"a" * 999) + frame(b"\4" + b"a" * 60000) * 20
+        headers = b"\x80\3\0\x08\0\0\0\xf0" + bytes(0xF0)
+        for path, protocol, data in (
+            (shell, "v5.channel.k8s.io", b"\xc2\x80\0\0\0\0" + b"\xf0" * 200000),
+            (shell, "v5.channel.k8s.io", endless_size),
+            (shell, "channel.k8s.io", endless_size),
+            ("portforward", "SPDY/3.1+portforward.k8s.io", frame(headers)),
+        ):
+            session = self.upgrade(path, protocol)
+            with contextlib.suppress(ConnectionError, ssl.SSLError):
+                session.sendall(data)
+                while session.recv(4096):  # raises TimeoutError if the session stays open
+                    pass
+        ping = b"\x80\3\0\6\0\0\0\4\0\0\0\1"
+        session = self.upgrade(shell, "SPDY")
+        session.sendall(b"\x80\3\0\4\0\0\0\4\xff\xff\xff\xff" + ping)  # 4 billion settings
+        with session.makefile("rb") as file:
+            self.assertEqual(file.read(len(ping)), ping)
 
     def test_tuttictl_exec(self):
         done = self.ctl.run("exec", "-i", "shell", "-c", "main", "--", "sh", "-c",
