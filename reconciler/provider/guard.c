@@ -71,6 +71,16 @@ static void limit(int resource, uint64_t value)
     }
 }
 
+/* Makes the kernel's OOM killer choose this process and its descendants before the server. */
+static void raise_oom_score(void)
+{
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        TT_IGNORE(write(fd, "1000", 4) < 0); /* raising the score needs no privilege */
+        (void)close(fd);
+    }
+}
+
 static void enter_sandbox(const struct guard *guard)
 {
     struct tt_err err;
@@ -92,6 +102,7 @@ _Noreturn static void exec_program(const struct guard *guard)
     (void)setpgid(0, 0); /* the parent does the same, to avoid a race */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     TT_IGNORE(nice((int)guard->nice) < 0); /* lowering the priority needs no privilege */
+    raise_oom_score();
     enter_sandbox(guard);
     limit(RLIMIT_CORE, 0); /* a core dump may contain Secrets */
     if (guard->cpu_s > 0) {

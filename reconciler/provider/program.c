@@ -18,7 +18,10 @@ enum {
     STARTS_PER_S = 50,
     RESPONSE_SIZE_MAX = 64 << 10,
     FILES_MAX = 4,
+    INSTALLER_NICE = 5,
 };
+/* An installer processes the responses of a machine that a tenant controls. */
+#define INSTALLER_MEMORY_SIZE_MAX (UINT64_C(2) << 30)
 
 struct program_effector {
     struct tt_effector base;
@@ -177,12 +180,16 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     if (r == TT_OK) {
         const char *const argv[] = {path, argument, NULL};
         const char *profile = playbook_profile(self->dir, call);
+        bool is_installer = profile != NULL;
         /* Ansible needs POSIX semaphores. */
-        const char *writable = profile != NULL ? "/dev/shm" : NULL;
+        const char *writable = is_installer ? "/dev/shm" : NULL;
+        uint64_t memory_size_max = is_installer ? INSTALLER_MEMORY_SIZE_MAX : 0;
         const struct tt_process_request request = {.argv = argv,
                                                    .readable = self->dir,
                                                    .writable = writable,
                                                    .profile = profile,
+                                                   .nice = is_installer ? INSTALLER_NICE : 0,
+                                                   .memory_size_max = memory_size_max,
                                                    .files = work->files,
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),

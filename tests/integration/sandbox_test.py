@@ -154,6 +154,18 @@ class Confined(SandboxTest):
         probes = {name: read(path) for name, path in files.items()}
         self.assertEqual(self.allowed("keys", other=read(f"{pki}/ca.crt"), **probes), ["other"])
 
+    def test_installer_cannot_exhaust_the_servers_host(self):
+        installer = self.install("limits", """#!/bin/sh
+echo "{\\"output\\": \\"$(ulimit -v) $(nice) $(cat /proc/self/oom_score_adj)\\"}"
+""")
+        write_profile(installer, "read = /proc")
+        self.create("servers", "host", provider="probe")
+        self.create("software", "a", server="host", playbook="a", provider="limits")
+        output = wait_for("the installer has run", lambda: self.cluster.call(
+            "GET", f"{API}/software/a")["status"].get("output"), HANG_S)  # fmt: skip
+        nice = min(os.getpriority(os.PRIO_PROCESS, self.server.process.pid) + 5, 19)
+        self.assertEqual(output, f"{2 << 20} {nice} 1000")
+
     def test_profile_must_be_valid_and_trusted(self):
         probe = f"{self.dir}/probe"
         write_profile(probe, "read = /opt", "write = relative")
