@@ -40,6 +40,7 @@ struct store_state {
     uint64_t time_ms;             /* latest leader time */
     uint64_t row_bytes;           /* size of live keys and values */
     uint64_t history_bytes;       /* bytes retained only by the history */
+    uint64_t trimmed_bytes;       /* ever removed from streams; not replicated */
     uint64_t once_sequence;       /* last sequence assigned */
     uint64_t chain_hash;          /* hash.h */
     uint64_t content_hash;        /* hash.h */

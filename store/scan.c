@@ -8,7 +8,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/intmath.h"
 #include "store/apply.h"
+#include "store/usage.h"
+
+enum { TRIMMED_BYTES_MAX = 256 << 20 }; /* more than the history, as batches are usually on disk */
 
 struct overlay {
     struct tt_str key;          /* borrowed from the version's history */
@@ -151,6 +155,15 @@ const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key)
 size_t tt_scan_size(const struct tt_scan *scan)
 {
     return scan->overlay_count * sizeof *scan->overlays;
+}
+
+bool tt_scan_is_expired(const struct tt_scan *scan, const struct tt_version *newest)
+{
+    const struct store_state *pinned = &scan->version->state;
+    uint64_t limit = tt_usage_limits(newest).total;
+    uint64_t bytes_max = limit > 0 ? tt_u64_min(limit / 2, TRIMMED_BYTES_MAX) : TRIMMED_BYTES_MAX;
+    return pinned->history.revision < newest->state.history.compacted ||
+           newest->state.trimmed_bytes - pinned->trimmed_bytes > bytes_max;
 }
 
 void tt_scan_free(struct tt_scan *scan)

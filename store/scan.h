@@ -14,5 +14,9 @@
 const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key);
 /* Returns the bytes that the scan holds for the keys that have changed since its revision. */
 size_t tt_scan_size(const struct tt_scan *scan);
+/* Reports whether the scan's version may retain too much that `newest` has released: its revision
+ * is compacted, or streams, which leave no history, have since been trimmed by more than 256 MiB or
+ * half of the store limit. The scan stays valid, but an untrusted reader must not keep it. */
+bool tt_scan_is_expired(const struct tt_scan *scan, const struct tt_version *newest);
 
 #endif

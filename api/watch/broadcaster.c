@@ -5,9 +5,9 @@
  * returns the watch to catching and blocks it until drained; missed events are reread from history.
  * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
  * not stall the loop.
- * Compacted history ends a watch with ERROR 410, a tenant's even during its listing. Being blocked
- * for STALL_MS ends it with a final BOOKMARK. A watch that is cancelled during a list traversal is
- * freed afterwards. */
+ * Compacted history ends a watch with ERROR 410, as does the expired scan (store/scan.h) of a
+ * tenant's slow listing. Being blocked for STALL_MS ends it with a final BOOKMARK. A watch that is
+ * cancelled during a list traversal is freed afterwards. */
 #include "api/watch/broadcaster.h"
 
 #include "api/watch/event.h"
@@ -16,6 +16,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/keys.h"
+#include "store/scan.h"
 
 enum {
     BUCKETS_MAX = 1 << 20,
@@ -59,7 +60,7 @@ struct tt_watch {
     size_t uncharged_size;              /* bytes sent since the last charge */
     uint64_t blocked_ms;                /* when the sink became full; valid if blocked */
     uint64_t deadline_ms;               /* 0: none */
-    uint64_t slow_ms;                   /* from then on, compaction ends the listing */
+    uint64_t slow_ms;                   /* from then on, an expired scan ends the listing */
     uint64_t bookmark_ms;               /* when the next bookmark is due */
     uint64_t resume_revision;           /* newest revision sent; the client resumes there */
     uint64_t last_bookmark_ms;          /* when the last bookmark was sent */
@@ -742,11 +743,12 @@ static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
 
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 {
-    /* The watch could not continue after its listing, and its scan retains replaced objects. */
-    if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms &&
-        watch->list_revision < watch->broadcaster->compacted) {
-        expire(watch, watch->broadcaster->compacted);
-        return;
+    if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms) {
+        TT_AUTO(tt_version) newest = tt_store_version(watch->broadcaster->store);
+        if (tt_scan_is_expired(watch->scan, newest)) {
+            expire(watch, tt_version_compacted(newest));
+            return;
+        }
     }
     if (watch->blocked && now_ms - watch->blocked_ms >= STALL_MS) {
         if (watch->state == STATE_CATCHING) {

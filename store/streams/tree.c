@@ -122,6 +122,7 @@ static void apply_trim(struct tt_store *store, const struct tt_txn_op *op)
     }
     if (size > 0) {
         head.size -= size;
+        store->state.trimmed_bytes += size;
         put_head(store, key, head);
         add_to_groups(store, op->key, 0, -size);
     }

@@ -14,8 +14,8 @@
  * The scan pauses at an object that needs its conversion webhook, and converts a batch from there.
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
- * the current revision. A tenant's slow stream is aborted once its pinned version is compacted.
- * Until then, the history retains the replaced objects anyway. */
+ * the current revision. A tenant's slow stream is aborted once its scan has expired
+ * (store/scan.h), which bounds what the pinned versions retain together. */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
@@ -676,8 +676,7 @@ static void lister_tick(void *state, struct tt_version *version)
          node = next) {
         const struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);
         next = node->next;
-        if (now_ms >= op->slow_ms &&
-            tt_version_revision(op->version) < tt_version_compacted(version)) {
+        if (now_ms >= op->slow_ms && tt_scan_is_expired(op->scan, version)) {
             api_stream_abort(op->rq);
         }
     }

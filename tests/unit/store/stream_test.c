@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "store/apply.h"
+#include "store/scan.h"
 #include "store/streams/changes.h"
 #include "store/streams/tree.h"
+#include "store/usage.h"
 #include "tests/unit/store/store_support.h"
 
 #define NAME TT_STR("shop:orders")
@@ -246,12 +248,40 @@ static void only_changed_streams_are_visited(void **state)
     tt_store_free(f.store);
 }
 
+static bool is_expired(const struct fixture *f, const struct tt_scan *scan)
+{
+    TT_AUTO(tt_version) newest = tt_store_version(f->store);
+    return tt_scan_is_expired(scan, newest);
+}
+
+/* A scan retains the trimmed batches of its version, although no revision is compacted. */
+static void trims_expire_a_scan(void **state)
+{
+    (void)state;
+    struct fixture f = fixture_new();
+    struct tt_scan *scans[2];
+    tt_store_set_limits(f.store, (struct tt_store_limits){.total = 3 * TT_STREAM_BATCH_OVERHEAD});
+    append(&f, NAME, 1, 1, 0);
+    append(&f, NAME, 2, 1, 0);
+    for (size_t i = 0; i < 2; i++) {
+        TT_AUTO(tt_version) version = tt_store_version(f.store);
+        assert_int_equal(tt_scan_new(version, TT_STR(""), TT_STR(""), 0, &scans[i], NULL), TT_OK);
+        trim(&f, NAME, i + 1);
+        assert_false(is_expired(&f, scans[i]));
+    }
+    assert_true(is_expired(&f, scans[0]));
+    tt_scan_free(scans[0]);
+    tt_scan_free(scans[1]);
+    tt_store_free(f.store);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_are_read_by_offset_and_trimmed_by_batch),
         cmocka_unit_test(duplicates_are_dropped_within_the_window),
         cmocka_unit_test(only_changed_streams_are_visited),
+        cmocka_unit_test(trims_expire_a_scan),
         cmocka_unit_test(a_trim_releases_the_cached_ids),
         cmocka_unit_test(a_member_that_restarts_keeps_the_same_hash),
         cmocka_unit_test(an_append_needs_its_compares_and_the_feature_level),
