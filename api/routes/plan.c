@@ -23,6 +23,7 @@
 #include "api/routes/plan_kinds.h"
 #include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "base/hash.h"
 #include "base/intmath.h"
@@ -367,7 +368,7 @@ static int submit_preview(struct api_request *rq, struct tt_err *err)
     struct pending *pending = rq->op;
     struct tt_previewer *previewer = rq->worker->api->config.previewer;
     struct tt_preview *preview = pending->preview;
-    struct tt_str user = rq->subject.actor;
+    struct tt_str user = api_throttle_client(rq);
     const char *copy = tt_arena_strndup(preview->arena, user.ptr, user.len);
     if (!copy) {
         return api_no_memory(err);

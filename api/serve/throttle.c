@@ -12,20 +12,30 @@
 enum { OVERDRAFT_MS = 2000 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
 
+/* Returns `name`, or for a ServiceAccount the prefix that all those of its namespace have. */
+static struct tt_str tenant_of(struct tt_str name)
+{
+    const struct tt_str prefix = TT_STR(SERVICE_ACCOUNT_PREFIX);
+    if (!tt_str_starts(name, prefix)) {
+        return name;
+    }
+    ptrdiff_t colon = tt_str_find(tt_str_skip(name, prefix.len), ':');
+    return tt_str_head(name, prefix.len + (size_t)(colon + 1));
+}
+
+struct tt_str api_throttle_client(const struct api_request *rq)
+{
+    return tenant_of(rq->subject.actor);
+}
+
 /* Returns the caller's account. Anonymous callers are exempt, because one of them could otherwise
  * make a load balancer's health checks fail; see run_as for the exceptions. */
 static uint64_t account_of(const struct tt_subject *subject)
 {
-    const struct tt_str prefix = TT_STR(SERVICE_ACCOUNT_PREFIX);
-    struct tt_str name = subject->user;
     if (subject->kind != TT_SUBJECT_SITE && !tt_auth_uses_rbac(subject)) {
         return TT_CPU_EXEMPT;
     }
-    if (tt_str_starts(name, prefix)) { /* one account per namespace */
-        ptrdiff_t colon = tt_str_find(tt_str_skip(name, prefix.len), ':');
-        name = tt_str_head(name, prefix.len + (size_t)(colon + 1));
-    }
-    return tt_cpu_account(name);
+    return tt_cpu_account(tenant_of(subject->user));
 }
 
 static int check(struct api_request *rq, uint64_t overdraft_ms, struct tt_err *err)

@@ -31,5 +31,8 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
  * request that has proposed a write always continues, because clients assume that a 429 had no
  * effect. */
 int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Returns the client that the request counts for in a shared limit, borrowed from its subject. The
+ * ServiceAccounts of a namespace count as one, because a tenant can create any number of them. */
+struct tt_str api_throttle_client(const struct api_request *rq);
 
 #endif

@@ -1,17 +1,8 @@
 /* Limits concurrent connections to agents, in total and per client. A connection to an unreachable
  * node stays open for minutes, so repeated requests for its pods could exhaust the file descriptors
  * that the server's log and peers need. */
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
-
-/* Returns the client that a request counts for. The ServiceAccounts of a namespace count as one,
- * because a tenant can create any number of them. */
-static struct tt_str client_of(const struct api_request *rq)
-{
-    const struct tt_str prefix = TT_STR("system:serviceaccount:"), actor = rq->subject.actor;
-    ptrdiff_t colon =
-        tt_str_starts(actor, prefix) ? tt_str_find(tt_str_skip(actor, prefix.len), ':') : -1;
-    return colon >= 0 ? tt_str_head(actor, prefix.len + (size_t)colon) : actor;
-}
 
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
 {
@@ -21,7 +12,7 @@ int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
     for (struct tt_list *node = tunnels->requests.next; node != &tunnels->requests;
          node = node->next) {
         const struct api_request *other = TT_CONTAINER_OF(node, struct api_request, tunnel);
-        own += tt_str_eq(client_of(other), client_of(rq));
+        own += tt_str_eq(api_throttle_client(other), api_throttle_client(rq));
     }
     /* One client gets half, a second one half of the rest, and so on. A tenant has two clients: its
      * user and its ServiceAccounts. */

@@ -4,13 +4,15 @@ provider or the server fails.
 
 Usage: terraform_test.py [--seed N] [--long N] [unittest arguments]
 """
+import concurrent.futures
 import datetime
 import json
 import os
 import re
 import tempfile
+import time
 
-from cluster import wait_for
+from cluster import HANG_S, wait_for
 from terraform import GROUP, SECRET, TOKEN, ProvidersTest, processes, run
 
 
@@ -413,6 +415,41 @@ class Providers(ProvidersTest):
         for name in ("previewed", "hidden"):  # of the argument and of the Provider
             self.assertRegex(self.cluster.ctl("audit", f"secret/{name}", "--user", "admin"),
                              "admin +get .*passed to a provider")
+
+    def test_the_service_accounts_of_a_namespace_share_half_of_the_plans(self):
+        accounts = "/api/v1/namespaces/default/serviceaccounts"
+        rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+        tokens = []
+        for name in ("planner-1", "planner-2"):
+            self.cluster.call("POST", accounts, {"metadata": {"name": name}}, codes=(201,))
+            self.cluster.call("POST", f"{rbac}/rolebindings", {
+                "metadata": {"name": name}, "roleRef": {"kind": "ClusterRole", "name": "edit"},
+                "subjects": [{"kind": "ServiceAccount", "name": name}]}, codes=(201,))  # fmt: skip
+            tokens.append(self.cluster.call("POST", f"{accounts}/{name}/token", {"spec": {}},
+                                            codes=(201,))["status"]["token"])  # fmt: skip
+        body = {"objects": [{
+            "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+            "metadata": {"name": "held"},
+            "spec": {"provider": "fixture", "arguments": {"name": "held", "content": "one"}},
+        }]}  # fmt: skip
+
+        def is_rejected(index):
+            headers = {"Authorization": f"Bearer {tokens[index % 2]}"}
+            with self.cluster.client(user="") as client:
+                while True:
+                    response = client.call("POST", "/tutti/v1/plan?timeout=300s", body, headers)
+                    if "CPU time" not in response.text:
+                        return "too many plans" in response.text
+                    time.sleep(0.2)
+
+        os.mkfifo(f"{self.files}/plans")  # the provider blocks until there is a reader
+        with concurrent.futures.ThreadPoolExecutor(17) as pool:
+            plans = [pool.submit(is_rejected, index) for index in range(17)]
+            done, _ = concurrent.futures.wait(plans, HANG_S, concurrent.futures.FIRST_COMPLETED)
+            reader = os.open(f"{self.files}/plans", os.O_RDWR)
+            self.addCleanup(os.close, reader)
+            os.unlink(f"{self.files}/plans")
+        self.assertEqual([plan.result() for plan in done], [True])
 
     def plan_computed(self, entry, user="admin", **stack_spec):
         """Plans a resource with an unknown argument, whose argumentSecrets an expression computes.

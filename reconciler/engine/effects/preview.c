@@ -1,15 +1,16 @@
 /* A submitted preview sends its items to the effectors and completes when all have finished or its
  * deadline has passed.
  *
- * One user gets at most half of the concurrent previews and calls, so a busy user cannot starve the
- * others. A timer cancels overdue previews. */
+ * One user gets at most half of the slots and calls that the others leave free, so a tenant's user
+ * and ServiceAccounts together cannot starve other users. A preview takes slots in proportion to
+ * its memory, which is charged nowhere else. A timer cancels overdue previews. */
 #include "reconciler/engine/effects/preview.h"
 
 #include "reconciler/engine/effects/effects.h"
 
 enum {
-    CALLS_MAX = 32,   /* concurrent */
-    USER_DIVISOR = 2, /* one user gets half of the calls and previews */
+    CALLS_MAX = 32,      /* concurrent */
+    SLOT_SIZE = 8 << 20, /* bytes of a preview for each of the PREVIEWS_MAX slots */
     TICK_MS = 100,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
@@ -20,6 +21,7 @@ struct job {
     struct tt_preview *preview;   /* owned until it completes */
     struct tt_preview_item *next; /* next item to start; NULL: none left */
     uint32_t call_count;          /* in progress */
+    uint32_t slot_count;          /* by its size at submission */
     uint64_t deadline_ms;         /* monotonic */
 };
 struct preview_call {
@@ -124,8 +126,9 @@ static void start_call(struct preview_runner *runner, struct job *job)
 
 /* The work in progress for one user. */
 struct usage {
-    uint32_t previews;
+    uint32_t slots;
     uint32_t calls;
+    uint32_t all_slots; /* of all users */
 };
 
 static struct usage usage_of(const struct preview_runner *runner, struct tt_str user)
@@ -135,7 +138,8 @@ static struct usage usage_of(const struct preview_runner *runner, struct tt_str 
     for (const struct tt_list *at = all->next; at != all; at = at->next) {
         const struct job *job = TT_CONTAINER_OF(at, struct job, link);
         bool is_own = tt_str_eq(job->preview->user, user);
-        usage.previews += is_own;
+        usage.all_slots += job->slot_count;
+        usage.slots += is_own ? job->slot_count : 0;
         usage.calls += is_own ? job->call_count : 0;
     }
     return usage;
@@ -148,8 +152,8 @@ static void go_on(struct preview_runner *runner)
     for (struct tt_list *at = runner->previews.next; at != &runner->previews; at = next) {
         struct job *job = TT_CONTAINER_OF(at, struct job, link);
         next = at->next;
-        while (job->next != NULL && runner->call_count < CALLS_MAX &&
-               usage_of(runner, job->preview->user).calls < CALLS_MAX / USER_DIVISOR) {
+        while (job->next != NULL &&
+               usage_of(runner, job->preview->user).calls + runner->call_count < CALLS_MAX) {
             start_call(runner, job);
         }
         if (job->next == NULL && job->call_count == 0) {
@@ -193,7 +197,9 @@ static void on_submitted(struct tt_msg *msg)
     struct preview_runner *runner = preview->handler;
     struct job *job = TT_NEW(struct job);
     preview->msg.run = on_complete;
-    preview->is_rejected = usage_of(runner, preview->user).previews >= PREVIEWS_MAX / USER_DIVISOR;
+    struct usage usage = usage_of(runner, preview->user);
+    job->slot_count = 1 + (uint32_t)(tt_arena_used(preview->arena) / SLOT_SIZE);
+    preview->is_rejected = usage.slots + usage.all_slots + job->slot_count > PREVIEWS_MAX;
     job->preview = preview;
     job->next = runner->is_stopping || preview->is_rejected ? NULL : preview->first;
     job->deadline_ms = tt_loop_now_ms(runner->loop) + preview->timeout_ms;

@@ -309,7 +309,7 @@ static void concurrent_previews_are_limited(void **state)
     bool is_done[MAX + 1] = {false};
     for (size_t i = 0; i <= MAX; i++) {
         all[i] = tt_preview_new(1 << 20);
-        all[i]->user = i % 2 == 0 ? TT_STR("a") : TT_STR("b");
+        all[i]->user = tt_str_c(tt_arena_printf(all[i]->arena, "user-%zu", i));
         all[i]->reply = reply;
         all[i]->done = on_preview_done;
         all[i]->ctx = &is_done[i];
@@ -358,6 +358,47 @@ static void one_user_gets_at_most_half_of_the_previews(void **state)
     for (size_t i = 0; i < HALF + 2; i++) {
         WAIT_UNTIL((tt_mailbox_drain(reply), is_done[i]));
         assert_true(all[i]->is_rejected == (i == HALF));
+        tt_preview_free(all[i]);
+    }
+}
+
+/* A tenant has two clients: its user and its ServiceAccounts. */
+static void previews_take_free_slots_by_their_size(void **state)
+{
+    static const struct {
+        const char *user;
+        size_t size;
+        bool is_rejected;
+    } cases[] = {{"a", 60 << 20, false}, {"a", 60 << 20, false}, {"a", 1, true},
+                 {"b", 60 << 20, false}, {"b", 1, true},         {"c", 1, false}};
+    enum { COUNT = sizeof cases / sizeof cases[0] };
+    struct fixture *f = *state;
+    struct tt_previewer *previewer = tt_effects_previewer(f->effects);
+    struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
+    const struct tt_object_ref ref = {.group = TT_STR("fake"), .name = TT_STR("x")};
+    const struct tt_preview_subject subject = {.ref = &ref};
+    struct tt_preview *all[COUNT];
+    bool is_done[COUNT] = {false};
+    size_t started = 0;
+    for (size_t i = 0; i < COUNT; i++) {
+        all[i] = tt_preview_new(64 << 20);
+        assert_non_null(tt_arena_alloc(all[i]->arena, cases[i].size));
+        all[i]->user = tt_str_c(cases[i].user);
+        all[i]->reply = reply;
+        all[i]->done = on_preview_done;
+        all[i]->ctx = &is_done[i];
+        assert_int_equal(previewer->add(previewer, all[i], &subject, NULL), 0);
+        assert_int_equal(previewer->submit(previewer, all[i]), 0);
+        WAIT_UNTIL((tt_mailbox_drain(reply), is_done[i]) ||
+                   count(f->fake, &f->fake->started) > started);
+        started += !is_done[i];
+    }
+    for (size_t i = 0; i < started; i++) {
+        complete_call(f->fake->open[i], TT_OK);
+    }
+    for (size_t i = 0; i < COUNT; i++) {
+        WAIT_UNTIL((tt_mailbox_drain(reply), is_done[i]));
+        assert_true(all[i]->is_rejected == cases[i].is_rejected);
         tt_preview_free(all[i]);
     }
 }
@@ -553,6 +594,7 @@ int main(void)
         TEST(previews_need_no_leader_and_leave_no_row),
         TEST(concurrent_previews_are_limited),
         TEST(one_user_gets_at_most_half_of_the_previews),
+        TEST(previews_take_free_slots_by_their_size),
         TEST(next_leader_resumes_an_effect_as_repeated),
         TEST(deposed_leader_executes_nothing),
         TEST(a_class_has_its_own_bound),
