@@ -19,8 +19,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/share.h"
+#include "base/siphash.h"
 
 enum {
     EXTENT_SIZE = 1 << 20,
@@ -28,6 +31,7 @@ enum {
     BEHIND_MAX = 64,     /* backlog of extents above which throttling stops */
     RETRY_MS = 1000,     /* delay after a failed write */
     SLOT_BITS = 64,      /* bits per word of `slots` */
+    ACCOUNTS = 256, /* tenants are hashed to these; a fixed number keeps an extent's tally small */
 };
 
 struct tt_cold_extent {
@@ -39,6 +43,7 @@ struct tt_cold_extent {
     atomic_uint ref_count;       /* one per value, plus one until it is written */
     bool is_written;             /* file-backed; worker only */
     size_t slot;                 /* position in the file */
+    uint32_t charged[ACCOUNTS];  /* bytes; released with the extent, not with their values */
 };
 
 struct tt_cold {
@@ -49,12 +54,14 @@ struct tt_cold {
     struct tt_cold_extent *open;    /* used only by tt_cold_put; NULL: none yet */
     atomic_uint_least64_t retry_ms; /* monotonic time of the next retry; 0: disk is healthy */
     atomic_uint_least64_t size;     /* bytes in the file */
-    pthread_mutex_t lock;           /* guards the members through `ref_count` */
-    struct tt_work work;            /* in the pool while is_scheduled */
-    bool is_scheduled;              /* the work item is queued or running */
-    bool is_closed;                 /* after tt_cold_free: dead extents are freed inline */
-    bool is_trimming;               /* a trim was requested */
-    struct tt_list full;            /* extents waiting to be written, oldest first */
+    atomic_uint_least64_t capacity; /* bytes that the file may reach, as last measured */
+    atomic_uint_least64_t charged[ACCOUNTS], charged_total; /* sums over all extents */
+    pthread_mutex_t lock; /* guards the members through `ref_count` */
+    struct tt_work work;  /* in the pool while is_scheduled */
+    bool is_scheduled;    /* the work item is queued or running */
+    bool is_closed;       /* after tt_cold_free: dead extents are freed inline */
+    bool is_trimming;     /* a trim was requested */
+    struct tt_list full;  /* extents waiting to be written, oldest first */
     size_t full_count;
     struct tt_cold_extent *dead; /* to be freed by the worker */
     size_t ref_count;            /* one per extent, plus one for the owner */
@@ -95,6 +102,10 @@ static void extent_free(struct tt_cold_extent *extent)
     struct tt_cold *cold = extent->cold;
     int r = munmap(extent->bytes, EXTENT_SIZE);
     TT_ASSERT(r == 0);
+    for (size_t i = 0; i < ACCOUNTS; i++) {
+        atomic_fetch_sub(&cold->charged[i], extent->charged[i]);
+        atomic_fetch_sub(&cold->charged_total, extent->charged[i]);
+    }
     tt_free(extent);
     cold_unref(cold);
 }
@@ -138,6 +149,17 @@ static int check_disk_space(const struct tt_cold *cold, struct tt_err *err)
                          cold->path, (unsigned long long)(size >> 20),
                          (unsigned long long)(available >> 20))
                : TT_OK;
+}
+
+/* Sets cold->capacity to the size at which check_disk_space would begin to fail. */
+static void measure_capacity(struct tt_cold *cold)
+{
+    struct statvfs fs;
+    if (cold->fd >= 0 && fstatvfs(cold->fd, &fs) == 0) {
+        uint64_t space = (uint64_t)fs.f_bavail * fs.f_frsize + atomic_load(&cold->size);
+        uint64_t half = (space - tt_u64_min(space, cold->disk_reserve)) / 2;
+        atomic_store(&cold->capacity, tt_u64_min(half, (uint64_t)EXTENTS_MAX * EXTENT_SIZE));
+    }
 }
 
 /* Allocates a file slot. One is always free, because there are never more extents than slots. */
@@ -322,14 +344,22 @@ static void run(struct tt_work *work)
         if (tasks.full != NULL) {
             flush_extent(cold, tasks.full, tasks.is_behind);
         }
+        measure_capacity(cold);
     }
 }
 
 /* ---- insertion ---- */
 
-/* Opens a new extent and queues the previous one for writing. Returns NULL if EXTENTS_MAX is
- * reached or mmap fails. */
-static struct tt_cold_extent *open_extent(struct tt_cold *cold)
+static void charge(struct tt_cold_extent *extent, size_t account, size_t size)
+{
+    extent->charged[account] += (uint32_t)size;
+    atomic_fetch_add(&extent->cold->charged[account], size);
+    atomic_fetch_add(&extent->cold->charged_total, size);
+}
+
+/* Opens a new extent and queues the previous one for writing, whose unused space is charged to
+ * `account`. Returns NULL if EXTENTS_MAX is reached or mmap fails. */
+static struct tt_cold_extent *open_extent(struct tt_cold *cold, size_t account)
 {
     struct tt_cold_extent *full = cold->open;
     pthread_mutex_lock(&cold->lock);
@@ -352,6 +382,7 @@ static struct tt_cold_extent *open_extent(struct tt_cold *cold)
     atomic_init(&extent->ref_count, 1);
     cold->open = extent;
     if (full != NULL) {
+        charge(full, account, EXTENT_SIZE - full->used);
         pthread_mutex_lock(&cold->lock);
         tt_list_push_back(&cold->full, &full->link);
         cold->full_count++;
@@ -370,15 +401,21 @@ static bool is_backing_off(struct tt_cold *cold)
     return retry_ms != 0;
 }
 
-const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
+const char *tt_cold_put(struct tt_cold *cold, struct tt_str tenant, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent)
 {
     struct tt_cold_extent *extent = cold->open;
     if (bytes.len == 0 || bytes.len > EXTENT_SIZE || is_backing_off(cold)) {
         return NULL;
     }
+    size_t account = tt_keyed_hash(tenant) % ACCOUNTS;
+    if (tenant.len > 0 && !tt_share_fits(atomic_load(&cold->charged[account]) + bytes.len,
+                                         atomic_load(&cold->charged_total) + bytes.len,
+                                         atomic_load(&cold->capacity))) {
+        return NULL;
+    }
     if (extent == NULL || extent->used + bytes.len > EXTENT_SIZE) {
-        extent = open_extent(cold);
+        extent = open_extent(cold, account);
     }
     if (extent == NULL) {
         return NULL;
@@ -386,6 +423,7 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
     char *at = extent->bytes + extent->used;
     memcpy(at, bytes.ptr, bytes.len);
     extent->used += bytes.len;
+    charge(extent, account, bytes.len);
     /* A reference is already held. */
     (void)atomic_fetch_add_explicit(&extent->ref_count, 1, memory_order_relaxed);
     *ret_extent = extent;
@@ -438,6 +476,7 @@ struct tt_cold *tt_cold_new(const struct tt_cold_config *config)
     cold->pace = config->pace;
     cold->path = tt_xasprintf("%s/cold", config->dir);
     cold->disk_reserve = config->disk_reserve;
+    atomic_init(&cold->capacity, (uint64_t)EXTENTS_MAX * EXTENT_SIZE);
     cold->work.work = run;
     tt_list_init(&cold->full);
     tt_list_init(&cold->written);

@@ -4,6 +4,8 @@
  * from there at the same address, so readers are unaffected: an evicted page is faulted in from
  * disk on access. An extent's space is released once all its values are dropped, so store values
  * with similar lifetimes together. The file uses at most half of the disk space available to it.
+ * One small value can retain an extent, so a tenant is charged for its dropped values until their
+ * extents are released, and is limited to a share (base/share.h) of the capacity.
  *
  * Ownership: the creator frees the store after its pool has stopped; values still in use remain
  * valid until they are dropped.
@@ -29,8 +31,9 @@ void tt_cold_free(struct tt_cold *cold); /* accepts NULL */
 /* Copies `bytes` into the store and returns the copy, which is valid until the caller passes
  * *ret_extent to tt_cold_drop, once per successful call. Returns NULL if `bytes` is empty or
  * exceeds 1 MiB, if no extent can be allocated, or while a failed disk write awaits its retry; the
- * caller must then store the bytes elsewhere. */
-const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
+ * caller must then store the bytes elsewhere. Also returns NULL if `tenant` is not "" and has used
+ * its share. */
+const char *tt_cold_put(struct tt_cold *cold, struct tt_str tenant, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent);
 void tt_cold_drop(struct tt_cold_extent *extent);
 /* Asynchronously unmaps the pages that are already written to the file, so that the kernel can

@@ -20,11 +20,11 @@ static uint64_t item_digest(const struct tt_item *item)
 }
 
 struct store_item *store_item_new(struct tt_str key, const struct tt_value *value, uint64_t batch,
-                                  struct tt_cold *cold)
+                                  struct tt_cold *cold, struct tt_str ns)
 {
     TT_ASSERT(key.len <= UINT32_MAX && value->bytes.len <= UINT32_MAX);
     struct tt_cold_extent *extent = NULL;
-    const char *bytes = cold ? tt_cold_put(cold, value->bytes, &extent) : NULL;
+    const char *bytes = cold ? tt_cold_put(cold, ns, value->bytes, &extent) : NULL;
     size_t size = sizeof(struct store_item) + key.len + value->key_id.len;
     struct store_item *item = tt_xmalloc(size + (bytes ? sizeof extent : value->bytes.len));
     char *key_bytes = (char *)item + sizeof *item;

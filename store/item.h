@@ -69,9 +69,9 @@ static inline struct store_item *store_item_of(const struct tt_item *item)
 }
 /* Creates an item with one reference and copies of the key and value, belonging to the write batch
  * `batch`. store_item_seal sets its revisions later. Stores the value in the file-backed `cold` if
- * that is not NULL and has space, otherwise in memory. */
+ * that is not NULL and has space for the namespace `ns`, otherwise in memory. */
 struct store_item *store_item_new(struct tt_str key, const struct tt_value *value, uint64_t batch,
-                                  struct tt_cold *cold);
+                                  struct tt_cold *cold, struct tt_str ns);
 /* Completes a new item by setting its revisions and computing its hash. Call it once, before the
  * item is shared. */
 void store_item_seal(struct store_item *item, uint64_t create_revision, uint64_t mod_revision);

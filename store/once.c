@@ -102,7 +102,8 @@ static struct store_item *record_item(const struct store_once_record *record, ui
     char key[SEQUENCE_SIZE];
     sequence_put(key, record->sequence);
     struct tt_value value = {.codec = TT_CODEC_RECORD, .bytes = tt_str((const char *)bytes, size)};
-    struct store_item *item = store_item_new(tt_str(key, sizeof key), &value, batch, NULL);
+    struct store_item *item =
+        store_item_new(tt_str(key, sizeof key), &value, batch, NULL, TT_STR(""));
     store_item_seal(item, 0, 0);
     return item;
 }

@@ -133,7 +133,8 @@ struct store_item *store_row_new(const struct tt_store *store, struct tt_str key
 {
     const struct tt_store_reclaimer *reclaimer = store->reclaimer;
     bool is_cold = reclaimer && reclaimer->cold && reclaimer->is_cold(key, value);
-    return store_item_new(key, value, store->writer.batch, is_cold ? reclaimer->cold : NULL);
+    return store_item_new(key, value, store->writer.batch, is_cold ? reclaimer->cold : NULL,
+                          is_cold ? tt_usage_namespace_of(key, value) : TT_STR(""));
 }
 
 void store_apply_row(struct tt_store *store, struct store_item *item)

@@ -40,8 +40,10 @@ static void put(struct tt_store *store, struct tt_str key, struct tt_str bytes)
 {
     const struct tt_value value = {.codec = TT_CODEC_RECORD, .bytes = bytes};
     bool is_cold = key.ptr[0] == 'b' && store->reclaimer != NULL;
-    struct store_item *item =
-        store_item_new(key, &value, store->writer.batch, is_cold ? store->reclaimer->cold : NULL);
+    struct tt_str name = tt_str_skip(key, 1), group = TT_STR("");
+    TT_IGNORE(tt_str_cut(&name, ':', &group));
+    struct store_item *item = store_item_new(key, &value, store->writer.batch,
+                                             is_cold ? store->reclaimer->cold : NULL, group);
     store_item_seal(item, 0, 0);
     store->state.content_hash += item->digest;
     retire(store, store_tree_put(&store->state.streams, &store->writer, item));

@@ -102,7 +102,7 @@ static uint64_t put_all(struct fixture *f)
         value->size = 1 + tt_rng_below(&f->rng, VALUE_SIZE_MAX);
         value->letter = (char)('a' + i % 26);
         memset(bytes, value->letter, value->size);
-        value->bytes = tt_cold_put(f->cold, tt_str(bytes, value->size), &value->extent);
+        value->bytes = tt_cold_put(f->cold, TT_STR(""), tt_str(bytes, value->size), &value->extent);
         size += value->bytes != NULL ? value->size : 0;
     }
     return size;
@@ -173,14 +173,15 @@ static void full_disk_rejects_puts_without_data_loss(void **state)
     drain_pool(f); /* writing the first full extent failed */
     assert_int_equal(tt_cold_size(f->cold), 0);
     struct tt_cold_extent *extent;
-    assert_null(tt_cold_put(f->cold, TT_STR("more"), &extent));
+    assert_null(tt_cold_put(f->cold, TT_STR(""), TT_STR("more"), &extent));
     assert_non_null(first->bytes);
     for (size_t i = 0; i < VALUES; i++) {
         assert_true(f->values[i].bytes == NULL || is_intact(&f->values[i]));
         drop(&f->values[i]);
     }
     /* With no write pending, the disk is retried after a second. */
-    while ((first->bytes = tt_cold_put(f->cold, TT_STR("more"), &first->extent)) == NULL) {
+    while ((first->bytes = tt_cold_put(f->cold, TT_STR(""), TT_STR("more"), &first->extent)) ==
+           NULL) {
         (void)usleep(1000); /* polling interval; any value works */
     }
     drop(first);
@@ -199,6 +200,38 @@ static void file_size_is_limited_by_free_space(void **state)
         assert_true(f->values[i].bytes == NULL || is_intact(&f->values[i]));
         drop(&f->values[i]);
     }
+}
+
+static bool put(struct fixture *f, struct value *value, const char *tenant, size_t size)
+{
+    static const char bytes[1 << 20];
+    value->bytes = tt_cold_put(f->cold, tt_str_c(tenant), tt_str(bytes, size), &value->extent);
+    drain_pool(f);
+    return value->bytes != NULL;
+}
+
+/* Each small value retains an extent that is otherwise full of dropped bytes. */
+static void dropped_values_count_towards_a_tenants_share(void **state)
+{
+    struct fixture *f = *state;
+    struct value other = {0};
+    size_t count = 0;
+    open_cold(f, 0);
+    disk_free = 16 << 20;
+    while (put(f, &other, "a", (1 << 20) - 1) && put(f, &f->values[count++], "a", 1)) {
+        drop(&other);
+    }
+    drop(&other);
+    assert_in_range(count, 6, 11); /* the disk would allow 16 */
+    assert_true(put(f, &other, "b", 1 << 20) || put(f, &other, "c", 1 << 20) ||
+                put(f, &other, "d", 1 << 20)); /* one may have the same hash as "a" */
+    drop(&other);
+    for (size_t i = 0; i < count; i++) {
+        drop(&f->values[i]);
+    }
+    drain_pool(f);
+    assert_true(put(f, &other, "a", 1 << 20));
+    drop(&other);
 }
 
 static void referenced_values_outlive_their_owner(void **state)
@@ -259,6 +292,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(space_is_reclaimed_in_any_order, setup, teardown),
         cmocka_unit_test_setup_teardown(full_disk_rejects_puts_without_data_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(file_size_is_limited_by_free_space, setup, teardown),
+        cmocka_unit_test_setup_teardown(dropped_values_count_towards_a_tenants_share, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(referenced_values_outlive_their_owner, setup, teardown),
         cmocka_unit_test_setup_teardown(any_thread_reads_and_drops, setup, teardown),
     };
