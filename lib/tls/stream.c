@@ -8,6 +8,7 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/socket_bio.h"
 #include "lib/tls/stream_internal.h"
+#include "lib/tls/verify.h"
 
 /* Happy path: handshake, identity check, `opened`, then SSL_read on readable events and SSL_write
  * on flush. Closing sends the queued data and close_notify, half-closes, waits for the peer's EOF
@@ -446,6 +447,7 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
     }
     /* Receives the reason for a rejection; cannot fail. */
     (void)SSL_set_app_data(stream->ssl, &stream->err);
+    tls_verify_limit_messages(stream->ssl, &stream->message_count);
     if (tt_tls_context_is_server(stream->tls)) {
         SSL_set_accept_state(stream->ssl);
     } else {
@@ -496,6 +498,7 @@ static bool read_once(struct tt_tls_stream *stream)
 static void read_some(struct tt_tls_stream *stream)
 {
     int budget = READ_BATCH;
+    stream->message_count = 0;
     while (state_of(stream) == STREAM_OPEN && !stream->paused && budget > 0 && read_once(stream)) {
         budget--;
     }

@@ -446,6 +446,53 @@ static void plaintext_is_rejected(void **state)
     assert_int_equal(close(fd), 0);
 }
 
+/* Sends `count` KeyUpdate messages and one byte in a single write. Reports whether the server
+ * delivers the byte instead of closing the connection. */
+static bool survives_key_updates(struct world *world, int count)
+{
+    struct end end = {.fixture = &world->fixture, .echo = true};
+    struct sockaddr_in address = {.sin_family = AF_INET};
+    uv_loop_t *loop = tt_loop_uv(world->fixture.loop);
+    world->acceptor.next = &end;
+    address.sin_port = htons(tt_tls_listener_port(world->acceptor.listener));
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
+    assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
+    SSL_CTX *ctx = raw_ctx(world, "user");
+    SSL *ssl = SSL_new(ctx);
+    assert_int_equal(SSL_set_fd(ssl, fd), 1);
+    while ((SSL_connect(ssl) != 1 || !end.opened) && !end.closed) {
+        (void)uv_run(loop, UV_RUN_NOWAIT);
+    }
+    BIO *records = BIO_new(BIO_s_mem());
+    SSL_set0_wbio(ssl, records);
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        assert_int_equal(SSL_do_handshake(ssl), 1);
+    }
+    assert_int_equal(SSL_write(ssl, "x", 1), 1);
+    char *bytes = NULL, byte = 0;
+    long size = BIO_get_mem_data(records, &bytes);
+    assert_int_equal(write(fd, bytes, (size_t)size), size);
+    while (SSL_read(ssl, &byte, 1) != 1 && !end.closed) {
+        (void)uv_run(loop, UV_RUN_NOWAIT);
+    }
+    SSL_free(ssl);
+    SSL_CTX_free(ctx);
+    (void)close(fd);
+    while (!end.closed) {
+        (void)uv_run(loop, UV_RUN_ONCE);
+    }
+    return byte == 'x';
+}
+
+static void key_update_flood_ends_the_connection(void **state)
+{
+    assert_true(survives_key_updates(*state, 32));
+    assert_false(survives_key_updates(*state, 33));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +505,7 @@ int main(void)
         cmocka_unit_test(no_session_can_be_resumed),
         cmocka_unit_test(older_tls_versions_are_rejected),
         cmocka_unit_test(plaintext_is_rejected),
+        cmocka_unit_test(key_update_flood_ends_the_connection),
     };
     return cmocka_run_group_tests(tests, world_up, world_down);
 }
