@@ -79,6 +79,14 @@ int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err
 {
     struct tt_str type = media_type(rq->http->content_type);
     struct tt_str body = rq->http->body;
+    if (rq->subject.kind == TT_SUBJECT_ANONYMOUS) {
+        /* No CPU share applies, and YAML aliases expand a few hundred bytes to megabytes. */
+        *ret_json = body;
+        return type.len == 0 || tt_str_eq_c(type, "application/json")
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EMEDIATYPE,
+                             "the body of an unauthenticated request must be application/json");
+    }
     if (tt_str_eq_c(type, "application/vnd.kubernetes.protobuf") ||
         (type.len == 0 && tt_proto_body_is(body))) {
         TT_AUTO_BUF struct tt_buf json;

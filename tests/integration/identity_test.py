@@ -107,6 +107,13 @@ class Names(SecurityTest):
         self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
         self.assertEqual(register("d2", "workers")["metadata"]["labels"][label], "")
 
+    def test_anonymous_requests_accept_only_json(self):
+        for path in ("join", "login", "certificates/reissue"):
+            with self.cluster.client("s1", "") as client:
+                response = client.call("POST", f"/tutti/v1/{path}", "a: &a [0]\nb: [*a, *a]\n",
+                                       {"Content-Type": "application/yaml"})  # fmt: skip
+            self.assertEqual(response.code, 415, response.text)
+
     def test_a_token_without_a_name_can_be_revoked(self):
         token = self.token("agent")
         token_id = token.split(".")[2]
