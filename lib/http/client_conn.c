@@ -10,6 +10,10 @@
 
 #include "base/intmath.h"
 
+/* Decoded bytes of the headers and trailers that each call permits, with 32 per field. One byte can
+ * repeat a 4 KiB field of the HPACK table, and a peer can send any number of 1xx responses. */
+enum { CALL_HEADER_BYTES_MAX = 256 << 10 };
+
 static struct tt_http_call *call_of(nghttp2_session *session, int32_t stream_id)
 {
     return nghttp2_session_get_stream_user_data(session, stream_id);
@@ -48,7 +52,13 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      void *user)
 {
     (void)flags;
-    (void)user;
+    struct http_client_conn *conn = user;
+    size_t size = name_len + value_len + 32;
+    if (size > conn->header_bytes_left) {
+        http_client_conn_abort(conn, TT_ETOOLARGE, "the response's headers are too large");
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
+    conn->header_bytes_left -= size;
     struct tt_http_call *call = call_of(session, frame->hd.stream_id);
     if (!call || frame->hd.type != NGHTTP2_HEADERS) {
         return 0;
@@ -295,6 +305,7 @@ void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call 
     call->conn = conn;
     tt_list_push_back(&conn->calls, &call->link);
     conn->call_count++;
+    conn->header_bytes_left = (size_t)conn->call_count * CALL_HEADER_BYTES_MAX;
     http_client_conn_dirty(conn);
 }
 

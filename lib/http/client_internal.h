@@ -27,14 +27,15 @@ struct http_client_conn {
     nghttp2_session *session;      /* owned */
     struct tt_list calls;          /* by call.link; submitted and not ended */
     uint32_t call_count;
-    uint64_t last_read_ms;  /* when the last byte arrived */
-    uint64_t ping_ms;       /* when the outstanding ping was sent; 0: none */
-    uint64_t idle_since_ms; /* when the last call ended; valid while idle */
-    struct tt_err error;    /* reason for the abort */
-    bool is_open;           /* set after connect and TLS; never cleared */
-    bool is_draining;       /* accepts no new calls: GOAWAY or idle */
-    bool is_aborting;       /* abort at the next flush */
-    bool is_closing;        /* close or abort was called on the stream */
+    uint64_t last_read_ms;    /* when the last byte arrived */
+    uint64_t ping_ms;         /* when the outstanding ping was sent; 0: none */
+    uint64_t idle_since_ms;   /* when the last call ended; valid while idle */
+    struct tt_err error;      /* reason for the abort */
+    bool is_open;             /* set after connect and TLS; never cleared */
+    bool is_draining;         /* accepts no new calls: GOAWAY or idle */
+    bool is_aborting;         /* abort at the next flush */
+    bool is_closing;          /* close or abort was called on the stream */
+    size_t header_bytes_left; /* that the peer may send; set again by each new call */
 };
 
 struct tt_http_client {

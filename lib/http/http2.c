@@ -29,6 +29,7 @@ enum {
 struct http2 {
     nghttp2_session *session;    /* owned; its user data is the connection */
     uint32_t continuation_count; /* in the current header block */
+    size_t block_size;           /* its decoded bytes, plus 32 per field */
     bool is_rejected;            /* a limit was exceeded */
     bool has_read_failed;        /* the session cannot read on; it reports that and ends */
 };
@@ -78,6 +79,12 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 {
     (void)flags;
     struct http_conn *conn = user;
+    /* One byte can repeat a 4 KiB field of the HPACK table, which nghttp2 validates each time. */
+    h2_of(conn)->block_size += name_len + value_len + 32;
+    if (h2_of(conn)->block_size > 4u * HTTP_HEADER_BYTES_MAX) {
+        terminate_session(conn);
+        return NGHTTP2_ERR_CALLBACK_FAILURE; /* stops the decoding at once */
+    }
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0; /* trailers */
     }
@@ -93,9 +100,6 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         ex->request.method = http_request_method(v);
     } else {
         http_request_header(ex, n, tt_str_trim(v));
-    }
-    if (ex->header_bytes > 4u * HTTP_HEADER_BYTES_MAX) {
-        terminate_session(conn);
     }
     return 0;
 }
@@ -125,6 +129,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
         return 0;
     }
     h2->continuation_count = 0;
+    h2->block_size = 0;
     bool is_costly = hd->type == NGHTTP2_HEADERS || (hd->type == NGHTTP2_DATA && hd->length > 0);
     if (!is_costly && !http_conn_spend(conn, &conn->budget_frames, HTTP_CONTROL_FRAMES_MAX)) {
         terminate_session(conn);

@@ -390,12 +390,36 @@ static void body_bytes_of_a_client_are_limited(void **state)
     web_close(&web, &wc);
 }
 
+static void repeated_trailers_end_the_connection(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    struct tt_buf frames;
+    char block[6 + 4000 + 100];
+    memcpy(block, "\x40\1x\x7f\xa1\x1e", 6); /* adds a field of 4,000 bytes to the table */
+    memset(block + 6, 'v', 4000);
+    memset(block + 6 + 4000, 0xbe, 100); /* each byte repeats it */
+    web_up(&web, NULL);
+    evil_connect(&web, &raw, &frames);
+    put_frame(&frames, F_HEADERS, END_HEADERS, 3, tt_str(get_root, sizeof get_root));
+    put_frame(&frames, F_HEADERS, END_STREAM | END_HEADERS, 3, tt_str(block, sizeof block));
+    raw_send(&raw, tt_buf_view(&frames));
+    assert_true(fixture_turn_until(&web.fixture, has_response, &raw));
+    assert_int_equal(web.requests, 0);
+    assert_true(raw.closed);
+    raw_end(&web, &raw);
+    tt_buf_fini(&frames);
+    web_down(&web);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rapid_resets_end_the_connection),
         cmocka_unit_test(endless_continuations_end_the_connection),
         cmocka_unit_test(header_blocks_over_the_limit_end_their_stream_only),
+        cmocka_unit_test(repeated_trailers_end_the_connection),
         cmocka_unit_test(ping_flood_ends_the_connection),
         cmocka_unit_test(garbage_after_preface_ends_the_connection),
         cmocka_unit_test(slow_reader_holds_no_more_than_the_backlog),

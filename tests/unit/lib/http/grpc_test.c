@@ -79,6 +79,15 @@ static void peer_respond(struct peer *peer, int32_t stream_id)
     if (strcmp(peer->path, "/hang") == 0) {
         return;
     }
+    if (strcmp(peer->path, "/padded") == 0) {
+        char text[2000] = {0};
+        memset(text, 'x', sizeof text - 1);
+        nghttp2_nv early[2] = {nv_of(":status", "103"), nv_of("link", text)};
+        for (int i = 0; i < 200; i++) { /* HPACK shortens each repetition to two bytes */
+            assert_int_equal(
+                nghttp2_submit_headers(peer->session, 0, stream_id, NULL, early, 2, NULL), 0);
+        }
+    }
     if (strcmp(peer->path, "/error") == 0) {
         assert_int_equal(nghttp2_submit_response(peer->session, stream_id, head, 4, NULL), 0);
         return;
@@ -361,6 +370,13 @@ static void compressed_message_is_rejected(void **state)
     assert_int_equal(o.messages, 0);
 }
 
+static void repeated_headers_end_the_connection(void **state)
+{
+    struct outcome o;
+    run_call(*state, &o, "/padded", false, 0);
+    assert_int_equal(o.code, TT_ECLOSED);
+}
+
 static void deadline_ends_a_call(void **state)
 {
     struct outcome o;
@@ -407,6 +423,7 @@ int main(void)
         GRPC_TEST(long_error_message_keeps_its_end),
         GRPC_TEST(missing_status_is_an_error),
         GRPC_TEST(compressed_message_is_rejected),
+        GRPC_TEST(repeated_headers_end_the_connection),
         GRPC_TEST(deadline_ends_a_call),
         GRPC_TEST(missing_socket_is_unavailable),
     };
