@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/socket_bio.h"
@@ -28,9 +29,10 @@
 
 enum {
     RECORD_SIZE = 16384,
-    READ_SIZE = 8192, /* on the stack; a full record takes two reads */
-    READ_BATCH = 32,  /* reads per event, for fairness */
-    DRAIN_MS = 1000,  /* timeout without write progress, and again for the peer's EOF */
+    READ_SIZE = 8192,       /* on the stack; a full record takes two reads */
+    UNAUTH_READ_SIZE = 512, /* an HTTP/2 request can be as small as 9 bytes */
+    READ_BATCH = 32,        /* reads per event, for fairness */
+    DRAIN_MS = 1000,        /* timeout without write progress, and again for the peer's EOF */
     HANDSHAKE_MS = 10000,
     DISCARD_BATCH = 16
 };
@@ -188,7 +190,7 @@ static void poll_update(struct tt_tls_stream *stream)
     }
     if (state_of(stream) == STREAM_OPEN) {
         bool writable_due = stream->was_high && stream->ring.size <= stream->ring.size_max / 2;
-        mask = (stream->paused ? 0 : UV_READABLE) |
+        mask = (stream->paused || stream->is_deferred ? 0 : UV_READABLE) |
                (stream->write_blocked || writable_due ? UV_WRITABLE : 0);
     } else {
         mask = stream->write_blocked ? UV_WRITABLE : UV_READABLE;
@@ -468,13 +470,13 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
 
 /* ---- events -------------------------------------------------------------------------------- */
 
-/* Reads once and delivers the data. Returns true if another read may yield more. */
-static bool read_once(struct tt_tls_stream *stream)
+/* Reads up to `size_max` bytes and delivers them. Returns true if another read may yield more. */
+static bool read_once(struct tt_tls_stream *stream, size_t size_max)
 {
     char bytes[READ_SIZE] __attribute__((uninitialized));
     size_t size = 0;
     if (stream->ssl == NULL) {
-        ssize_t got = recv(stream->fd, bytes, sizeof bytes, 0);
+        ssize_t got = recv(stream->fd, bytes, size_max, 0);
         if (got > 0) {
             stream->events.data(stream->ctx, stream, tt_str(bytes, (size_t)got));
         } else if (got == 0) {
@@ -486,7 +488,7 @@ static bool read_once(struct tt_tls_stream *stream)
     }
     clear_errors();
     errno = 0;
-    int r = SSL_read_ex(stream->ssl, bytes, sizeof bytes, &size);
+    int r = SSL_read_ex(stream->ssl, bytes, size_max, &size);
     if (r != 1) {
         (void)handle_ssl_result(stream, r, "read from"); /* the event ends in either case */
         return false;
@@ -495,11 +497,32 @@ static bool read_once(struct tt_tls_stream *stream)
     return state_of(stream) == STREAM_OPEN && SSL_has_pending(stream->ssl) == 1;
 }
 
+/* Reads from an unauthenticated peer if time is left in this iteration of the loop, and otherwise
+ * defers the stream. Returns true if another read may yield more. */
+static bool read_unauthenticated(struct tt_tls_stream *stream, bool has_read)
+{
+    uint64_t now_ms = tt_loop_now_ms(stream->loop);
+    if (!tt_unauth_conn_may_read(stream->unauth, now_ms)) {
+        /* Timers fire in order, so streams take turns: one that has read goes to the back. */
+        stream->is_deferred = true;
+        tt_timer_start(&stream->timer, has_read ? 2 : 1, 0);
+        return false;
+    }
+    uint64_t began_ns = tt_clock_ns(tt_clock_real());
+    bool has_more = read_once(stream, UNAUTH_READ_SIZE);
+    tt_unauth_conn_charge(stream->unauth, now_ms, tt_clock_ns(tt_clock_real()) - began_ns);
+    return has_more;
+}
+
 static void read_some(struct tt_tls_stream *stream)
 {
     int budget = READ_BATCH;
     stream->message_count = 0;
-    while (state_of(stream) == STREAM_OPEN && !stream->paused && budget > 0 && read_once(stream)) {
+    stream->is_deferred = false;
+    while (state_of(stream) == STREAM_OPEN && !stream->paused && budget > 0 &&
+           (stream->unauth != NULL && stream->unauth->set != NULL
+                ? read_unauthenticated(stream, budget < READ_BATCH)
+                : read_once(stream, READ_SIZE))) {
         budget--;
     }
     if (state_of(stream) == STREAM_OPEN && !stream->paused && budget == 0) {

@@ -34,7 +34,7 @@ struct tt_tls_stream_config {
     const char *server_name;
     const char *alpn; /* clients: the only protocol to offer; NULL: the context's list; borrowed */
     size_t write_queue_max;        /* bytes; tt_tls_stream_write rejects more */
-    struct tt_unauth_conn *unauth; /* servers: rate-limits the handshake; borrowed; may be NULL */
+    struct tt_unauth_conn *unauth; /* servers: limits its work; borrowed until `closed`, or NULL */
     uint64_t handshake_timeout_ms; /* 0 = 10 s */
     uint32_t user_timeout_ms;      /* TCP_USER_TIMEOUT; 0 = kernel default */
     struct tt_tls_stream_events events; /* copied */

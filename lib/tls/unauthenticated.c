@@ -8,10 +8,17 @@
 
 /* Three steps take about one millisecond of CPU time. */
 enum { STEPS_PER_MS = 4 };
+/* Reading time per loop iteration, for one network and for all of them. */
+enum { NETWORK_SLICE_NS = 2000000, SET_SLICE_NS = 10000000 };
 
+struct slice {
+    uint64_t now_ms; /* the loop's time that used_ns refers to */
+    uint64_t used_ns;
+};
 struct bucket {
     uint64_t network; /* tt_remote_network; key in `buckets` */
     uint32_t count;   /* connections from this network; freed at 0 */
+    struct slice reads;
 };
 struct tt_unauth_set {
     struct tt_list list;    /* least recent progress first */
@@ -20,6 +27,7 @@ struct tt_unauth_set {
     uint32_t count_max;  /* at this limit, each addition evicts a connection */
     uint64_t step_ms;    /* the millisecond that step_count refers to */
     uint32_t step_count; /* steps requested in step_ms */
+    struct slice reads;
 };
 
 static struct tt_str key_of(const struct bucket *bucket)
@@ -49,7 +57,7 @@ void tt_unauth_set_free(struct tt_unauth_set *set)
 
 static struct bucket *bucket_join(struct tt_unauth_set *set, const char *remote)
 {
-    const struct bucket probe = {tt_remote_network(remote), 0};
+    const struct bucket probe = {.network = tt_remote_network(remote)};
     struct bucket *bucket = tt_map_get(set->buckets, key_of(&probe));
     if (!bucket) {
         bucket = TT_NEW(struct bucket);
@@ -142,4 +150,24 @@ bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms)
         set->step_count = 0;
     }
     return set->step_count++ < STEPS_PER_MS;
+}
+
+static uint64_t used_ns_at(const struct slice *slice, uint64_t now_ms)
+{
+    return slice->now_ms == now_ms ? slice->used_ns : 0;
+}
+
+bool tt_unauth_conn_may_read(const struct tt_unauth_conn *conn, uint64_t now_ms)
+{
+    return conn->set == NULL || (used_ns_at(&conn->bucket->reads, now_ms) < NETWORK_SLICE_NS &&
+                                 used_ns_at(&conn->set->reads, now_ms) < SET_SLICE_NS);
+}
+
+void tt_unauth_conn_charge(struct tt_unauth_conn *conn, uint64_t now_ms, uint64_t used_ns)
+{
+    if (conn->set != NULL) {
+        struct slice *network = &conn->bucket->reads, *all = &conn->set->reads;
+        *network = (struct slice){now_ms, used_ns_at(network, now_ms) + used_ns};
+        *all = (struct slice){now_ms, used_ns_at(all, now_ms) + used_ns};
+    }
 }

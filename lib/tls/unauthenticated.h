@@ -7,7 +7,8 @@
  * immediately has time to finish its handshake. Networks are counted instead of addresses because
  * an IPv6 client controls a whole /64.
  * Handshakes are also rate-limited to a few steps per millisecond. The rest wait in their sockets,
- * so that established connections are still served.
+ * so that established connections are still served. For the same reason, the time for reading and
+ * handling requests is limited in each iteration of the loop.
  *
  * Ownership: each connection embeds a struct tt_unauth_conn and removes it before being freed.
  * Thread: the loop's.
@@ -44,5 +45,11 @@ void tt_unauth_conn_remove(struct tt_unauth_conn *conn);
  * be processed at `now_ms`, the loop's time. A set allows four such steps per millisecond. Always
  * returns true for a connection that is not in a set of unauthenticated connections. */
 bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms);
+/* Reports whether the connection may read in the loop iteration whose time is `now_ms`: its network
+ * has used less than 2 ms in it, and the set less than 10 ms. Always returns true for a connection
+ * that is not in a set. */
+bool tt_unauth_conn_may_read(const struct tt_unauth_conn *conn, uint64_t now_ms);
+/* Records the duration of a read. Does nothing if the connection is not in a set. */
+void tt_unauth_conn_charge(struct tt_unauth_conn *conn, uint64_t now_ms, uint64_t used_ns);
 
 #endif

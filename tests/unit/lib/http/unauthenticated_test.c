@@ -273,6 +273,39 @@ static void unread_responses_are_limited_per_namespace(void **state)
     harness_down(&harness);
 }
 
+/* Takes longer than a network's slice, and checks that the previous request had another turn. */
+static bool route_slowly(struct web *web, struct tt_http_exchange *ex)
+{
+    (void)ex;
+    uint64_t *previous_ms = web->route_ctx, now_ms = tt_loop_now_ms(web->fixture.loop);
+    assert_int_not_equal(*previous_ms, now_ms);
+    *previous_ms = now_ms;
+    uv_sleep(3);
+    return false;
+}
+
+static void slow_anonymous_requests_take_turns(void **state)
+{
+    (void)state;
+    struct harness harness;
+    struct raw anonymous[LIMIT];
+    uint64_t previous_ms = 0;
+    harness_up(&harness, NULL);
+    harness.web.route = route_slowly;
+    harness.web.route_ctx = &previous_ms;
+    for (int i = 0; i < LIMIT; i++) {
+        raw_connect(&harness.web, &anonymous[i], harness.anonymous);
+    }
+    for (int i = 0; i < LIMIT; i++) {
+        raw_text(&anonymous[i], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+    }
+    for (int i = 0; i < LIMIT; i++) {
+        assert_true(raw_wait(&harness.web, &anonymous[i], " 200 OK", 1));
+        raw_end(&harness.web, &anonymous[i]);
+    }
+    harness_down(&harness);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +316,7 @@ int main(void)
         cmocka_unit_test(token_authenticates_the_connection),
         cmocka_unit_test(token_lifts_limits_for_its_own_request),
         cmocka_unit_test(slow_body_times_out),
+        cmocka_unit_test(slow_anonymous_requests_take_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -120,6 +120,26 @@ static void handshakes_per_turn_are_limited(void **state)
     down(&harness);
 }
 
+static void reading_time_per_turn_is_limited(void **state)
+{
+    (void)state;
+    struct harness harness;
+    up(&harness);
+    (void)add_connection(&harness, 0, "10.0.0.1:1");
+    (void)add_connection(&harness, 1, "10.0.0.1:2");
+    (void)add_connection(&harness, 2, "10.0.0.2:1");
+    (void)add_connection(&harness, 3, "10.0.0.3:1");
+    tt_unauth_conn_charge(&harness.all[0], 1, 2000000);
+    assert_false(tt_unauth_conn_may_read(&harness.all[1], 1));
+    assert_true(tt_unauth_conn_may_read(&harness.all[2], 1));
+    tt_unauth_conn_charge(&harness.all[2], 1, 8000000);
+    assert_false(tt_unauth_conn_may_read(&harness.all[3], 1));
+    assert_true(tt_unauth_conn_may_read(&harness.all[0], 2));
+    tt_unauth_conn_remove(&harness.all[1]);
+    assert_true(tt_unauth_conn_may_read(&harness.all[1], 1));
+    down(&harness);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -128,6 +148,7 @@ int main(void)
         cmocka_unit_test(connection_without_data_is_evicted_first),
         cmocka_unit_test(network_is_ipv4_address_or_ipv6_prefix),
         cmocka_unit_test(handshakes_per_turn_are_limited),
+        cmocka_unit_test(reading_time_per_turn_is_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
