@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/cost/scaling.h"
@@ -37,6 +38,7 @@ struct ledger_controller {
     struct tt_controller controller;
     struct tt_price_cache prices;
     struct tt_map *servers; /* name → owned namespace, to find the Server of a Node */
+    struct tt_clock_filter clock;
 };
 
 /* The ledger's view of one object. */
@@ -527,7 +529,7 @@ static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass
 }
 
 static int sweep_row(struct tt_pass *pass, const struct tt_item *item, struct tt_arena *scratch,
-                     struct tt_err *err)
+                     uint64_t earliest_ms, struct tt_err *err)
 {
     struct tt_str id = tt_str_skip(item->key, strlen(TT_LEDGER_PREFIX)), rest = id, part;
     uint64_t end_ms;
@@ -535,7 +537,7 @@ static int sweep_row(struct tt_pass *pass, const struct tt_item *item, struct tt
     tt_str_cut(&rest, ':', &part);
     if (tt_str_eq_c(part, "done")) {
         bool is_expired = tt_str_cut(&rest, ':', &part) && tt_str_to_u64(part, &end_ms) &&
-                          end_ms + TT_LEDGER_RETENTION_MS < pass->now_ms &&
+                          end_ms + TT_LEDGER_RETENTION_MS < earliest_ms &&
                           !tt_pass_has_written(pass, item->key);
         return is_expired ? tt_pass_remove_row(pass, TT_STR(TT_LEDGER_TABLE), id, err) : TT_OK;
     }
@@ -555,7 +557,7 @@ static int sweep_row(struct tt_pass *pass, const struct tt_item *item, struct tt
     return tt_pass_ledger_record(pass, &account.target, NULL, change_time_ms(pass), err);
 }
 
-static int sweep(struct tt_pass *pass, struct tt_err *err)
+static int sweep(struct tt_pass *pass, uint64_t earliest_ms, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(64 << 10, TT_PASS_ARENA_MAX);
     TT_AUTO(tt_scan) scan = NULL;
@@ -563,7 +565,7 @@ static int sweep(struct tt_pass *pass, struct tt_err *err)
     int r = tt_scan_new(pass->version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~"), 0,
                         &scan, err);
     for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
-        r = sweep_row(pass, item, scratch, err);
+        r = sweep_row(pass, item, scratch, earliest_ms, err);
     }
     return r;
 }
@@ -571,15 +573,18 @@ static int sweep(struct tt_pass *pass, struct tt_err *err)
 static int reconcile(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
                      struct tt_err *err)
 {
+    struct ledger_controller *self = (struct ledger_controller *)controller;
     struct tt_object_ref ref = {0};
+    struct tt_time_bounds now =
+        tt_clock_filter_update(&self->clock, pass->now_ms, pass->monotonic_ms);
     if (tt_str_eq_c(key, SWEEP)) {
-        return sweep(pass, err);
+        return sweep(pass, now.earliest_ms, err);
     }
     tt_str_cut(&key, '/', &ref.ns);
     tt_str_cut(&key, '/', &ref.group);
     tt_str_cut(&key, '/', &ref.resource);
     ref.name = key;
-    return reconcile_object((struct ledger_controller *)controller, pass, &ref, err);
+    return reconcile_object(self, pass, &ref, err);
 }
 
 static void reset(struct tt_controller *controller)

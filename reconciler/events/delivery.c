@@ -180,6 +180,8 @@ static bool on_failed(const struct delivery *delivery, struct tt_pending *pendin
     uint64_t first_ms = delivery_duration_ms(delivery, "spec.delivery.backoff");
     uint64_t delay_ms = tt_u64_min(first_ms << tt_u64_min(pending->attempts, 20), BACKOFF_MS_MAX);
     subscriber->progress.failed++;
+    /* The store's clock stays in the future after a leader's clock was ahead. */
+    pending->since_ms = tt_u64_min(pending->since_ms, pass->now_ms);
     pending->attempts += pending->attempts < INT32_MAX;
     pending->due_ms =
         pass->monotonic_ms +

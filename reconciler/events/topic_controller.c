@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -33,6 +34,7 @@ struct topic_controller {
     struct tt_map *topics;                /* key → struct known_topic */
     uint64_t appended_count, stream_mark; /* as of the last poll */
     uint64_t shares_due_ms; /* monotonic; until then, all Topics are enqueued already */
+    struct tt_clock_filter clock;
 };
 
 struct floor_search {
@@ -75,13 +77,14 @@ static void await_expiry(struct tt_pass *pass, const struct tt_topic *topic)
     }
 }
 
-static int trim(struct tt_pass *pass, const struct tt_topic *topic, struct tt_err *err)
+static int trim(struct tt_pass *pass, const struct tt_topic *topic, uint64_t earliest_ms,
+                struct tt_err *err)
 {
     struct tt_str stream = tt_str_c(topic->stream);
     struct tt_stream_info info = tt_stream_info(pass->version, stream);
     uint64_t high = high_water(tt_topic_capacity(pass->version, topic));
     uint64_t expired = tt_stream_find_time(
-        pass->version, stream, pass->now_ms - tt_u64_min(pass->now_ms, topic->retention_ms));
+        pass->version, stream, earliest_ms - tt_u64_min(earliest_ms, topic->retention_ms));
     await_expiry(pass, topic);
     if (info.size <= high && expired == info.first) {
         return TT_OK;
@@ -154,7 +157,9 @@ static int reconcile_topic(struct tt_controller *base, struct tt_pass *pass,
     memcpy(known->stream, topic.stream, sizeof known->stream);
     known->next = tt_stream_info(pass->version, tt_str_c(topic.stream)).next;
     pass->is_essential = true; /* it frees space */
-    int r = trim(pass, &topic, err);
+    struct tt_time_bounds now =
+        tt_clock_filter_update(&self->clock, pass->now_ms, pass->monotonic_ms);
+    int r = trim(pass, &topic, now.earliest_ms, err);
     return r == TT_OK ? report(pass, view, known, err) : r;
 }
 

@@ -12,6 +12,7 @@
  * An error that the state machine cannot catch fails the execution and appears in its status. */
 #include <stdio.h>
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/execution/map_runs.h"
@@ -500,8 +501,8 @@ int step_expire(struct execution_step *step, struct tt_err *err)
 }
 
 /* Cleans up a finished execution: first its remaining Tasks, then the object when its TTL
- * expires. */
-static int clean_up(struct execution_step *step, struct tt_err *err)
+ * has expired by earliest_ms. */
+static int clean_up(struct execution_step *step, uint64_t earliest_ms, struct tt_err *err)
 {
     struct tt_str tasks;
     uint64_t end_ms = 0;
@@ -516,10 +517,10 @@ static int clean_up(struct execution_step *step, struct tt_err *err)
         return TT_OK;
     }
     uint64_t due_ms = end_ms + (uint64_t)ttl_s * 1000;
-    if (due_ms <= step->pass->now_ms) {
+    if (due_ms <= earliest_ms) {
         return step_expire(step, err);
     }
-    step->pass->requeue_after_ms = due_ms - step->pass->now_ms;
+    step->pass->requeue_after_ms = due_ms - earliest_ms;
     return TT_OK;
 }
 
@@ -537,7 +538,7 @@ static uint64_t left_ms(const struct execution_step *step)
     return soon > 0 && soon < left ? soon : left;
 }
 
-static int sync_execution(struct execution_step *step, struct tt_err *err)
+static int sync_execution(struct execution_step *step, uint64_t earliest_ms, struct tt_err *err)
 {
     struct tt_str phase = tt_view_str(&step->view, "status.phase");
     bool has_begun = tt_journal_revision(&step->object) > 0; /* even if its phase was cleared */
@@ -548,7 +549,7 @@ static int sync_execution(struct execution_step *step, struct tt_err *err)
             : is_running        ? resume(step, err)
             : phase.len == 0    ? start(step, err)
             : is_redriven(step) ? redrive(step, err)
-                                : clean_up(step, err);
+                                : clean_up(step, earliest_ms, err);
     r = r == TT_OK && !is_deleting ? commit(step, err) : r;
     step->pass->requeue_after_ms = r == TT_OK ? left_ms(step) : step->pass->requeue_after_ms;
     return r;
@@ -561,6 +562,7 @@ struct execution_controller {
     /* From a root execution (namespace/name) to the descendants that count as running. */
     struct tt_index *nested;
     struct tt_rbac *rbac; /* owned; for tt_pass_identity */
+    struct tt_clock_filter clock;
 };
 
 static struct execution_controller *self_of(struct tt_controller *base)
@@ -614,7 +616,9 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
         .pass = pass, .view = *view, .nested = self_of(self)->nested, .rbac = &self_of(self)->rbac};
     int r = tt_pass_edit(pass, &step.view, &step.object, err);
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
-    r = r == TT_OK ? sync_execution(&step, err) : r;
+    struct tt_time_bounds now =
+        tt_clock_filter_update(&self_of(self)->clock, pass->now_ms, pass->monotonic_ms);
+    r = r == TT_OK ? sync_execution(&step, now.earliest_ms, err) : r;
     if (r == TT_EBUSY && !pass->is_pending) { /* a partial step must never commit */
         r = TT_FAIL(err, TT_ETOOLARGE,
                     "a step of the execution exceeds the transaction size limit");

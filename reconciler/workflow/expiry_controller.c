@@ -14,6 +14,7 @@
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "reconciler/engine/deputy.h"
@@ -64,6 +65,7 @@ struct expiry {
     struct tt_map *queues;           /* owned; namespace to struct ns_queue */
     struct tt_executions_kept max;   /* for all namespaces together */
     uint64_t size;                   /* bytes of all queued objects */
+    struct tt_clock_filter clock;
 };
 
 /* The excess to evict early. Eviction continues while either is non-zero. */
@@ -287,15 +289,16 @@ static bool take(struct heap *old, uint64_t now_ms, bool is_over_limit,
     return false;
 }
 
-/* Returns the requeue delay, or 0 if the queue is empty. */
-static uint64_t requeue_after_of(const struct ns_queue *queue, uint64_t now_ms)
+/* Returns the requeue delay, or 0 if the queue is empty. Executions expire by earliest_ms. */
+static uint64_t requeue_after_of(const struct ns_queue *queue, uint64_t now_ms,
+                                 uint64_t earliest_ms)
 {
     uint64_t next_ms = now_ms + RECHECK_MS;
     if (queue->old.taken_count == 0 && queue->old.count + queue->young.count == 0) {
         return 0;
     }
     if (queue->old.count > 0) {
-        next_ms = tt_u64_min(next_ms, queue->old.items[0].at_ms);
+        next_ms = tt_u64_min(next_ms, queue->old.items[0].at_ms + (now_ms - earliest_ms));
     }
     if (queue->young.count > 0) {
         next_ms = tt_u64_min(next_ms, queue->young.items[0].at_ms);
@@ -304,7 +307,7 @@ static uint64_t requeue_after_of(const struct ns_queue *queue, uint64_t now_ms)
 }
 
 static int remove_many(struct ns_queue *queue, struct tt_pass *pass, struct surplus surplus,
-                       struct tt_err *err)
+                       uint64_t earliest_ms, struct tt_err *err)
 {
     struct heap *old = &queue->old;
     const struct tt_item *item;
@@ -313,7 +316,7 @@ static int remove_many(struct ns_queue *queue, struct tt_pass *pass, struct surp
     int r = TT_OK;
     while (r == TT_OK && fits && size < TEXT_SIZE_MAX &&
            old->taken_count + queue->young.count - postponed_from < TAKEN_MAX &&
-           take(old, pass->now_ms, surplus.count > 0 || surplus.size > 0, &item)) {
+           take(old, earliest_ms, surplus.count > 0 || surplus.size > 0, &item)) {
         size += item->value.bytes.len;
         if (is_current(pass, item)) {
             surplus.count -= surplus.count > 0;
@@ -334,6 +337,8 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
 {
     struct expiry *expiry = expiry_of(self);
     struct ns_queue *queue = tt_map_get(expiry->queues, key);
+    uint64_t earliest_ms =
+        tt_clock_filter_update(&expiry->clock, pass->now_ms, pass->monotonic_ms).earliest_ms;
     if (queue == NULL) {
         return TT_OK;
     }
@@ -349,8 +354,8 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
         (void)tt_map_remove(expiry->queues, key); /* found above */
         return TT_OK;
     }
-    int r = remove_many(queue, pass, surplus_of(expiry, pass, key, queue), err);
-    pass->requeue_after_ms = requeue_after_of(queue, pass->now_ms);
+    int r = remove_many(queue, pass, surplus_of(expiry, pass, key, queue), earliest_ms, err);
+    pass->requeue_after_ms = requeue_after_of(queue, pass->now_ms, earliest_ms);
     return r;
 }
 
@@ -404,6 +409,8 @@ static void expiry_observe(struct tt_controller *self, const struct tt_change *c
         tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) {
         return;
     }
+    /* The first pass may be later than a clock step. */
+    (void)tt_clock_filter_update(&expiry_of(self)->clock, observer->wall_ms, observer->now_ms);
     struct ns_queue *queue = queue_of(expiry_of(self), ref->ns);
     if (queue != NULL) {
         (void)tt_item_ref(due.item);

@@ -35,7 +35,7 @@ static inline void world_end_effect(struct world *world, struct tt_object_ref re
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     row.state = TT_EFFECT_DONE;
     row.code = code;
-    row.ended_ms = world->now_ms;
+    row.ended_ms = world_wall(world);
     tt_effect_write(&row, tt_str_c(result), &text);
     assert_true(tt_str_cut(&id, '/', &table));
     assert_int_equal(tt_pass_put_row(pass, table, id, &text, NULL), 0);

@@ -39,7 +39,7 @@ static inline void world_show(struct world *world, const struct tt_change *chang
                                        .change_cache = &reading,
                                        .version = version,
                                        .now_ms = world->now_ms,
-                                       .wall_ms = world->now_ms};
+                                       .wall_ms = world_wall(world)};
         tt_controller_observe(world->controllers[i], change, &ref, &observer);
         assert_false(observer.overflow);
     }
@@ -183,6 +183,15 @@ static inline void world_settle(struct world *world)
                     tt_key_queue_add(world->queues[i], tt_str_c(key), world->now_ms));
         world_assert_converged(world, i);
     }
+}
+
+/* Steps the wall clock to `offset_ms` from the true time, and reconciles every object. */
+static inline void world_set_clock(struct world *world, int64_t offset_ms)
+{
+    world->wall_offset_ms = offset_ms;
+    world->passes = 0;
+    world_show_all(world);
+    world_run(world);
 }
 
 #endif

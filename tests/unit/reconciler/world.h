@@ -21,12 +21,14 @@
 #include "reconciler/engine/observer.h"
 
 enum { WORLD_CONTROLLERS_MAX = 96, WORLD_PASSES_MAX = 5000, WORLD_SOON_MS = 2000 };
+#define WORLD_YEAR_MS (INT64_C(365) * 86400000)
 
 struct world {
     struct tt_store *store;
     struct tt_registry *registry;
     struct tt_clock clock;
     uint64_t now_ms;                 /* monotonic and wall clock */
+    int64_t wall_offset_ms;          /* added to the wall clock */
     const struct tt_pass_seal *seal; /* NULL: encrypted values are opaque */
     uint64_t index;
     uint64_t seed;
@@ -48,7 +50,8 @@ static inline uint64_t world_ns(void *ctx)
 
 static inline uint64_t world_wall(void *ctx)
 {
-    return ((struct world *)ctx)->now_ms;
+    const struct world *world = ctx;
+    return world->now_ms + (uint64_t)world->wall_offset_ms;
 }
 
 /* Creates a world that takes `registry`. */

@@ -270,6 +270,11 @@ static void account_of_another_controller_closes_with_its_owner_and_expires(void
     world_settle(world);
     world->now_ms += 2 * TT_HOUR_MS;
     expect(world, SPENDING, "\"cost\":2.000000000");
+    world->wall_offset_ms = 2 * WORLD_YEAR_MS; /* a brief clock step expires nothing */
+    world->now_ms += TT_HOUR_MS;
+    world_settle(world);
+    world->wall_offset_ms = 0;
+    expect(world, SPENDING, "\"cost\":2.000000000");
     world->now_ms += TT_LEDGER_RETENTION_MS;
     world_settle(world);
     TT_AUTO(tt_version) version = tt_store_version(world->store);

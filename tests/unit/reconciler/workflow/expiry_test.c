@@ -204,9 +204,25 @@ static void the_limit_follows_the_memory(void **state)
     assert_int_equal(tt_executions_kept_max(0).count, 1000000);
 }
 
+static void brief_clock_step_deletes_nothing(void **state)
+{
+    struct world *world = *state;
+    run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":600");
+    world_set_clock(world, WORLD_YEAR_MS);
+    /* A change of a Task or a child execution also enqueues a finished execution. */
+    assert_true(tt_key_queue_add(world->queues[0], TT_STR("shop/e"), world->now_ms));
+    world->now_ms += 60000;
+    world_settle(world);
+    assert_int_equal(rows(world, "histories"), 1);
+    world->now_ms += 600000; /* the TTL still applies */
+    world_settle(world);
+    assert_deleted(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(brief_clock_step_deletes_nothing, setup, teardown),
         cmocka_unit_test(the_limit_follows_the_memory),
         cmocka_unit_test_setup_teardown(final_state_of_a_stack_counts_toward_the_share, setup,
                                         teardown),
