@@ -42,6 +42,7 @@
 #include "server/renew.h"
 #include "server/share.h"
 #include "server/state_metrics.h"
+#include "server/store_clock.h"
 #include "store/pause.h"
 
 enum {
@@ -71,8 +72,9 @@ struct server {
     struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls, *console_tls;
     struct tt_pool *pool, *slow_pool;  /* owned; slow_pool is one niced thread for snapshots */
     struct server_reclaimer reclaimer; /* for the store; runs on `pool` */
-    struct server_limits limits;       /* main loop only */
-    struct server_renewal renewal;     /* main loop only */
+    struct server_store_clock store_clock;
+    struct server_limits limits;                   /* main loop only */
+    struct server_renewal renewal;                 /* main loop only */
     struct server_introduction introduction;       /* main loop only; rediscovers the members */
     struct tt_registry *registry;                  /* owned; immutable registry of kinds */
     struct tt_replica *replica;                    /* owned; includes log, store and transport */
@@ -216,6 +218,7 @@ static int open_replica(struct server *server, struct tt_err *err)
         }
     }
     bool joins = join.member_count > 0;
+    const struct tt_clock *clock = server_store_clock_init(&server->store_clock, tt_clock_real());
     const struct tt_replica_config config = {.data_dir = o->data_dir,
                                              .name = o->name,
                                              .cluster = server->cluster,
@@ -227,7 +230,7 @@ static int open_replica(struct server *server, struct tt_err *err)
                                              .pool = server->pool,
                                              .slow_pool = server->slow_pool,
                                              .reclaimer = &server->reclaimer.base,
-                                             .clock = tt_clock_real(),
+                                             .clock = clock,
                                              .cluster_id =
                                                  joins ? join.cluster_id : server->cluster_id,
                                              .member_id = joins ? join.member_id : o->member_id,
@@ -585,6 +588,7 @@ static void tick_fired(struct tt_timer *timer)
     struct server *server = TT_CONTAINER_OF(timer, struct server, tick);
     reload(server);
     check_keys(server);
+    server_store_clock_tick(&server->store_clock);
     renew_when_due(server);
     rediscover_members(server);
     server_skew_tick(server->skew);
