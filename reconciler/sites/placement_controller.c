@@ -22,6 +22,8 @@ enum {
 #define GROUP "site.tutti.dev"
 #define ALL   TT_STR("*") /* index key that no namespace can have */
 
+enum { CLOCK_STEP_MS = 5000 }; /* well below the minimum of spec.failover.afterSeconds */
+
 struct placement_controller {
     struct tt_controller base; /* the embedded engine controller */
     /* Owned. Maps a namespace to its Placements, and ALL to the "namespace/name" of every
@@ -29,6 +31,7 @@ struct placement_controller {
     struct tt_index *placements;
     struct placement_cache cache; /* `settled` is owned */
     uint64_t delay_ms;            /* delay for batching changes */
+    int64_t clock_offset_ms;      /* the wall clock minus the monotonic one, at the last pass */
 };
 
 static void enqueue_namespace(void *ctx, struct tt_str key)
@@ -144,13 +147,19 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
     }
 }
 
-/* Time before this server became the leader does not count toward a site's unreachability. */
+/* Time before this server became the leader, or before a step of its wall clock, does not count
+ * toward a site's unreachability. */
 static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     struct placement_cache *cache = &self->cache;
-    cache->since_ms = cache->since_ms > 0 ? cache->since_ms : pass->now_ms;
+    int64_t offset_ms = (int64_t)pass->now_ms - (int64_t)pass->monotonic_ms;
+    int64_t step_ms = offset_ms - self->clock_offset_ms;
+    if (cache->since_ms == 0 || step_ms > CLOCK_STEP_MS || step_ms < -CLOCK_STEP_MS) {
+        cache->since_ms = pass->now_ms;
+    }
+    self->clock_offset_ms = offset_ms;
     (void)tt_str_cut(&key, '/', &pass->ns); /* the key is "<namespace>/" */
     int r = placement_reconcile(cache, pass, pass->ns, err);
     /* A change to many sites is often followed by others. Delaying those lets each site apply them

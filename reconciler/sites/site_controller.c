@@ -14,20 +14,25 @@
 enum { HEARTBEAT_TIMEOUT_MS = 30000, MESSAGE_SIZE_MAX = 1024 };
 #define GROUP "site.tutti.dev"
 
+/* Sets the time of the last heartbeat to now. Returns false if the size limit is exceeded. */
+static bool restart_timeout(struct tt_pass *pass, struct tt_object *object)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    pass->requeue_after_ms = HEARTBEAT_TIMEOUT_MS;
+    return tt_json_set_str(object->doc, object->root, "status.lastHeartbeatTime",
+                           tt_str(text, tt_time_format(pass->now_ms, text)));
+}
+
 /* Records a heartbeat. Returns false if the size limit is exceeded. */
 static bool record_heartbeat(struct tt_pass *pass, const struct tt_view *site,
                              struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
                                        TT_STR("the site is sending heartbeats")};
-    char text[TT_TIME_TEXT_SIZE];
-    struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
     int64_t heartbeat = tt_view_i64(site, "status.heartbeat", 0);
-    pass->requeue_after_ms = HEARTBEAT_TIMEOUT_MS;
     return tt_json_set(object->doc, object->root, "status.observedHeartbeat",
                        yyjson_mut_sint(object->doc, heartbeat)) &&
-           tt_json_set_str(object->doc, object->root, "status.lastHeartbeatTime", now) &&
-           tt_pass_set_condition(pass, site, object, &ready);
+           restart_timeout(pass, object) && tt_pass_set_condition(pass, site, object, &ready);
 }
 
 static bool check_timeout(struct tt_pass *pass, const struct tt_view *site,
@@ -45,6 +50,9 @@ static bool check_timeout(struct tt_pass *pass, const struct tt_view *site,
     uint64_t heartbeat_ms = 0;
     bool has_heartbeat =
         tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
+    if (has_heartbeat && heartbeat_ms > pass->now_ms) { /* the clock was set back */
+        return restart_timeout(pass, object);
+    }
     if (has_heartbeat && heartbeat_ms + HEARTBEAT_TIMEOUT_MS > pass->now_ms) {
         pass->requeue_after_ms = heartbeat_ms + HEARTBEAT_TIMEOUT_MS - pass->now_ms;
         return true;

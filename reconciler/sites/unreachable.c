@@ -16,7 +16,9 @@ bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
     }
     /* 0: never. */
     (void)tt_time_parse(tt_json_get_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
-    heartbeat_ms = heartbeat_ms > clock->since_ms ? heartbeat_ms : clock->since_ms;
+    if (heartbeat_ms < clock->since_ms || heartbeat_ms > clock->now_ms) {
+        heartbeat_ms = clock->since_ms;
+    }
     uint64_t lost_ms = heartbeat_ms + (uint64_t)after_s * 1000;
     *ret_again_ms = lost_ms > clock->now_ms ? lost_ms - clock->now_ms : 0;
     return lost_ms <= clock->now_ms;

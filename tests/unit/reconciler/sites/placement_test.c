@@ -681,9 +681,33 @@ static void objects_of_a_placed_stack_are_not_delivered(void **state)
           "{\"name\":\"made\",\"namespace\":\"shop\"}");
 }
 
+static void clock_step_restarts_the_failover_delay(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref south = world_ref("site.tutti.dev", "sites", "", "south");
+    world_create(world, SITES, "Site", "",
+                 "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), next_heartbeat);
+    world_edit(world, south, next_heartbeat);
+    settle(world);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), divide_and_move);
+    settle(world);
+    for (int64_t years = 1; years >= 0; years--) {
+        world_edit(world, south, next_heartbeat);
+        world_set_clock(world, years * WORLD_YEAR_MS);
+        settle(world);
+        check(world, delivery("shop.deployments.web"), "spec.moved", "");
+    }
+    world->now_ms += 61000;
+    world_edit(world, south, next_heartbeat);
+    settle(world);
+    check(world, delivery("shop.deployments.web"), "spec.moved", "true");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(clock_step_restarts_the_failover_delay),
         TEST(site_receives_its_deliveries),
         TEST(missing_dependency_causes_no_removal),
         TEST(missing_function_does_not_remove_its_secret),

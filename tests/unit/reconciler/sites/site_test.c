@@ -80,9 +80,24 @@ static void failure_of_the_api_server_is_shown_after_the_timeout(void **state)
     check_ready(world, "Unknown APIServerUnavailable");
 }
 
+static void heartbeat_that_is_dated_in_the_future_times_out(void **state)
+{
+    struct world *world = *state;
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), send_heartbeat);
+    world_settle(world);
+    world_set_clock(world, 0);
+    check_ready(world, "True HeartbeatReceived");
+    world->now_ms += 30001;
+    world_settle(world);
+    check_ready(world, "Unknown HeartbeatMissed");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(heartbeat_that_is_dated_in_the_future_times_out, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(site_is_ready_while_it_sends_heartbeats, setup, teardown),
         cmocka_unit_test_setup_teardown(failure_of_the_api_server_is_shown_after_the_timeout, setup,
                                         teardown),

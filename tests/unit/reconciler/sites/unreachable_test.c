@@ -71,9 +71,17 @@ static void sites_rank_by_capacity_price_or_latency(void **state)
                 site_score("Latency", "{}"));
 }
 
+static void heartbeat_in_the_future_does_not_delay_failover(void **state)
+{
+    const char *site = "{\"status\":{\"lastHeartbeatTime\":\"1971-01-01T00:00:00Z\"}}";
+    (void)state;
+    assert_true(evaluate(MOVES, site, "{\"spec\":{}}").is_lost);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(heartbeat_in_the_future_does_not_delay_failover),
         cmocka_unit_test(rejecting_site_is_lost_if_failover_is_enabled),
         cmocka_unit_test(unreachable_site_gets_no_new_work),
         cmocka_unit_test(sites_rank_by_capacity_price_or_latency),
