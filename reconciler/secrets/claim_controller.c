@@ -24,6 +24,7 @@ struct claim_pass {
     uint64_t revision;       /* pods created before it may use a previous credential */
     const char *awaited;     /* the first consumer that is not healthy yet; NULL: none */
     bool is_revoking;        /* a previous lease still exists */
+    bool is_postdated;       /* the newest lease was issued while the clock was ahead */
 };
 
 static int get(struct claim_pass *rec, const char *group, const char *plural, struct tt_str name,
@@ -149,7 +150,7 @@ static bool needs_lease(const struct claim_pass *rec)
     struct tt_str rotation = rotation_of(&rec->view);
     return lease->item == NULL || !tt_view_has_same(lease, &rec->view, "spec.sourceName") ||
            !tt_view_has_same(lease, &rec->view, "spec.dnsNames") ||
-           (rotation.len > 0 && !tt_str_eq(rotation, rotation_of(lease))) ||
+           (rotation.len > 0 && !tt_str_eq(rotation, rotation_of(lease))) || rec->is_postdated ||
            (is_issued(lease) && rec->pass->now_ms >= rotate_ms(lease));
 }
 
@@ -439,7 +440,6 @@ static int reconcile_claim(struct tt_controller *self, struct tt_pass *pass,
     struct tt_str message;
     bool has_ended;
     int r;
-    (void)self; /* the controller has no state */
     if ((r = tt_pass_edit(pass, view, &rec.object, err)) != TT_OK ||
         (r = credential_get_source(pass, view, &source, err)) != TT_OK ||
         (r = get(&rec, "", "secrets", secret_name(&rec), &rec.secret, err)) != TT_OK ||
@@ -461,6 +461,7 @@ static int reconcile_claim(struct tt_controller *self, struct tt_pass *pass,
                                      "it or choose another spec.secretName"),
                               err);
     }
+    rec.is_postdated = credential_is_postdated(self, pass, &rec.newest);
     return sync_claim(&rec, err);
 }
 
@@ -494,5 +495,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_credential_claim_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return credential_controller_new(&declaration);
 }

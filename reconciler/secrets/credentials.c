@@ -1,9 +1,36 @@
 /* Helpers of the source, lease and claim controllers. */
 #include "reconciler/secrets/credentials.h"
 
+#include "base/clock_filter.h"
 #include "lib/json/build.h"
 
-enum { TIMEOUT_MS = 30000, RETRY_MS = 500 };
+enum { TIMEOUT_MS = 30000, RETRY_MS = 500, CLOCK_POLL_MS = 10000 };
+
+struct credential_controller {
+    struct tt_controller base; /* first member */
+    struct tt_clock_filter clock;
+};
+
+struct tt_controller *credential_controller_new(const struct tt_controller *declaration)
+{
+    struct credential_controller *self = TT_NEW(struct credential_controller);
+    tt_controller_init(&self->base, declaration);
+    return &self->base;
+}
+
+bool credential_is_postdated(struct tt_controller *controller, struct tt_pass *pass,
+                             const struct tt_view *lease)
+{
+    struct credential_controller *self =
+        TT_CONTAINER_OF(controller, struct credential_controller, base);
+    struct tt_time_bounds now =
+        tt_clock_filter_update(&self->clock, pass->now_ms, pass->monotonic_ms);
+    uint64_t issue_ms = credential_time_ms(lease, "status.issueTime");
+    if (tt_time_is_future(issue_ms, now.earliest_ms)) {
+        tt_pass_requeue_after(pass, CLOCK_POLL_MS);
+    }
+    return tt_time_is_future(issue_ms, now.latest_ms);
+}
 
 int credential_get_source(struct tt_pass *pass, const struct tt_view *request,
                           struct tt_view *ret_source, struct tt_err *err)

@@ -18,6 +18,13 @@
 struct tt_controller *tt_credential_source_controller_new(void);
 struct tt_controller *tt_credential_lease_controller_new(void);
 struct tt_controller *tt_credential_claim_controller_new(void);
+
+/* Creates a controller whose passes may call credential_is_postdated. */
+struct tt_controller *credential_controller_new(const struct tt_controller *declaration);
+/* Reports whether `lease` was issued while the clock was ahead. Its certificate is then not valid
+ * yet, and its lifetime is too long. Requeues the pass while that may still turn out to be so. */
+bool credential_is_postdated(struct tt_controller *controller, struct tt_pass *pass,
+                             const struct tt_view *lease);
 /* Creates the controller that starts a rolling update of a workload when the data of a Secret or
  * ConfigMap that it uses changes, if its annotation secrets.tutti.dev/restart-on-change is
  * "true". */

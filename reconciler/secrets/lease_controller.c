@@ -24,6 +24,7 @@ struct lease_pass {
     struct tt_effect_row row;
     bool is_database;
     bool is_issued;
+    bool is_postdated; /* it was issued while the clock was ahead */
 };
 
 static bool last_was(const struct lease_pass *rec, const char *action)
@@ -229,6 +230,9 @@ static int maintain(struct lease_pass *rec, struct tt_err *err)
     if (now_ms >= end_ms) {
         return end_lease(rec, "the lease has expired", err);
     }
+    if (rec->is_postdated && !is_automatic) { /* a claim replaces its lease before it ends it */
+        return end_lease(rec, "the lease was issued while the clock was ahead", err);
+    }
     tt_pass_requeue_after(rec->pass, end_ms - now_ms);
     if (rec->is_database &&
         (now_ms >= renew_ms ||
@@ -285,7 +289,6 @@ static int reconcile_lease(struct tt_controller *self, struct tt_pass *pass,
 {
     struct lease_pass rec = {.pass = pass, .view = *view};
     int r;
-    (void)self; /* the controller has no state */
     if ((r = tt_effect_get(pass, view, CREDENTIAL_EFFECT, &rec.row, err)) != TT_OK ||
         rec.row.state == TT_EFFECT_OPEN || /* its completion enqueues this key */
         (r = tt_pass_edit(pass, view, &rec.object, err)) != TT_OK ||
@@ -294,6 +297,7 @@ static int reconcile_lease(struct tt_controller *self, struct tt_pass *pass,
     }
     rec.is_database = tt_json_get(rec.source.root, "spec.postgres") != NULL;
     rec.is_issued = credential_time_ms(view, "status.issueTime") > 0;
+    rec.is_postdated = credential_is_postdated(self, pass, view);
     return tt_view_is_deleting(view) ? finalize(&rec, err) : sync_lease(&rec, err);
 }
 
@@ -309,5 +313,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_credential_lease_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return credential_controller_new(&declaration);
 }
