@@ -9,6 +9,7 @@
  * row, so one of them commits and the others count again. */
 #include "reconciler/engine/drift.h"
 
+#include "base/clock_filter.h"
 #include "base/hash.h"
 #include "base/intmath.h"
 #include "base/json.h"
@@ -201,7 +202,7 @@ bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms)
 {
     uint64_t since_ms = 0;
     return tt_time_parse(tt_view_str(view, REPAIR_TIME), &since_ms) &&
-           now_ms < since_ms + SLOT_TTL_MS;
+           now_ms < since_ms + SLOT_TTL_MS && !tt_time_is_future(since_ms, now_ms);
 }
 
 struct count {

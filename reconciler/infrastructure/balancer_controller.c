@@ -627,7 +627,7 @@ static int write(struct balancer_pass *rec, struct tt_err *err)
         return TT_OK;
     }
     if (rec->write.state == TT_EFFECT_DONE && rec->observed_ms <= rec->write.ended_ms &&
-        left_ms(rec, again_ms) > 0) {
+        rec->write.ended_ms <= rec->pass->now_ms && left_ms(rec, again_ms) > 0) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
         return TT_OK;
     }
@@ -653,7 +653,8 @@ static int watch(struct balancer_pass *rec, struct tt_err *err)
     if (rec->watch.state == TT_EFFECT_OPEN || (is_abandoned(rec) && rec->stale_count > 0)) {
         return TT_OK; /* its completion, or the release of the backends, enqueues this key */
     }
-    if (rec->watch.state == TT_EFFECT_DONE && left_ms(rec, again_ms) > 0) {
+    if (rec->watch.state == TT_EFFECT_DONE && rec->watch.ended_ms <= rec->pass->now_ms &&
+        left_ms(rec, again_ms) > 0) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
         return TT_OK;
     }

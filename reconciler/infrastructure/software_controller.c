@@ -119,8 +119,8 @@ static uint64_t left_ms(const struct software_pass *host, const struct software 
     uint64_t now = host->pass->now_ms;
     uint64_t keep_ms =
         software->run.code == TT_OK ? RESYNC_MS : tt_effect_backoff_ms(&software->run, RETRY_MS);
-    uint64_t again_ms = software->run.ended_ms + keep_ms;
-    return software->run.state == TT_EFFECT_DONE && again_ms > now ? again_ms - now : 0;
+    uint64_t age_ms = now >= software->run.ended_ms ? now - software->run.ended_ms : keep_ms;
+    return software->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
 
 static bool is_of_this_machine(const struct software_pass *host, const struct software *software)

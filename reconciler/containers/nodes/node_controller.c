@@ -16,6 +16,7 @@
  * and a server that was suspended starts over like a new leader. */
 #include <stdlib.h>
 
+#include "base/clock_filter.h"
 #include "base/map.h"
 #include "base/siphash.h"
 #include "lib/json/build.h"
@@ -254,6 +255,9 @@ static uint64_t bound_for_ms(const struct node_pass *rec, const struct tt_view *
     uint64_t since_ms = 0;
     if (!tt_view_condition_true(pod, "PodScheduled", &since_ms) || since_ms == 0) {
         (void)tt_time_parse(tt_view_str(pod, "metadata.creationTimestamp"), &since_ms);
+    }
+    if (tt_time_is_future(since_ms, rec->pass->now_ms)) {
+        return UINT64_MAX; /* unknown, because a clock was wrong */
     }
     return rec->pass->now_ms > since_ms ? rec->pass->now_ms - since_ms : 0;
 }

@@ -7,6 +7,7 @@
  *
  * With maxSurge, the new pod is created first and the old one is deleted when the new one is
  * available. Daemon pods tolerate the node condition taints. */
+#include "base/clock_filter.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/object/selector.h"
@@ -259,7 +260,8 @@ static int delete_finished(struct daemonset_pass *rec, struct member *pod, struc
     }
     /* Always present. */
     (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"), &created_ms);
-    if (created_ms + REPLACE_DELAY_MS > rec->pass->now_ms) {
+    if (created_ms + REPLACE_DELAY_MS > rec->pass->now_ms &&
+        !tt_time_is_future(created_ms, rec->pass->now_ms)) {
         rec->pass->requeue_after_ms = created_ms + REPLACE_DELAY_MS - rec->pass->now_ms;
         return TT_OK;
     }

@@ -1,6 +1,7 @@
 /* Loads a pool's members. A member is a Server with the pool's label and owner reference, plus the
  * Software and LoadBalancerBackend of the same name. Its history (whether it has served, when it
  * began to fail, whether it is leaving) comes from the pool's status. */
+#include "base/intmath.h"
 #include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
@@ -290,6 +291,9 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* absent: never */
     /* Absent: never. */
     (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"), &member->unpublished_ms);
+    /* Restart the delays that began while the clock was ahead. */
+    failed_ms = tt_u64_min(failed_ms, now);
+    member->unpublished_ms = tt_u64_min(member->unpublished_ms, now);
     uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
     observed.is_grace_over =
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));

@@ -110,6 +110,8 @@ static void waiting_for_a_slot_does_not_scan_all_objects(void **state)
         assert_true(takes_slot(world, i, &wait_ms));
     }
     assert_false(takes_slot(world, TT_DRIFT_LIMIT, &wait_ms));
+    world->wall_offset_ms = -WORLD_YEAR_MS; /* so do slots that are dated in the future */
+    assert_true(takes_slot(world, TT_DRIFT_LIMIT, &wait_ms));
     world_free(world);
 }
 

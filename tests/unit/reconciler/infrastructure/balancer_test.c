@@ -227,11 +227,28 @@ static void addresses_of_the_haproxy_host_are_rejected(void **state)
     assert_address("2001:db8::1", "false", "Joining");
 }
 
+static void effects_that_ended_in_the_future_delay_nothing(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    add_backends(world);
+    world_settle(world);
+    world_end_effect(world, balancer_ref(), "write", 0, "{}");
+    report_unreachable(world);
+    world_set_clock(world, 0);
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    world_end_effect(world, balancer_ref(), "write", 0, "{}");
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(servers_are_divided_among_namespaces),

@@ -139,11 +139,21 @@ static void repeated_failures_back_off(void **state)
     assert_true(is_running(world));
 }
 
+static void failure_that_is_dated_in_the_future_is_retried(void **state)
+{
+    struct world *world = *state;
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    world_end_effect(world, software_ref(), "run", TT_EBADREQUEST, "");
+    world_set_clock(world, 0);
+    assert_true(is_running(world));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(repeated_failures_back_off),
+    const struct CMUnitTest tests[] = {TEST(failure_that_is_dated_in_the_future_is_retried),
+                                       TEST(repeated_failures_back_off),
                                        TEST(installed_state_is_unknown_after_a_failure),
                                        TEST(result_of_a_superseded_run_is_remembered),
                                        TEST(server_with_unknown_readiness_keeps_its_state)};

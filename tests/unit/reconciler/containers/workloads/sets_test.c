@@ -595,9 +595,31 @@ static void budget_limits_evictions(void **state)
     settle_all(world);
 }
 
+static void failed_daemon_pod_from_the_future_is_replaced(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref pods = {.resource = TT_STR("pods")};
+    add_node(world, "n1", "");
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    world_create(world, "apps/v1", "DaemonSet", NS,
+                 "{\"metadata\":{\"name\":\"d\"},\"spec\":{" TEMPLATE "}}");
+    settle_all(world);
+    world->wall_offset_ms = 0;
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_each(pass, &pods, reject_pod, pass, NULL), 0);
+    world_commit(world, pass);
+    for (int i = 0; i < 3; i++) {
+        settle_all(world);
+        run_nodes(world);
+    }
+    assert_int_equal(tally_pods(world).ready, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(failed_daemon_pod_from_the_future_is_replaced, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(daemon_set_has_a_pod_on_each_eligible_node, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(sets_of_one_name_and_template_have_revisions_of_their_own,

@@ -396,9 +396,11 @@ static void negative_toleration_expires_immediately(void **state)
 {
     struct world *world = *state;
     add_tolerating_pod(world, "none", "-5");
-    world_settle(world);
-    lose_n1(world, 4);
-    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    add_tolerating_pod(world, "created-in-the-future", "1");
+    world_set_clock(world, 0);
+    lose_n1(world, 5);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 2);
 }
 
 static void huge_toleration_does_not_overflow(void **state)

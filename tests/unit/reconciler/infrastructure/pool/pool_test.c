@@ -465,23 +465,53 @@ static void new_server_serves_once_it_passes_its_checks(void **state)
     assert_string_equal(steps(world), "Joining Serving");
 }
 
+static void failure_that_is_dated_in_the_future_causes_a_replacement(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    const struct found found = find(world, INFRA, "loadbalancerbackends");
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    report_status(world, "loadbalancerbackends", "False", found.names[1]);
+    world_set_clock(world, 0);
+    assert_string_equal(steps(world), "Serving Failing");
+    world->now_ms += 6000;
+    world_settle(world);
+    assert_string_equal(steps(world), "Creating Serving Failed");
+}
+
+static void dns_removal_that_is_dated_in_the_future_waits_one_ttl(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world->wall_offset_ms = WORLD_YEAR_MS;
+    scale(world, 1);
+    world_set_clock(world, 0);
+    assert_string_equal(steps(world), "Serving Serving");
+    world->now_ms += 30000;
+    world_settle(world);
+    assert_string_equal(steps(world), "Serving");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(creation_falls_back_to_an_additional_location),
-                                       TEST(each_step_waits_for_the_one_before),
-                                       TEST(a_failed_server_leaves_last),
-                                       TEST(server_timeout_is_propagated_and_cleared),
-                                       TEST(healthy_server_leaves_after_the_dns_ttl),
-                                       TEST(failure_is_tolerated_for_all_of_failure_seconds),
-                                       TEST(unreachable_balancer_does_not_clear_a_failure),
-                                       TEST(recovered_server_is_kept),
-                                       TEST(unknown_health_causes_no_replacement),
-                                       TEST(only_failed_checks_cause_a_replacement),
-                                       TEST(new_server_serves_once_it_passes_its_checks),
-                                       TEST(agent_status_determines_server_health),
-                                       TEST(check_timeout_covers_the_failure_threshold),
-                                       TEST(a_pool_moves_to_other_records_and_another_balancer),
-                                       TEST(pool_keeps_working_when_creation_is_rejected),
-                                       TEST(pool_scales_to_zero_and_is_deleted)};
+    const struct CMUnitTest tests[] = {
+        TEST(dns_removal_that_is_dated_in_the_future_waits_one_ttl),
+        TEST(failure_that_is_dated_in_the_future_causes_a_replacement),
+        TEST(creation_falls_back_to_an_additional_location),
+        TEST(each_step_waits_for_the_one_before),
+        TEST(a_failed_server_leaves_last),
+        TEST(server_timeout_is_propagated_and_cleared),
+        TEST(healthy_server_leaves_after_the_dns_ttl),
+        TEST(failure_is_tolerated_for_all_of_failure_seconds),
+        TEST(unreachable_balancer_does_not_clear_a_failure),
+        TEST(recovered_server_is_kept),
+        TEST(unknown_health_causes_no_replacement),
+        TEST(only_failed_checks_cause_a_replacement),
+        TEST(new_server_serves_once_it_passes_its_checks),
+        TEST(agent_status_determines_server_health),
+        TEST(check_timeout_covers_the_failure_threshold),
+        TEST(a_pool_moves_to_other_records_and_another_balancer),
+        TEST(pool_keeps_working_when_creation_is_rejected),
+        TEST(pool_scales_to_zero_and_is_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
