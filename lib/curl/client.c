@@ -19,6 +19,7 @@
 #include "base/sm.h"
 #include "lib/curl/loader.h"
 #include "lib/tls/address.h"
+#include "lib/tls/pem/reader.h"
 
 enum {
     CONNECT_MS_MAX = 10000,
@@ -623,17 +624,21 @@ static void set_pem(struct tt_web_call *call, CURLoption option, struct tt_str p
     }
 }
 
-static void set_tls(struct tt_web_call *call, const struct tt_web_request *request)
+static int set_tls(struct tt_web_call *call, const struct tt_web_request *request,
+                   struct tt_err *err)
 {
+    TT_AUTO_BUF struct tt_buf cas = {0};
+    int r = request->ca_pem.len > 0 ? tt_pem_filter_bundle(request->ca_pem, &cas, err) : TT_OK;
     SET(call, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     SET(call, CURLOPT_SSL_VERIFYPEER, 1L);
     SET(call, CURLOPT_SSL_VERIFYHOST, 2L);
     SET(call, CURLOPT_CAPATH, NULL); /* otherwise system CAs are trusted in addition to ca_pem */
     SET(call, CURLOPT_SSLCERTTYPE, "PEM");
     SET(call, CURLOPT_SSLKEYTYPE, "PEM");
-    set_pem(call, CURLOPT_CAINFO_BLOB, request->ca_pem);
+    set_pem(call, CURLOPT_CAINFO_BLOB, tt_buf_view(&cas));
     set_pem(call, CURLOPT_SSLCERT_BLOB, request->cert_pem);
     set_pem(call, CURLOPT_SSLKEY_BLOB, request->key_pem);
+    return r;
 }
 
 static int set_target(struct tt_web_call *call, const struct tt_web_request *request,
@@ -661,7 +666,7 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_PROXY, ""); /* ignore proxy environment variables */
     SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     SET(call, CURLOPT_OPENSOCKETDATA, call);
-    return TT_OK;
+    return is_secure ? set_tls(call, request, err) : TT_OK;
 }
 
 static int set_method(struct tt_web_call *call, const struct tt_web_request *request,
@@ -733,7 +738,6 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     call->size_max = size_max;
     tt_list_init(&call->wait_link);
     set_hooks(call, request);
-    set_tls(call, request);
     r = set_method(call, request, err);
     if (r == TT_OK) {
         r = set_target(call, request, err);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pem/reader.h"
 #include "lib/tls/pki_internal.h"
 #include "lib/tls/verify.h"
 
@@ -24,7 +25,7 @@ struct tt_tls_pipe {
     const char *problem;   /* static; why the certificates were rejected, or NULL */
 };
 
-/* Adds the CAs in `pem` to the trust store. If there are none, no peer is trusted. */
+/* Adds the CAs in `pem`, a result of tt_pem_filter_bundle, to the trust store. */
 static void trust_cas(SSL_CTX *context, struct tt_str pem)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
@@ -40,12 +41,13 @@ static void trust_cas(SSL_CTX *context, struct tt_str pem)
 
 /* Enables verification. A certificate is valid if it is signed by a trusted CA or is itself
  * trusted. */
-static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *config)
+static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *config,
+                   struct tt_str cas)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
     SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     if (config->ca_pem.len > 0) {
-        trust_cas(context, config->ca_pem);
+        trust_cas(context, cas);
     } else if (SSL_CTX_set_default_verify_paths(context) != 1) {
         return false;
     }
@@ -93,13 +95,21 @@ static void on_message(int is_sent, int version, int type, const void *bytes, si
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err)
 {
+    TT_AUTO_BUF struct tt_buf cas = {0};
+    if (config->server_name != NULL && config->ca_pem.len > 0) {
+        int r = tt_pem_filter_bundle(config->ca_pem, &cas, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     SSL *ssl = context != NULL ? SSL_new(context) : NULL;
     BIO *in = BIO_new(BIO_s_mem());
     BIO *out = BIO_new(BIO_s_mem());
-    bool is_ready = ssl != NULL && in != NULL && out != NULL &&
-                    (config->server_name == NULL || verify(context, ssl, config)) &&
-                    (config->cert_pem.len == 0 || present(ssl, config));
+    bool is_ready =
+        ssl != NULL && in != NULL && out != NULL &&
+        (config->server_name == NULL || verify(context, ssl, config, tt_buf_view(&cas))) &&
+        (config->cert_pem.len == 0 || present(ssl, config));
     SSL_CTX_free(context); /* ssl holds a reference */
     if (!is_ready) {
         SSL_free(ssl);

@@ -2,20 +2,12 @@
 #include <openssl/pem.h>
 
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pem/reader.h"
 #include "lib/tls/pki_internal.h"
 
 /* In-memory PEM conversion. The text is external input (CSRs, files that an operator edits), so its
- * size is checked before parsing, and an encrypted key fails instead of prompting on the terminal.
+ * size and its keys are checked before parsing (pem/reader.h).
  * Keys pass through OpenSSL's secure memory if it is set up; callers wipe the key buffers. */
-
-static int passphrase_none(char *out, int size, int writing, void *arg)
-{
-    (void)out; /* required by OpenSSL's callback type */
-    (void)size;
-    (void)writing;
-    (void)arg;
-    return -1;
-}
 
 /* Copies the contents of `bio` to `ret_pem` and frees `bio`. `ok` is false if writing to it
  * failed. */
@@ -63,38 +55,38 @@ static BIO *bio_of(struct tt_str pem)
 
 int tt_pki_cert_from_pem(struct tt_str pem, X509 **ret_cert, struct tt_err *err)
 {
+    struct tt_err cause;
+    tt_err_init(&cause);
     BIO *bio = bio_of(pem);
-    X509 *cert = bio != NULL ? PEM_read_bio_X509(bio, NULL, passphrase_none, NULL) : NULL;
+    int r = tt_pem_read_cert(bio, ret_cert, &cause);
     BIO_free(bio);
-    if (cert == NULL) {
-        return TT_FAIL_SSL(err, TT_EINVALID, "read a PEM certificate");
-    }
-    *ret_cert = cert;
-    return 0;
+    return r == TT_OK
+               ? TT_OK
+               : TT_FAIL(err, TT_EINVALID, "read a PEM certificate: %s", tt_err_cause(&cause));
 }
 
 int tt_pki_key_from_pem(struct tt_str pem, EVP_PKEY **ret_key, struct tt_err *err)
 {
+    struct tt_err cause;
+    tt_err_init(&cause);
     BIO *bio = bio_of(pem);
-    EVP_PKEY *key = bio != NULL ? PEM_read_bio_PrivateKey(bio, NULL, passphrase_none, NULL) : NULL;
+    int r = tt_pem_read_key(bio, ret_key, &cause);
     BIO_free(bio);
-    if (key == NULL) {
-        return TT_FAIL_SSL(err, TT_EINVALID, "read a PEM private key");
-    }
-    *ret_key = key;
-    return 0;
+    return r == TT_OK
+               ? TT_OK
+               : TT_FAIL(err, TT_EINVALID, "read a PEM private key: %s", tt_err_cause(&cause));
 }
 
 int tt_pki_csr_from_pem(struct tt_str pem, X509_REQ **ret_csr, struct tt_err *err)
 {
+    struct tt_err cause;
+    tt_err_init(&cause);
     BIO *bio = bio_of(pem);
-    X509_REQ *csr = bio != NULL ? PEM_read_bio_X509_REQ(bio, NULL, passphrase_none, NULL) : NULL;
+    int r = tt_pem_read_csr(bio, ret_csr, &cause);
     BIO_free(bio);
-    if (csr == NULL) {
-        return TT_FAIL_SSL(err, TT_EINVALID, "read a PEM certificate request");
-    }
-    *ret_csr = csr;
-    return 0;
+    return r == TT_OK ? TT_OK
+                      : TT_FAIL(err, TT_EINVALID, "read a PEM certificate request: %s",
+                                tt_err_cause(&cause));
 }
 
 void tt_pki_buf_wipe(struct tt_buf *buf)

@@ -390,6 +390,18 @@ class Credentials(Base):
         self.create("credentialclaims", "bad", codes=(422,),
                     spec={"sourceName": self.ns, "dnsNames": [f"a,URI:spiffe://x/y,DNS:{name}"]})
 
+    def test_encrypted_ca_key_is_not_decrypted(self):
+        """The author of the key chooses the iteration count, even for an empty passphrase."""
+        pair = subprocess.run(
+            "openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -keyout -".split(),
+            text=True, capture_output=True, check=True).stdout  # fmt: skip
+        key = subprocess.run("openssl pkcs8 -topk8 -passout pass:".split(), input=pair, text=True,
+                             capture_output=True, check=True).stdout  # fmt: skip
+        self.source({"tls.crt": pair[pair.index("-----BEGIN CERT") :], "tls.key": key}, pki={})
+        self.assertIn("remove its passphrase",
+                      self.wait_reason("credentialsources", self.ns, "CheckFailed"))  # fmt: skip
+        self.delete("credentialsources", self.ns)
+
     def test_aws_session_has_the_role(self):
         role = {"roleArn": "arn:aws:iam::123456789012:role/uploads", "region": "eu-central-1"}
         self.aws.lose("AssumeRole")

@@ -7,19 +7,13 @@
 
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pem/reader.h"
 
 enum {
     PEM_SIZE_MAX = 36 << 10,
     KEY_BITS_MAX = 4096,
     SECURITY_LEVEL = 2 /* 2048-bit RSA, no SHA-1 */
 };
-
-static int refuse_passphrase(char *buf, int size, int is_writing, void *ctx)
-{
-    (void)is_writing, (void)ctx;
-    memset(buf, 0, (size_t)size);
-    return -1;
-}
 
 /* Returns a BIO with the decoded text, which is empty if the text is invalid or too large. */
 static BIO *decode(struct tt_str base64)
@@ -37,7 +31,10 @@ static BIO *decode(struct tt_str base64)
 static int load_chain(SSL_CTX *context, BIO *in, BIO *out, struct tt_err *err)
 {
     size_t count = 0;
-    for (X509 *cert; (cert = PEM_read_bio_X509(in, NULL, refuse_passphrase, NULL)) != NULL;) {
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r;
+    for (X509 *cert; (r = tt_pem_read_cert(in, &cert, &cause)) == TT_OK;) {
         bool ok = (count++ == 0 ? SSL_CTX_use_certificate(context, cert)
                                 : SSL_CTX_add1_chain_cert(context, cert)) == 1 &&
                   PEM_write_bio_X509(out, cert) == 1;
@@ -46,16 +43,21 @@ static int load_chain(SSL_CTX *context, BIO *in, BIO *out, struct tt_err *err)
             return TT_FAIL_SSL(err, TT_EINVALID, "tls.crt: certificate %zu is not usable", count);
         }
     }
-    ERR_clear_error();
+    if (r != TT_ENOTFOUND) {
+        return TT_FAIL(err, TT_EINVALID, "tls.crt: certificate %zu is not usable: %s", count + 1,
+                       tt_err_cause(&cause));
+    }
     return count > 0 ? TT_OK
                      : TT_FAIL(err, TT_EINVALID, "tls.crt is not a PEM chain of at most 36 KiB");
 }
 
 static int load_key(SSL_CTX *context, BIO *in, BIO *out, struct tt_err *err)
 {
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, refuse_passphrase, NULL);
-    if (key == NULL) {
-        return TT_FAIL(err, TT_EINVALID, "tls.key is not an unencrypted PEM private key");
+    EVP_PKEY *key = NULL;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_pem_read_key(in, &key, &cause) != TT_OK) {
+        return TT_FAIL(err, TT_EINVALID, "tls.key is not usable: %s", tt_err_cause(&cause));
     }
     /* Oversized numbers make handshakes slow. An RSA key has 4.5 times the size of its modulus. */
     if (EVP_PKEY_get_bits(key) > KEY_BITS_MAX ||

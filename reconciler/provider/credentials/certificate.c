@@ -8,6 +8,7 @@
 #include <openssl/x509v3.h>
 
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pem/reader.h"
 
 enum { BACKDATE_S = 60, COMMON_NAME_MAX = 64, SERIAL_BITS = 127, CA_LEFT_S_MIN = 60 };
 
@@ -18,6 +19,24 @@ struct signing {
     BIO *cert_pem, *key_pem;
 };
 
+/* Parses the first certificate and the key. Leaves them NULL if the text has none. */
+static int parse_ca(struct signing *signing, const char *key_pem, struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    BIO *cert = BIO_new_mem_buf(signing->ca_pem, -1), *key = BIO_new_mem_buf(key_pem, -1);
+    int r = tt_pem_read_cert(cert, &signing->ca, &cause);
+    if (r == TT_OK) {
+        r = tt_pem_read_key(key, &signing->ca_key, &cause);
+    }
+    BIO_free(cert);
+    BIO_free(key);
+    return r != TT_EINVALID
+               ? TT_OK
+               : TT_FAIL(err, r, "%s in the source's Secret is not usable: %s",
+                         signing->ca == NULL ? "tls.crt" : "tls.key", tt_err_cause(&cause));
+}
+
 static int read_ca(struct issuer_job *job, struct signing *signing, struct tt_err *err)
 {
     const char *key_pem;
@@ -26,12 +45,9 @@ static int read_ca(struct issuer_job *job, struct signing *signing, struct tt_er
         (r = issuer_secret(job, "tls.key", &key_pem, err)) != TT_OK) {
         return r;
     }
-    BIO *cert = BIO_new_mem_buf(signing->ca_pem, -1), *key = BIO_new_mem_buf(key_pem, -1);
-    char no_passphrase[] = "";
-    signing->ca = cert != NULL ? PEM_read_bio_X509(cert, NULL, NULL, no_passphrase) : NULL;
-    signing->ca_key = key != NULL ? PEM_read_bio_PrivateKey(key, NULL, NULL, no_passphrase) : NULL;
-    BIO_free(cert);
-    BIO_free(key);
+    if ((r = parse_ca(signing, key_pem, err)) != TT_OK) {
+        return r;
+    }
     if (signing->ca == NULL || signing->ca_key == NULL || X509_check_ca(signing->ca) == 0 ||
         X509_check_private_key(signing->ca, signing->ca_key) != 1 ||
         strstr(signing->ca_pem, "PRIVATE KEY") != NULL) { /* tls.crt is given to consumers */
