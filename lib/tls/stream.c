@@ -9,7 +9,6 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/socket_bio.h"
 #include "lib/tls/stream_internal.h"
-#include "lib/tls/verify.h"
 
 /* Happy path: handshake, identity check, `opened`, then SSL_read on readable events and SSL_write
  * on flush. Closing sends the queued data and close_notify, half-closes, waits for the peer's EOF
@@ -449,7 +448,6 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
     }
     /* Receives the reason for a rejection; cannot fail. */
     (void)SSL_set_app_data(stream->ssl, &stream->err);
-    tls_verify_limit_messages(stream->ssl, &stream->message_count);
     if (tt_tls_context_is_server(stream->tls)) {
         SSL_set_accept_state(stream->ssl);
     } else {
@@ -517,7 +515,6 @@ static bool read_unauthenticated(struct tt_tls_stream *stream, bool has_read)
 static void read_some(struct tt_tls_stream *stream)
 {
     int budget = READ_BATCH;
-    stream->message_count = 0;
     stream->is_deferred = false;
     while (state_of(stream) == STREAM_OPEN && !stream->paused && budget > 0 &&
            (stream->unauth != NULL && stream->unauth->set != NULL

@@ -46,7 +46,6 @@ struct tt_tls_stream {
     bool refused;                       /* every address tried refused the connection */
     bool has_peer;
     bool is_deferred;              /* reading waits for the timer; see read_some */
-    uint8_t message_count;         /* post-handshake TLS messages in the current event */
     struct tt_ring ring;           /* bytes not yet given to OpenSSL */
     char *server_name;             /* owned; NULL: any server of the CA */
     const char *alpn;              /* borrowed; NULL: the context's list */

@@ -110,9 +110,9 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
     return r != TT_OK ? TT_WRAP(err, r, "%s", ca_path) : TT_OK;
 }
 
-/* ---- the cost of a peer's messages ---- */
+/* ---- the cost of a certificate list ---- */
 
-enum { CERTIFICATES_MAX = 16, POST_HANDSHAKE_MAX = 32 };
+enum { CERTIFICATES_MAX = 16 };
 
 /* Removes a vector whose length takes `length_size` bytes from the start of `rest` (RFC 8446,
  * section 3.4), and returns its content. OpenSSL rejects a truncated vector later. */
@@ -168,31 +168,11 @@ const char *tls_verify_message(int is_sent, int version, int type, const void *b
     return problem;
 }
 
-/* Counts a KeyUpdate or NewSessionTicket message, and invalidates it if it exceeds the limit.
- * SSL_read does not return while such messages keep arriving, and each one costs a key derivation.
- * Go and BoringSSL have similar limits. */
-static void limit_post_handshake(struct tt_str message, uint8_t *count)
-{
-    if (message.len < SSL3_HM_HEADER_LENGTH ||
-        (message.ptr[0] != SSL3_MT_KEY_UPDATE && message.ptr[0] != SSL3_MT_NEWSESSION_TICKET)) {
-        return;
-    }
-    if (*count < POST_HANDSHAKE_MAX) {
-        ++*count;
-        return;
-    }
-    struct tt_str body = tt_str_skip(message, SSL3_HM_HEADER_LENGTH);
-    memset((void *)(uintptr_t)body.ptr, 0xff, body.len); /* invalid for both types */
-}
-
 static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
                        void *ctx)
 {
-    (void)ssl;
+    (void)ssl, (void)ctx;
     (void)tls_verify_message(is_sent, version, type, bytes, size); /* the handshake reports it */
-    if (ctx != NULL && !is_sent && type == SSL3_RT_HANDSHAKE) {
-        limit_post_handshake(tt_str(bytes, size), ctx);
-    }
 }
 
 void tls_verify_install(SSL *ssl)
@@ -201,9 +181,4 @@ void tls_verify_install(SSL *ssl)
     (void)SSL_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION); /* returns all options */
 #endif
     SSL_set_msg_callback(ssl, on_message);
-}
-
-void tls_verify_limit_messages(SSL *ssl, uint8_t *count)
-{
-    (void)SSL_set_msg_callback_arg(ssl, count); /* cannot fail */
 }

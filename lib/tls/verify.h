@@ -36,8 +36,5 @@ const char *tls_verify_message(int is_sent, int version, int type, const void *b
 /* Installs a message callback that calls tls_verify_message, and disables certificate compression,
  * which would hide the certificates from it. */
 void tls_verify_install(SSL *ssl);
-/* Makes the installed callback count the KeyUpdate and NewSessionTicket messages in *count, and
- * fail the connection after 32. The caller resets *count, which must outlive the use of `ssl`. */
-void tls_verify_limit_messages(SSL *ssl, uint8_t *count);
 
 #endif
