@@ -61,6 +61,7 @@ struct tt_web_call {
     size_t headers_size;           /* response header bytes so far */
     const char *rejection;         /* static; why the call was rejected; NULL: it was not */
     int rejection_code;            /* error code of the rejection */
+    const char *tls_problem;       /* static; why the certificates were rejected, or NULL */
     char message[CURL_ERROR_SIZE]; /* curl's error message */
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
     uint32_t redirects_left;
@@ -273,6 +274,10 @@ static void finished(struct tt_web_call *call, CURLcode result)
     } else if (call->rejection != NULL) {
         end.code = call->rejection_code;
         end.message = call->rejection;
+    } else if (call->tls_problem != NULL) {
+        (void)snprintf(call->message, sizeof call->message,
+                       "rejected the server's certificates: %s", call->tls_problem); /* it fits */
+        end.message = call->message;
     } else {
         end.message = call->message[0] != '\0' ? call->message : curl->easy_strerror(result);
     }
@@ -633,6 +638,8 @@ static int set_tls(struct tt_web_call *call, const struct tt_web_request *reques
     SET(call, CURLOPT_SSL_VERIFYPEER, 1L);
     SET(call, CURLOPT_SSL_VERIFYHOST, 2L);
     SET(call, CURLOPT_CAPATH, NULL); /* otherwise system CAs are trusted in addition to ca_pem */
+    SET(call, CURLOPT_SSL_CTX_FUNCTION, curl_limit_handshakes);
+    SET(call, CURLOPT_SSL_CTX_DATA, &call->tls_problem);
     SET(call, CURLOPT_SSLCERTTYPE, "PEM");
     SET(call, CURLOPT_SSLKEYTYPE, "PEM");
     set_pem(call, CURLOPT_CAINFO_BLOB, tt_buf_view(&cas));

@@ -68,6 +68,7 @@ static bool configure(const struct curl *curl, CURL *easy, struct transfer *tran
     SET(XFERINFOFUNCTION, on_progress);
     SET(XFERINFODATA, transfer);
     SET(OPENSOCKETFUNCTION, open_socket);
+    SET(SSL_CTX_FUNCTION, curl_limit_handshakes);
     if (download->ca_file != NULL) {
         SET(CAINFO, download->ca_file);
     }

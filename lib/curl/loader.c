@@ -3,6 +3,8 @@
 #include <dlfcn.h>
 #include <string.h>
 
+#include "lib/tls/verify.h"
+
 #define LIBRARY "libcurl.so.4" /* from the libcurl4 package */
 
 static const struct {
@@ -33,4 +35,11 @@ int curl_open(struct curl *ret_curl, struct tt_err *err)
     }
     *ret_curl = curl;
     return TT_OK;
+}
+
+CURLcode curl_limit_handshakes(CURL *easy, void *ssl_context, void *ret_problem)
+{
+    (void)easy;
+    tt_tls_limit_handshakes(ssl_context, ret_problem);
+    return CURLE_OK;
 }

@@ -47,4 +47,8 @@ struct curl {
 };
 int curl_open(struct curl *ret_curl, struct tt_err *err) TT_MUST_USE;
 
+/* Implements CURLOPT_SSL_CTX_FUNCTION with tt_tls_limit_handshakes, for a libcurl that uses
+ * OpenSSL. `ret_problem` is CURLOPT_SSL_CTX_DATA. Returns CURLE_OK. */
+CURLcode curl_limit_handshakes(CURL *easy, void *ssl_context, void *ret_problem);
+
 #endif

@@ -13,7 +13,6 @@
 enum {
     CHUNK_SIZE = 1024,
     UNREAD_SIZE_MAX = 128 << 10, /* OpenSSL stops reading after close_notify or an error */
-    MESSAGES_MAX = 128,          /* handshake messages; each may cause output or computation */
 };
 
 struct tt_tls_pipe {
@@ -68,20 +67,6 @@ static bool present(SSL *ssl, const struct tt_tls_pipe_config *config)
            SSL_use_certificate(ssl, cert) == 1 && SSL_use_PrivateKey(ssl, key) == 1;
 }
 
-/* Applies the system's policy, and also rejects finite-field key exchanges, as Go does. They would
- * let a tenant's pod choose a group that blocks the caller's thread for over 100 ms. */
-static int is_acceptable(const SSL *ssl, const SSL_CTX *context, int op, int bits, int nid,
-                         void *other, void *data)
-{
-    unsigned type = (unsigned)op & SSL_SECOP_OTHER_TYPE;
-    if ((type == SSL_SECOP_OTHER_CIPHER && SSL_CIPHER_get_kx_nid(other) == NID_kx_dhe) ||
-        (type == SSL_SECOP_OTHER_CURVE && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192)) {
-        return 0;
-    }
-    return SSL_CTX_get_security_callback(SSL_get_SSL_CTX(ssl))(ssl, context, op, bits, nid, other,
-                                                               data);
-}
-
 static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
                        void *ctx)
 {
@@ -103,6 +88,9 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
         }
     }
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    if (context != NULL) {
+        tt_tls_limit_handshakes(context, NULL);
+    }
     SSL *ssl = context != NULL ? SSL_new(context) : NULL;
     BIO *in = BIO_new(BIO_s_mem());
     BIO *out = BIO_new(BIO_s_mem());
@@ -121,9 +109,6 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
     SSL_set_connect_state(ssl);
     struct tt_tls_pipe *pipe = TT_NEW(struct tt_tls_pipe);
     *pipe = (struct tt_tls_pipe){.ssl = ssl, .in = in, .out = out, .request = config->request};
-    (void)SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION); /* returns all options */
-    SSL_set_security_callback(ssl, is_acceptable);
-    tls_verify_install(ssl);
     SSL_set_msg_callback(ssl, on_message);     /* replaces the installed callback */
     (void)SSL_set_msg_callback_arg(ssl, pipe); /* cannot fail */
     *ret_pipe = pipe;
@@ -167,7 +152,7 @@ int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt
     if (BIO_ctrl_pending(pipe->in) > UNREAD_SIZE_MAX) {
         return TT_FAIL(err, TT_ETLS, "the peer keeps sending after the end of the TLS session");
     }
-    if (pipe->message_count > MESSAGES_MAX) {
+    if (pipe->message_count > TLS_MESSAGES_MAX) {
         return TT_FAIL(err, TT_ETLS, "the peer sent too many TLS handshake messages");
     }
     if (received.len > 0 && BIO_write(pipe->in, received.ptr, (int)received.len) <= 0) {
@@ -177,7 +162,7 @@ int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt
     if (pipe->problem != NULL) {
         ERR_clear_error();
         drain(pipe, send); /* send the alert to the peer */
-        return TT_FAIL(err, TT_ETLS, "%s", pipe->problem);
+        return TT_FAIL(err, TT_ETLS, "rejected the peer's certificates: %s", pipe->problem);
     }
     if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
         long verify_result = SSL_get_verify_result(pipe->ssl);

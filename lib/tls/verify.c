@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "lib/tls/openssl_err.h"
+#include "lib/tls/pem/key_limits.h"
 
 static int reject(X509_STORE_CTX *store, int code)
 {
@@ -110,9 +111,15 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
     return r != TT_OK ? TT_WRAP(err, r, "%s", ca_path) : TT_OK;
 }
 
-/* ---- the cost of a certificate list ---- */
+/* ---- the cost of a handshake ---- */
 
 enum { CERTIFICATES_MAX = 16 };
+
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+#define NO_COMPRESSION SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+#else
+#define NO_COMPRESSION 0
+#endif
 
 /* Removes a vector whose length takes `length_size` bytes from the start of `rest` (RFC 8446,
  * section 3.4), and returns its content. OpenSSL rejects a truncated vector later. */
@@ -128,25 +135,20 @@ static struct tt_str take_vector(struct tt_str *rest, size_t length_size)
 }
 
 /* Returns why the body of a Certificate message is too expensive, or NULL. OpenSSL decodes the key
- * of every certificate before it verifies any. A key with explicit curve parameters, which RFC 5480
- * forbids and Go rejects, can take 200 ms. */
+ * of every certificate before it verifies any. */
 static const char *check_certificates(struct tt_str body, bool is_tls13)
 {
-    /* Explicit parameters name one of these field types (RFC 3279, section 2.3.5). The content of
-     * an OID has only one encoding, even in BER. */
-    const struct tt_str prime_field = TT_STR("\x2a\x86\x48\xce\x3d\x01\x01");
-    const struct tt_str binary_field = TT_STR("\x2a\x86\x48\xce\x3d\x01\x02");
     (void)take_vector(&body, is_tls13 ? 1 : 0); /* the request context */
     struct tt_str list = take_vector(&body, 3);
     for (size_t count = 0; list.len > 0; count++) {
         struct tt_str certificate = take_vector(&list, 3);
         (void)take_vector(&list, is_tls13 ? 2 : 0); /* its extensions */
         if (count == CERTIFICATES_MAX) {
-            return "the peer sent more than 16 certificates; shorten its certificate chain";
+            return "it sent more than 16; shorten its certificate chain";
         }
-        if (tt_str_find_str(certificate, prime_field) >= 0 ||
-            tt_str_find_str(certificate, binary_field) >= 0) {
-            return "the peer sent a certificate with explicit curve parameters; use a named curve";
+        const char *problem = tls_check_cert_key(certificate);
+        if (problem != NULL) {
+            return problem;
         }
     }
     return NULL;
@@ -168,17 +170,56 @@ const char *tls_verify_message(int is_sent, int version, int type, const void *b
     return problem;
 }
 
+/* Checks a message. `ctx` is the number of handshake messages that the connection has received. */
 static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
                        void *ctx)
 {
-    (void)ssl, (void)ctx;
-    (void)tls_verify_message(is_sent, version, type, bytes, size); /* the handshake reports it */
+    if (is_sent || type != SSL3_RT_HANDSHAKE) {
+        return;
+    }
+    uintptr_t count = (uintptr_t)ctx + 1;
+    (void)SSL_set_msg_callback_arg(ssl, (void *)count); /* cannot fail */
+    if (count > TLS_MESSAGES_MAX) {
+        /* SSL_read does not return while key updates or session tickets keep arriving. */
+        SSL_set_shutdown(ssl, SSL_get_shutdown(ssl) | SSL_RECEIVED_SHUTDOWN);
+    }
+    const char *problem = tls_verify_message(is_sent, version, type, bytes, size);
+    const char **ret_problem = problem != NULL ? SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)) : NULL;
+    if (ret_problem != NULL) {
+        *ret_problem = problem;
+    }
 }
 
 void tls_verify_install(SSL *ssl)
 {
-#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
-    (void)SSL_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION); /* returns all options */
-#endif
+    (void)SSL_set_options(ssl, NO_COMPRESSION); /* returns all options */
     SSL_set_msg_callback(ssl, on_message);
+}
+
+/* Applies the system's policy, and also rejects finite-field key exchanges, as Go does. They would
+ * let a server choose a group that blocks the caller's thread for over 100 ms. `data` is the
+ * function that implements the system's policy. */
+static int is_acceptable(const SSL *ssl, const SSL_CTX *context, int op, int bits, int nid,
+                         void *other, void *data)
+{
+    __typeof__(&is_acceptable) system_policy;
+    unsigned type = (unsigned)op & SSL_SECOP_OTHER_TYPE;
+    if ((type == SSL_SECOP_OTHER_CIPHER && SSL_CIPHER_get_kx_nid(other) == NID_kx_dhe) ||
+        (type == SSL_SECOP_OTHER_CURVE && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192)) {
+        return 0;
+    }
+    memcpy(&system_policy, &data, sizeof system_policy);
+    return system_policy(ssl, context, op, bits, nid, other, NULL);
+}
+
+void tt_tls_limit_handshakes(SSL_CTX *context, const char **ret_problem)
+{
+    __typeof__(&is_acceptable) system_policy = SSL_CTX_get_security_callback(context);
+    void *data;
+    memcpy(&data, &system_policy, sizeof data);
+    SSL_CTX_set0_security_ex_data(context, data);
+    SSL_CTX_set_security_callback(context, is_acceptable);
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | NO_COMPRESSION); /* cannot fail */
+    (void)SSL_CTX_set_app_data(context, ret_problem); /* a failure loses only the reason */
+    SSL_CTX_set_msg_callback(context, on_message);
 }

@@ -29,12 +29,20 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
 int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_SIZE],
                       struct tt_err *err) TT_MUST_USE;
 
+/* Handshake messages that a connection may receive, including those after the handshake. Each may
+ * cause output or computation. */
+enum { TLS_MESSAGES_MAX = 128 };
+
 /* Checks a protocol message before OpenSSL parses it; call it from the message callback
  * (SSL_set_msg_callback). Returns NULL, or why the message is a certificate list that is too
  * expensive to parse, in which case it also makes the handshake fail. */
 const char *tls_verify_message(int is_sent, int version, int type, const void *bytes, size_t size);
-/* Installs a message callback that calls tls_verify_message, and disables certificate compression,
- * which would hide the certificates from it. */
+/* Installs a message callback that calls tls_verify_message and ends the connection after
+ * TLS_MESSAGES_MAX. Disables certificate compression, which would hide the certificates from it. */
 void tls_verify_install(SSL *ssl);
+/* Applies the same limits to the connections of a client context, and disables renegotiation and
+ * finite-field key exchanges. Call it once. Unless `ret_problem` is NULL, a connection stores the
+ * result of a failed tls_verify_message there, which happens only during the handshake. */
+void tt_tls_limit_handshakes(SSL_CTX *context, const char **ret_problem);
 
 #endif

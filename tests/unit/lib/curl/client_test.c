@@ -48,6 +48,12 @@ static void start_server(struct world *world)
     world->plain_port = (unsigned)strtoul(rest, NULL, 10);
 }
 
+static void stop_server(struct world *world)
+{
+    (void)close(world->server_input);
+    assert_int_equal(waitpid(world->server, NULL, 0), world->server);
+}
+
 static int setup(void **state)
 {
     const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .responses_size_max = BUFFER_MAX};
@@ -67,8 +73,7 @@ static int teardown(void **state)
 {
     struct world *world = *state;
     tt_web_client_close(world->client);
-    (void)close(world->server_input);
-    assert_int_equal(waitpid(world->server, NULL, 0), world->server);
+    stop_server(world);
     fixture_down(&world->tls);
     tt_buf_fini(&world->ca);
     tt_free(world);
@@ -272,6 +277,37 @@ static void untrusted_servers_are_rejected(void **state)
     assert_int_equal(call(world, request, ""), TT_EUNAVAILABLE);
 }
 
+static void unusable_ca_bundle_is_rejected_immediately(void **state)
+{
+    struct world *world = *state;
+    struct tt_web_request request = {
+        .method = TT_STR("GET"),
+        .url = TT_STR("https://127.0.0.1:1/"),
+        .ca_pem = TT_STR("-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n"),
+        .done = done};
+    assert_int_equal(tt_web_start(world->client, &request, &world->call, NULL), TT_ETLS);
+}
+
+static void long_certificate_list_is_rejected(void **state)
+{
+    (void)state;
+    void *own = NULL;
+    char path[FIXTURE_PATH_SIZE];
+    assert_int_equal(setup(&own), 0);
+    struct world *world = own;
+    FILE *chain = fopen(fixture_path(&world->tls, "server.crt", path), "ae");
+    assert_non_null(chain);
+    for (int i = 0; i < 16; i++) {
+        assert_true(fputs(world->ca.ptr, chain) >= 0);
+    }
+    assert_int_equal(fclose(chain), 0);
+    stop_server(world);
+    start_server(world);
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_ETLS);
+    assert_non_null(strstr(world->message, "more than 16"));
+    assert_int_equal(teardown(&own), 0);
+}
+
 static void plain_http_requires_opt_in(void **state)
 {
     struct world *world = *state;
@@ -418,6 +454,8 @@ int main(void)
         cmocka_unit_test(response_size_is_limited),
         cmocka_unit_test(redirects_are_followed_on_request_and_on_the_same_host_only),
         cmocka_unit_test(untrusted_servers_are_rejected),
+        cmocka_unit_test(unusable_ca_bundle_is_rejected_immediately),
+        cmocka_unit_test(long_certificate_list_is_rejected),
         cmocka_unit_test(plain_http_requires_opt_in),
         cmocka_unit_test(metadata_addresses_are_blocked),
         cmocka_unit_test(invalid_requests_are_rejected_immediately),

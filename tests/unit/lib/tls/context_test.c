@@ -311,8 +311,9 @@ static void incomplete_configurations_are_rejected(void **state)
     assert_null(context);
 }
 
-/* Returns whether the server accepts a client that sends its certificate `count` times. */
-static bool accepts_chain(struct world *world, int count)
+/* Returns whether the server reads data from a client that first sends its certificate `count`
+ * times and then `update_count` key updates. */
+static bool accepts_client(struct world *world, int count, int update_count)
 {
     struct tt_tls_context *client_tls = fixture_context(&world->fixture, false, "user");
     struct tt_tls_context *server_tls = fixture_context(&world->fixture, true, "server");
@@ -328,7 +329,13 @@ static bool accepts_chain(struct world *world, int count)
     assert_int_equal(SSL_connect(client), -1);
     assert_int_equal(SSL_accept(server), -1);
     assert_int_equal(SSL_connect(client), 1);
-    bool is_accepted = SSL_accept(server) == 1;
+    for (int i = 0; i < update_count; i++) {
+        assert_int_equal(SSL_key_update(client, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        assert_int_equal(SSL_do_handshake(client), 1);
+    }
+    char byte = 0;
+    assert_int_equal(SSL_write(client, &byte, 1), 1);
+    bool is_accepted = SSL_read(server, &byte, 1) == 1;
     ERR_clear_error();
     SSL_free(client);
     SSL_free(server);
@@ -339,8 +346,14 @@ static bool accepts_chain(struct world *world, int count)
 
 static void long_certificate_list_is_rejected(void **state)
 {
-    assert_true(accepts_chain(*state, 16));
-    assert_false(accepts_chain(*state, 17));
+    assert_true(accepts_client(*state, 16, 0));
+    assert_false(accepts_client(*state, 17, 0));
+}
+
+static void key_update_flood_ends_the_connection(void **state)
+{
+    assert_true(accepts_client(*state, 1, 100));
+    assert_false(accepts_client(*state, 1, 200));
 }
 
 int main(void)
@@ -348,6 +361,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reload_without_change_does_nothing),
         cmocka_unit_test(long_certificate_list_is_rejected),
+        cmocka_unit_test(key_update_flood_ends_the_connection),
         cmocka_unit_test(reload_affects_only_new_connections),
         cmocka_unit_test(bad_files_keep_the_old_material),
         cmocka_unit_test(revoked_certificate_is_rejected_until_reinstated),
