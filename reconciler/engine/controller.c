@@ -9,6 +9,7 @@
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/ownership.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum { PRIMARY_KEYS_MAX = 1 << 22 };
 /* primary_keys lists a key under its namespace and, for TT_ENQUEUE_ALL, under this term. */
@@ -281,27 +282,63 @@ static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass
     return controller->reconcile_object(controller, pass, view, err);
 }
 
+/* Builds the reference of the key's primary object. Returns false if no object has this key. */
+static bool find_primary(const struct tt_controller *controller, struct tt_str key,
+                         struct tt_object_ref *ret_ref)
+{
+    const struct tt_primary_resource *primary = &controller->resource;
+    if (primary->plural == NULL) {
+        return false;
+    }
+    *ret_ref =
+        (struct tt_object_ref){.group = tt_str_c(primary->group != NULL ? primary->group : ""),
+                               .resource = tt_str_c(primary->plural),
+                               .name = key};
+    return primary->is_cluster_scoped || tt_object_key_split(key, &ret_ref->ns, &ret_ref->name);
+}
+
+static int reconcile_key(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
+                         struct tt_err *err)
+{
+    struct tt_object_ref ref;
+    struct tt_view view;
+    if (controller->reconcile != NULL) {
+        return controller->reconcile(controller, pass, key, err);
+    }
+    if (!find_primary(controller, key, &ref)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(pass, &ref, &view, err);
+    return r == TT_OK ? reconcile_view(controller, pass, &view, err) : r;
+}
+
+/* Records an Event about the primary object of a pass that has exceeded a size or memory limit.
+ * Retries fail in the same way, and the pass cannot write a status. */
+static void report_limit(const struct tt_controller *controller, struct tt_pass *pass,
+                         struct tt_str key, const struct tt_err *err)
+{
+    struct tt_object_ref ref;
+    struct tt_view view;
+    tt_pass_discard(pass);
+    if (find_primary(controller, key, &ref) && tt_pass_get(pass, &ref, &view, NULL) == TT_OK &&
+        view.item != NULL) {
+        tt_pass_event(pass, &view, TT_EVENT_WARNING, "ReconcileLimitExceeded",
+                      "The %s controller cannot reconcile the object: %s. Reduce the size of the "
+                      "object, or the number or size of the objects that it uses",
+                      controller->name, tt_err_cause(err));
+    }
+}
+
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err)
 {
     ptrdiff_t slash = tt_str_find(key, '/');
     pass->ns = tt_str_head(key, slash > 0 ? (size_t)slash : 0);
-    if (controller->reconcile != NULL) {
-        return controller->reconcile(controller, pass, key, err);
+    int r = reconcile_key(controller, pass, key, err);
+    if (r == TT_ETOOLARGE) {
+        report_limit(controller, pass, key, err);
     }
-    const struct tt_primary_resource *primary = &controller->resource;
-    struct tt_object_ref ref = {.group = tt_str_c(primary->group != NULL ? primary->group : ""),
-                                .resource = tt_str_c(primary->plural),
-                                .name = key};
-    if (!primary->is_cluster_scoped && !tt_object_key_split(key, &ref.ns, &ref.name)) {
-        return TT_OK; /* no object has this key */
-    }
-    struct tt_view view;
-    int r = tt_pass_get(pass, &ref, &view, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    return reconcile_view(controller, pass, &view, err);
+    return r;
 }
 
 /* Helpers for controllers. */

@@ -94,6 +94,17 @@ void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
     }
 }
 
+void tt_pass_discard(struct tt_pass *pass)
+{
+    tt_pass_truncate(pass, 0);
+    pass->side_write_count = pass->relied_count = 0;
+    pass->reads = NULL;
+    pass->edited = NULL;
+    pass->deputy = NULL;
+    pass->is_pending = pass->is_essential = false;
+    tt_arena_reset(pass->arena);
+}
+
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)
 {
     return tt_capacity_share(pass->version, ns);

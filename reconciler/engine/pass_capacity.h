@@ -28,6 +28,9 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
  * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
+/* Discards the pass's writes and frees its views, so that it can report a failure even if its
+ * memory was exhausted. Keeps its Events. Nothing that was allocated in its arena remains valid. */
+void tt_pass_discard(struct tt_pass *pass);
 /* Returns how many bytes the namespace may store, or 0 if only the store's limit applies. */
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the namespace uses more than 75% of its share, or the store is more than 75% full

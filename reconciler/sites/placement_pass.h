@@ -15,8 +15,8 @@
 /* A Delivery that is no longer desired and not yet withdrawn. */
 struct orphan {
     struct orphan *next;
-    const struct hold *hold; /* of its site */
-    struct tt_view view;     /* the Delivery */
+    const struct hold *hold;    /* of its site */
+    const struct tt_item *item; /* the Delivery */
 };
 /* Identifies a binding's Delivery. */
 struct location {

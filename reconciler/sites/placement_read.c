@@ -120,8 +120,8 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
                : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
-int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
-                   struct placement_rows *ret_rows, struct tt_err *err)
+int placement_read_placements(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
+                              struct placement_rows *ret_rows, struct tt_err *err)
 {
     const struct tt_object_ref sites = {.group = TT_STR(GROUP), .resource = TT_STR("sites")};
     const struct tt_object_ref placements = {
@@ -134,7 +134,14 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
     r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;
-    r = r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
+    return r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
+}
+
+int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
+                   struct placement_rows *ret_rows, struct tt_err *err)
+{
+    struct placement_rows *rows = ret_rows;
+    int r = placement_read_placements(pass, ns, lists, rows, err);
     r = r == TT_OK ? read_functions(pass, ns, lists, rows, err) : r;
     return r == TT_OK ? read_workloads(pass, ns, rows, err) : r;
 }

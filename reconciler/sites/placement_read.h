@@ -31,6 +31,9 @@ struct placement_rows {
  * exceeds its limit. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
+/* Reads only the Sites and Placements, as placement_read does. */
+int placement_read_placements(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
+                              struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
 /* Records in the audit log that the Placement's author (status.author.username) has read the Secret
  * `name` in its namespace. Does nothing unless `resource` is "secrets". */
 void placement_audit_copy(struct tt_pass *pass, const struct tt_view *placement,

@@ -8,12 +8,14 @@
  * workloads share dependencies. A mass change at a site waits for confirmation (hold.h).
  *
  * Failure: an invalid Placement blocks all changes in its namespace. An Event and the status of
- * every Placement there report the cause. Unreachable sites are still reported. */
+ * every Placement there report the cause, as they do for a pass that exceeds its memory or whose
+ * Delivery is rejected. Unreachable sites are still reported. */
 #include "reconciler/sites/placement_reconcile.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/sites/delivery_share.h"
 #include "reconciler/sites/manifest.h"
 #include "reconciler/sites/pause.h"
@@ -713,6 +715,28 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
     return r == TT_OK ? update_statuses(run, err) : r;
 }
 
+/* Discards a pass that has failed with `code`, and reports the cause in the status of every
+ * Placement. Returns TT_OK if a status changes, which starts another pass, and otherwise `code`. */
+static int report_discarded(struct placement_pass *run, int code, const struct tt_err *err)
+{
+    struct tt_pass *pass = run->pass;
+    tt_pass_discard(pass);
+    tt_arena_reset(run->lists);
+    struct placement_pass report = {.pass = pass, .clock = run->clock};
+    const char *failure = tally_explain_failure(pass, code, err);
+    int r = placement_read_placements(pass, run->ns, run->lists, &report.rows, NULL);
+    report.doc = tt_json_new(pass->arena);
+    report.tallies = tally_begin(pass->arena, report.rows.placements.count);
+    if (r != TT_OK || failure == NULL || report.doc == NULL || report.tallies == NULL) {
+        return code;
+    }
+    for (size_t i = 0; i < report.rows.placements.count; i++) {
+        report.tallies[i].failure = failure;
+    }
+    r = update_statuses(&report, NULL);
+    return (r == TT_OK || r == TT_EBUSY) && pass->write_count > 0 ? TT_OK : code;
+}
+
 /* Records the kinds that the Placements list, so that their changes start a pass. */
 static void watch_kinds(struct placement_cache *cache, const struct placement_pass *run)
 {
@@ -751,6 +775,9 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     watch_kinds(cache, &run);
     if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
         settled_set_cursor(cache->settled, key, r == TT_EBUSY ? run.cursor : 0);
+    }
+    if (r == TT_ETOOLARGE || r == TT_EINVALID || (r == TT_EFORBIDDEN && !pass->ns_is_terminating)) {
+        r = report_discarded(&run, r, err);
     }
     tt_map_free(run.holds_by_site);
     tt_map_free(run.returned);

@@ -44,7 +44,11 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
 {
     int r = TT_OK;
     for (; r == TT_OK && run->orphans != NULL; run->orphans = run->orphans->next) {
-        r = run->orphans->hold->is_held ? TT_OK : withdraw(run, &run->orphans->view, err);
+        struct tt_view view;
+        if (!run->orphans->hold->is_held) {
+            r = tt_pass_peek(run->pass, run->orphans->item, &view, err);
+            r = r == TT_OK ? withdraw(run, &view, err) : r;
+        }
     }
     return r;
 }
@@ -73,7 +77,7 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     if (orphan == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    *orphan = (struct orphan){.next = run->orphans, .hold = hold, .view = *view};
+    *orphan = (struct orphan){.next = run->orphans, .hold = hold, .item = view->item};
     run->orphans = orphan;
     hold->disrupted += is_workload(run, view);
     return TT_OK;
@@ -102,7 +106,7 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
             hold->total += is_workload(run, &view);
         }
         if (tt_map_get(desired, item->key) == NULL) {
-            r = tt_pass_view(run->pass, item, &view, err);
+            r = tt_pass_peek(run->pass, item, &view, err); /* all may not fit in a pass */
             r = r == TT_OK && view.root != NULL ? handle_obsolete(run, &view, hold, err) : r;
         }
     }

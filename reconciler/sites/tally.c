@@ -5,6 +5,11 @@
 
 enum { REJECTION_SIZE_MAX = 4096, UNREACHABLE_MAX = 32, NAME_SIZE_MAX = 253 };
 
+struct failure {
+    struct tt_pass *pass; /* borrowed */
+    const char *message;  /* in its arena */
+};
+
 struct tally *tally_begin(struct tt_arena *arena, size_t count)
 {
     struct tally *tallies = tt_arena_alloc(arena, (count + 1) * sizeof *tallies);
@@ -252,6 +257,34 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     return (struct tt_condition){"Ready", "True", "Placed",
                                  tally->dynamic != NULL ? tt_str_c(tally->dynamic)
                                                         : TT_STR("all sites are up to date")};
+}
+
+static int record_failure(void *ctx, const struct tt_view *placement, struct tt_err *err)
+{
+    const struct failure *failure = ctx;
+    (void)err;
+    tt_pass_event(failure->pass, placement, TT_EVENT_WARNING, "PlacementFailed", "%s",
+                  failure->message);
+    return TT_OK;
+}
+
+const char *tally_explain_failure(struct tt_pass *pass, int code, const struct tt_err *err)
+{
+    const struct tt_object_ref placements = {
+        .group = TT_STR("site.tutti.dev"), .resource = TT_STR("placements"), .ns = pass->ns};
+    struct tt_str cause = tt_str_c(tt_err_cause(err));
+    const char *advice = ". Reduce the number or size of the namespace's objects of the kinds in "
+                         "spec.kinds, or move some to another namespace";
+    struct failure failure = {
+        pass, tt_arena_printf(pass->arena, "changes to this namespace are not propagated: %.*s%s",
+                              TT_STR_ARG(tt_utf8_head(cause, cause.len)),
+                              code == TT_ETOOLARGE ? advice : "")};
+    if (code == TT_ETOOLARGE && failure.message != NULL) {
+        /* The Placements themselves may be too large to update. Events are best effort. */
+        int r = tt_pass_each(pass, &placements, record_failure, &failure, NULL);
+        (void)r;
+    }
+    return failure.message;
 }
 
 int tally_update_status(const struct tally *tally, struct tt_pass *pass,

@@ -79,5 +79,8 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
 int tally_update_status(const struct tally *tally, struct tt_pass *pass,
                         const struct tt_view *placement, const char *held,
                         struct tt_err *err) TT_MUST_USE;
+/* Returns the message for a pass that has failed as a whole with `code`, or NULL if its arena is
+ * full. For TT_ETOOLARGE, also records it as an Event about each Placement of pass->ns. */
+const char *tally_explain_failure(struct tt_pass *pass, int code, const struct tt_err *err);
 
 #endif

@@ -115,12 +115,42 @@ static void watch_enqueues_its_namespace_after_the_delay(void **state)
     world_free(world);
 }
 
+static int exhaust_memory(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
+{
+    (void)self, (void)view;
+    for (size_t size = TT_PASS_ARENA_MAX; size > 0;) {
+        size = tt_arena_alloc(pass->arena, size) != NULL ? size : size / 2;
+    }
+    return TT_TOO_LARGE(err, "the input");
+}
+
+static void exceeded_limit_is_reported_in_an_event(void **state)
+{
+    (void)state;
+    struct world *world = start((struct tt_controller){.name = NULL});
+    struct tt_controller *controller = world->controllers[0];
+    struct tt_pass *pass = world_pass(world);
+    struct tt_err err;
+    tt_err_init(&err);
+    controller->reconcile_object = exhaust_memory;
+    assert_int_equal(tt_controller_reconcile(controller, pass, TT_STR("default/a"), &err),
+                     TT_ETOOLARGE);
+    assert_int_equal(pass->event_count, 1);
+    assert_string_equal(pass->events[0].reason, "ReconcileLimitExceeded");
+    assert_true(tt_str_eq_c(pass->events[0].name, "a"));
+    assert_true(tt_str_find_str(pass->events[0].message, TT_STR("the input is too large")) >= 0);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(finalizer_is_added_before_the_first_call),
         cmocka_unit_test(missing_object_is_reconciled_only_on_request),
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
+        cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
         cmocka_unit_test(watch_enqueues_its_namespace_after_the_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -227,6 +227,90 @@ static void matching_of_paused_placements_and_deliveries_is_limited(void **state
     assert_true(tt_str_find_str(message, TT_STR("too many paused Placements")) >= 0);
 }
 
+enum { LARGE_COUNT = 48 };
+
+static void create_large_maps(struct world *world, int count)
+{
+    for (int i = 0; i < count; i++) {
+        TT_AUTO_FREE char *text = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"large-%d\"},\"data\":{\"a\":\"%0*d\"}}", i, 800 << 10, 0);
+        world_create(world, "v1", "ConfigMap", "shop", text);
+    }
+}
+
+static void select_maps(struct tt_object *placement)
+{
+    yyjson_mut_val *kinds = yyjson_mut_arr(placement->doc);
+    assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "ConfigMap"));
+    assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "Deployment"));
+    assert_true(tt_json_set(placement->doc, placement->root, "spec.kinds", kinds));
+}
+
+/* Runs one pass, commits it unless it fails, and returns its result. */
+static int reconcile_once(struct world *world)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = tt_controller_reconcile(world->controllers[1], pass, TT_STR("shop/"), &err);
+    if (r == TT_OK || r == TT_EBUSY) {
+        world_commit(world, pass);
+    } else {
+        tt_pass_free(pass);
+    }
+    return r;
+}
+
+static void exceeded_memory_limit_is_reported_in_the_status(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
+    create_large_maps(world, LARGE_COUNT);
+    world_edit(world, all, select_maps);
+    assert_int_equal(reconcile_once(world), TT_OK);
+    assert_int_equal(reconcile_once(world), TT_ETOOLARGE); /* the status is written only once */
+    check(world, delivery("shop.deployments.web"), "spec.remove", "");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &all, &view, NULL), TT_OK);
+    yyjson_val *ready = tt_view_condition(&view, "Ready");
+    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "PlacementFailed"));
+    assert_true(tt_str_find_str(tt_json_get_str(ready, "message"), TT_STR("memory limit")) >= 0);
+}
+
+static void reference_large_maps(struct tt_object *deployment)
+{
+    yyjson_mut_val *container = yyjson_mut_arr_get_first(
+        tt_json_mut_get(deployment->root, "spec.template.spec.containers"));
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        const char *name = tt_arena_printf(deployment->arena, "large-%d", i);
+        assert_true(yyjson_mut_arr_append(
+            yyjson_mut_obj_get(container, "envFrom"),
+            TT_JSON_BUILD(deployment->doc, "{configMapRef: {name: %}}", TT_IN(name))));
+    }
+}
+
+static void reconcile_completely(struct world *world)
+{
+    int r = TT_EBUSY;
+    for (int i = 0; r == TT_EBUSY && i < 2 * LARGE_COUNT; i++) {
+        r = reconcile_once(world);
+    }
+    assert_int_equal(r, TT_OK);
+}
+
+static void deliveries_that_exceed_the_memory_limit_are_withdrawn(void **state)
+{
+    struct world *world = *state;
+    create_large_maps(world, LARGE_COUNT);
+    world_edit(world, world_ref("apps", "deployments", "shop", "web"), reference_large_maps);
+    reconcile_completely(world);
+    world_delete(world, world_ref("site.tutti.dev", "placements", "shop", "all"));
+    reconcile_completely(world);
+    check(world, delivery("shop.configmaps.large-0"), "spec.remove", "true");
+    check(world, delivery("shop.configmaps.large-47"), "spec.remove", "true");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +319,8 @@ int main(void)
         TEST(colliding_name_does_not_replace_a_delivery),
         TEST(matching_of_placements_and_objects_is_limited),
         TEST(matching_of_paused_placements_and_deliveries_is_limited),
+        TEST(exceeded_memory_limit_is_reported_in_the_status),
+        TEST(deliveries_that_exceed_the_memory_limit_are_withdrawn),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
