@@ -317,7 +317,7 @@ int api_serve(struct api_request *rq, struct tt_err *err)
     return r ? r : dispatch(rq, err);
 }
 
-static int begin_admitted(struct api_request *rq, struct tt_err *err)
+static int begin_admitted(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
 {
     if (!rq->dialect || rq->dialect->prefix) {
         api_name_register(rq->worker, tt_http_peer(rq->ex));
@@ -331,6 +331,9 @@ static int begin_admitted(struct api_request *rq, struct tt_err *err)
         return rq->dialect->begin(rq, err);
     }
     int r = api_impersonate(rq, err);
+    if (r == TT_OK) {
+        r = api_throttle_hub_user(rq, step, err);
+    }
     return r ? r : api_serve(rq, err);
 }
 
@@ -342,7 +345,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     }
     struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
     struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
-    r = begin_admitted(rq, err);
+    r = begin_admitted(rq, &step, err);
     tt_cpu_share_end(cpu, step);
     return r;
 }

@@ -127,3 +127,23 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err)
     }
     return check(rq, OVERDRAFT_MS, err);
 }
+
+int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
+{
+    struct tt_subject at_hub = rq->subject;
+    struct tt_str hub;
+    if (rq->claims == NULL || rq->account == TT_CPU_EXEMPT ||
+        !tt_str_starts(at_hub.user, TT_STR("site:")) || !tt_str_cut(&at_hub.user, '/', &hub) ||
+        at_hub.user.len == 0) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
+    if (api_claims_authorize(rq->claims, &basis, NULL) != TT_OK) {
+        return TT_OK; /* the request's authorization reports it */
+    }
+    tt_cpu_share_end(rq->worker->cpu, *step);
+    rq->account = (account_of(&at_hub) ^ tt_cpu_account(hub)) | 1; /* never TT_CPU_EXEMPT */
+    *step = tt_cpu_share_begin(rq->worker->cpu, rq->account);
+    return check(rq, 0, err);
+}

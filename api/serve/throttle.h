@@ -7,6 +7,7 @@
 #define API_SERVE_THROTTLE_H
 
 #include "api/serve/request.h"
+#include "base/cpu_share.h"
 
 /* Sets rq->account for the authenticated caller, and returns TT_EBUSY if that account has exceeded
  * its CPU share. Only sites and users who are not administrators are throttled; the ServiceAccounts
@@ -34,5 +35,11 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Returns the client that the request counts for in a shared limit, borrowed from its subject. The
  * ServiceAccounts of a namespace count as one, because a tenant can create any number of them. */
 struct tt_str api_throttle_client(const struct api_request *rq);
+/* Moves a request that a site agent relays for a user of its hub, "site:HUB/NAME", to that user's
+ * own account, so that the user cannot exhaust the agent's share. Replaces *step with a step of
+ * that account, and returns TT_EBUSY if it has exceeded its share. Does nothing for other requests,
+ * or if the caller may not impersonate the user. Call it after api_impersonate. */
+int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step,
+                          struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -9,6 +9,7 @@ import itertools
 import os
 import resource
 import select
+import time
 import unittest
 
 from cluster import HANG_S, Client, Cluster, free_ports, run_tests, wait_for
@@ -92,6 +93,31 @@ class CpuShare(unittest.TestCase):
 
         wait_for("a 429", is_throttled, step_s=0)
         wait_for("the refill", lambda: login(own) == 200)
+
+    def test_a_hub_user_is_throttled_apart_from_the_site_agent(self):
+        """The user bob acts as the site agent."""
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
+        rule = {"verbs": ["impersonate"], "apiGroups": [""], "resources": ["users"]}
+        role = {"metadata": {"name": "relay"}, "rules": [rule]}
+        binding = {"metadata": {"name": "relay"}, "subjects": [{"kind": "User", "name": "bob"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "relay"}}  # fmt: skip
+        self.cluster.call("POST", f"{rbac}/clusterroles", role, codes=(201,))
+        self.cluster.call("POST", f"{rbac}/clusterrolebindings", binding, codes=(201,))
+        admin, agent = (self.enterContext(self.cluster.client(user=u)) for u in ("admin", "bob"))
+        mallory, alice = ({"Impersonate-User": f"site:hq/{name}"} for name in ("mallory", "alice"))
+        mallory["Content-Type"] = "application/yaml"
+        manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n"
+        manifest += "".join(f"  k{i}: v\n" for i in range(60000))
+        deadline = time.monotonic() + 30
+        code = 200
+        while code != 429:
+            if time.monotonic() > deadline:
+                self.skipTest("the server gets too little CPU time to exceed a share")
+            admin.call("GET", "/version")
+            code = agent.call("POST", "/tutti/v1/manifests/parse", manifest, mallory).code
+            self.assertIn(code, (200, 429))
+            self.assertEqual(agent.call("GET", "/version").code, 200)
+            self.assertEqual(agent.call("GET", "/version", headers=alice).code, 200)
 
     def test_anonymous_webhook_requests_are_throttled_per_namespace(self):
         large = {"name": "app", "annotations": {f"{i:x}": "" for i in range(60000)}}
