@@ -10,6 +10,7 @@
 #include "agent/site/proxy.h"
 
 #include "agent/site/stream.h"
+#include "api/client/site_request.h"
 #include "base/log.h"
 #include "lib/http/uri.h"
 
@@ -23,6 +24,7 @@ enum {
     SEND_MS = 1000,
     /* Limits for writes, which may wait for webhooks and are never retried: */
     BODIES_SIZE_MAX = 16 << 20, /* across all channels */
+    BODIES_USER_SIZE_MAX = BODIES_SIZE_MAX / 2,
     FETCH_MS = 5000,
     WRITE_MS = 30000,
     WRITE_SEND_MS = 5000,
@@ -319,15 +321,25 @@ static void fetched(struct tt_api_call *call, const struct tt_err *err)
     send_failure(relay, &local_err);
 }
 
-/* Counts the admitted writes of `user` across all channels. */
-static uint32_t count_writes(const struct proxy *proxy, const char *user)
+/* Checks that the request fits in its user's share of the admitted writes of all channels. */
+static int check_user(const struct proxy *proxy, const struct site_request *request,
+                      struct tt_err *err)
 {
+    size_t prefix_len = strlen(request->group) + 1; /* of "site:HUB/" */
+    size_t size = request->size;
     uint32_t count = 0;
     for (struct tt_list *node = proxy->relays.next; node != &proxy->relays; node = node->next) {
         const struct relay *relay = TT_CONTAINER_OF(node, struct relay, node);
-        count += relay->is_admitted && strcmp(relay->request.user, user) == 0;
+        if (relay->is_admitted &&
+            tt_site_is_same_tenant(relay->request.user + prefix_len, request->user + prefix_len)) {
+            count++;
+            size += relay->request.size;
+        }
     }
-    return count;
+    return count < WRITES_USER_MAX && size <= BODIES_USER_SIZE_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY, "you already have %u writes in progress at this site",
+                         count);
 }
 
 /* Admits a write and fetches its body. The hub serves the body only once, and from then on assumes
@@ -340,9 +352,9 @@ static int fetch_body(struct relay *relay, struct tt_err *err)
     if (proxy->write_count == WRITES_MAX || size > BODIES_SIZE_MAX - proxy->body_size) {
         return TT_FAIL(err, TT_EBUSY, "too many concurrent writes from the hub at this site");
     }
-    if (count_writes(proxy, relay->request.user) >= WRITES_USER_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "you already have %d writes in progress at this site",
-                       WRITES_USER_MAX);
+    int r = check_user(proxy, &relay->request, err);
+    if (r != TT_OK) {
+        return r;
     }
     proxy->write_count++;
     proxy->body_size += size;

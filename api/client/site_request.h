@@ -31,10 +31,13 @@ int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err) TT_MUST_USE
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header);
 /* Parses a session's protocol negotiation headers from "name: value" lines into `headers`, which
  * borrow from `lines`, and sets *ret_count to their number. Rejects names other than
- * sec-websocket-* and x-stream-protocol-version (in lower case), malformed lines, and more than
- * TT_SITE_HANDSHAKE_MAX headers. */
+ * sec-websocket-* and x-stream-protocol-version (in lower case), malformed lines, more than
+ * TT_SITE_HANDSHAKE_MAX headers, and the subprotocol of multiplexed requests. */
 int tt_site_handshake_read(struct tt_str lines,
                            struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX], size_t *ret_count,
                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether two users of the hub share the proxy's per-user limits. The ServiceAccounts of a
+ * namespace do, because a tenant can create any number of them. */
+bool tt_site_is_same_tenant(const char *user, const char *other);
 
 #endif

@@ -33,3 +33,17 @@ void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings)
         }
     }
 }
+
+void site_heading_content_type(struct tt_str type, char ret_type[SITE_TYPE_SIZE])
+{
+    struct tt_str parameters = type, media_type = TT_STR("");
+    (void)tt_str_cut(&parameters, ';', &media_type); /* the parameters are optional */
+    bool is_known =
+        tt_str_eq_c(media_type, "application/json") || tt_str_eq_c(media_type, "text/plain");
+    /* A browser uses the last type of a list (Fetch Standard, "extract a MIME type"). */
+    if (!is_known || tt_str_find(type, ',') >= 0 || type.len >= SITE_TYPE_SIZE) {
+        type = TT_STR("application/octet-stream");
+    }
+    memcpy(ret_type, type.ptr, type.len);
+    ret_type[type.len] = '\0';
+}

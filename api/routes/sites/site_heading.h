@@ -9,6 +9,8 @@
 
 #include "base/buf.h"
 
+enum { SITE_TYPE_SIZE = 160 };
+
 struct site_heading {
     uint64_t id, status; /* request ID and HTTP status */
     bool is_pull;        /* fetches the client's data; has no status */
@@ -19,5 +21,9 @@ bool site_heading_parse(struct tt_str query, struct site_heading *ret);
 /* Decodes the "warning=text" query parameters in `rest` and appends their texts to `warnings`, each
  * followed by a newline. Skips other parameters, and texts that are empty or cannot be decoded. */
 void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings);
+/* Copies the content type of a site's response if it is JSON or plain text, and otherwise stores
+ * "application/octet-stream". The response is served from this cluster's origin, so a browser must
+ * not run it as a page or a script. */
+void site_heading_content_type(struct tt_str type, char ret_type[SITE_TYPE_SIZE]);
 
 #endif

@@ -33,7 +33,7 @@ enum {
     BODIES_SIZE_MAX = 16 << 20, /* write bodies per worker, until sites fetch them */
     STREAMS_MAX = 256,          /* per worker */
     STREAMS_LINK_MAX = 32,
-    USER_SHARE = 2,         /* a user gets at most half of the requests and streams */
+    USER_SHARE = 2,         /* a user gets at most half of the requests, bodies and streams */
     WAIT_MS = 1500,         /* the site allows its own cluster one second */
     WAIT_STREAM_MS = 10000, /* until it starts; a session needs a node's runtime */
     WAIT_WRITE_MS = 45000,  /* after the fetch; exceeds all steps of the site's proxy.c */
@@ -41,7 +41,6 @@ enum {
     LINE_SIZE_MAX = 32 << 10,
     RESPONSE_SIZE_MAX = 2 << 20,
     WARNINGS_SIZE_MAX = 8 << 10,
-    TYPE_SIZE = 160,
 };
 #define TO_ORIGIN UINT32_MAX
 
@@ -85,7 +84,7 @@ struct proxy_request {
     struct link *link;            /* valid while in links.pending */
     uint64_t id, deadline_ms;     /* valid while pending; the deadline is monotonic */
     int status;                   /* HTTP status of the response */
-    char type[TYPE_SIZE];         /* content type of the response */
+    char type[SITE_TYPE_SIZE];    /* content type of the response */
     struct tt_buf response;       /* owned; response body */
     struct tt_buf warnings;       /* owned; one per line */
     struct site_stream *stream;   /* carried to the origin with the first response */
@@ -207,6 +206,7 @@ struct tally {
     uint32_t count, of_link; /* all requests; those to this site */
     uint32_t of_user;        /* by this user */
     uint32_t of_both;        /* by this user to this site */
+    size_t body_size;        /* of this user's writes */
 };
 
 static struct tally count_pending(const struct link *link, const char *user, bool only_writes)
@@ -215,12 +215,13 @@ static struct tally count_pending(const struct link *link, const char *user, boo
     struct tally tally = {0};
     for (const struct tt_list *node = pending->next; node != pending; node = node->next) {
         const struct proxy_request *other = TT_CONTAINER_OF(node, struct proxy_request, node);
-        bool is_here = other->link == link, is_own = strcmp(other->user, user) == 0;
+        bool is_here = other->link == link, is_own = tt_site_is_same_tenant(other->user, user);
         if (is_write(other) || !only_writes) {
             tally.count++;
             tally.of_link += is_here;
             tally.of_user += is_own;
             tally.of_both += is_here && is_own;
+            tally.body_size += is_own ? other->body.len : 0;
         }
     }
     return tally;
@@ -234,6 +235,10 @@ static int check_writes(const struct link *link, const struct proxy_request *req
     if (counts.of_both >= WRITES_USER_LINK_MAX) {
         return TT_FAIL(err, TT_EBUSY, "site %s is already processing %d of your writes", req->site,
                        WRITES_USER_LINK_MAX);
+    }
+    if (counts.body_size + req->body.len > BODIES_SIZE_MAX / USER_SHARE) {
+        return TT_FAIL(err, TT_EBUSY, "your writes that wait for sites exceed %d MiB",
+                       BODIES_SIZE_MAX / USER_SHARE >> 20);
     }
     if (counts.of_user >= WRITES_USER_MAX) {
         return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes",
@@ -544,17 +549,6 @@ static int handle_link(struct api_request *rq, struct tt_err *err)
     return tt_http_stream_write(rq->ex, &hello, 1);
 }
 
-/* Restricts the content type, because responses are served from this cluster's origin and a browser
- * must not run them as its pages. */
-static void set_content_type(struct proxy_request *req, struct tt_str type)
-{
-    bool is_json = tt_str_starts(type, TT_STR("application/json"));
-    bool is_known = (is_json || tt_str_starts(type, TT_STR("text/plain"))) && type.len < TYPE_SIZE;
-    type = is_known ? type : TT_STR("application/octet-stream");
-    memcpy(req->type, type.ptr, type.len);
-    req->type[type.len] = '\0';
-}
-
 static struct proxy_request *find_request(const struct links *links, struct tt_str site,
                                           uint64_t id)
 {
@@ -591,7 +585,7 @@ static bool can_open_stream(const struct link *link, const char *user)
         const struct link *other = TT_CONTAINER_OF(node, struct link, node);
         for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
             const struct site_stream *stream = other->streams[i];
-            bool is_own = stream != NULL && strcmp(site_stream_user(stream), user) == 0;
+            bool is_own = stream != NULL && tt_site_is_same_tenant(site_stream_user(stream), user);
             of_user += is_own;
             of_both += is_own && other == link;
         }
@@ -660,7 +654,7 @@ static void complete_request(struct api_request *rq, struct proxy_request *req,
     struct link *link = req->link;
     remove_pending(req);
     req->status = (int)heading->status;
-    set_content_type(req, rq->http->content_type);
+    site_heading_content_type(rq->http->content_type, req->type);
     site_heading_warnings(heading->rest, &req->warnings);
     tt_buf_str(&req->response, rq->http->body);
     if (!tt_buf_ok(&req->response)) {

@@ -67,6 +67,7 @@ static void only_handshake_headers_are_forwarded(void **state)
         "impersonate-user: root\n",
         "sec-websocket-key: a\r\n",
         "sec-websocket-key : a\n",
+        "sec-websocket-protocol: other, v1.stream.tutti.dev\n",
     };
     struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX];
     size_t count = 0;
@@ -88,12 +89,22 @@ static void only_handshake_headers_are_forwarded(void **state)
     }
 }
 
+static void service_accounts_of_a_namespace_are_one_tenant(void **state)
+{
+    (void)state;
+    assert_true(tt_site_is_same_tenant("alice", "alice"));
+    assert_false(tt_site_is_same_tenant("oidc:alice", "oidc:bob"));
+    assert_true(tt_site_is_same_tenant("system:serviceaccount:a:x", "system:serviceaccount:a:y"));
+    assert_false(tt_site_is_same_tenant("system:serviceaccount:a:x", "system:serviceaccount:ab:x"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(mutating_request_is_validated),
         cmocka_unit_test(upgrade_protocol_must_be_supported),
         cmocka_unit_test(only_handshake_headers_are_forwarded),
+        cmocka_unit_test(service_accounts_of_a_namespace_are_one_tenant),
         cmocka_unit_test(user_path_and_accept_are_validated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
