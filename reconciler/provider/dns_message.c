@@ -15,6 +15,9 @@
 #include "base/elided.h"
 
 enum { LINE_SIZE_MAX = 16 << 10, TXT_PART_MAX = 255, FUDGE_S = 300 };
+/* libldns copies a message, the request's MAC and the key's name into a buffer of 64 KiB to compute
+ * a signature, and aborts the process if they do not fit. */
+enum { SIGNED_SIZE_MAX = DNS_MESSAGE_SIZE_MAX - 512 };
 
 void dns_message_free(struct dns_message *message)
 {
@@ -138,19 +141,62 @@ static int check_type(const struct dns_record_set *set, ldns_rr_type *ret, struc
     return *ret != 0 ? TT_OK : TT_FAIL(err, TT_EINVALID, "%s is not a record type", set->type);
 }
 
+/* Reports whether libldns can sign with the key. It leaks memory whenever signing fails. */
+static bool is_usable(const struct dns_key *key)
+{
+    static const char *const algorithms[] = {
+        "hmac-md5",
+        "hmac-md5.sig-alg.reg.int",
+        "hmac-sha1",
+        "hmac-sha256",
+        "hmac-sha512",
+#if LDNS_REVISION > 0x010803 /* misspelled in earlier versions */
+        "hmac-sha384",
+#endif
+    };
+    bool is_known = false;
+    for (size_t i = 0; i < sizeof algorithms / sizeof algorithms[0]; i++) {
+        is_known = is_known || tt_str_eq_nocase(tt_str_c(key->algorithm), tt_str_c(algorithms[i]));
+    }
+    ldns_rdf *name = ldns_dname_new_frm_str(key->name);
+    ldns_rdf *secret = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_B64, key->secret);
+    bool is_valid = name != NULL && secret != NULL && ldns_rdf_size(secret) > 0;
+    ldns_rdf_deep_free(name);
+    ldns_rdf_deep_free(secret);
+    return is_known && is_valid;
+}
+
+static bool is_too_large(const ldns_pkt *packet)
+{
+    uint8_t *bytes = NULL;
+    size_t size = 0;
+    ldns_status status = ldns_pkt2wire(&bytes, packet, &size);
+    LDNS_FREE(bytes);
+    return status != LDNS_STATUS_OK || size > SIGNED_SIZE_MAX;
+}
+
 /* Signs and serializes the packet. Always frees it. */
 static int finish(ldns_pkt *packet, const struct dns_record_set *set, const struct dns_key *key,
                   struct dns_message *ret_message, struct tt_err *err)
 {
     struct dns_message message = {.set = set, .key = key};
+    if (is_too_large(packet)) {
+        ldns_pkt_free(packet);
+        return TT_FAIL(err, TT_EINVALID,
+                       "the old and new records of %s do not fit in one DNS message: use fewer or "
+                       "shorter values",
+                       set->name);
+    }
     ldns_pkt_set_random_id(packet);
     message.id = ldns_pkt_id(packet);
     ldns_status status = LDNS_STATUS_OK;
     if (key->name != NULL) {
         char algorithm[64];
         (void)snprintf(algorithm, sizeof algorithm, "%s%s", key->algorithm,
-                       strcmp(key->algorithm, "hmac-md5") == 0 ? ".sig-alg.reg.int." : ".");
-        status = ldns_pkt_tsig_sign(packet, key->name, key->secret, FUDGE_S, algorithm, NULL);
+                       strcasecmp(key->algorithm, "hmac-md5") == 0 ? ".sig-alg.reg.int." : ".");
+        status = is_usable(key)
+                     ? ldns_pkt_tsig_sign(packet, key->name, key->secret, FUDGE_S, algorithm, NULL)
+                     : LDNS_STATUS_CRYPTO_TSIG_ERR;
     }
     if (status == LDNS_STATUS_OK) {
         status = ldns_pkt2wire(&message.bytes, packet, &message.size);
@@ -385,6 +431,16 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *request,
     LDNS_FREE(name);
 }
 
+static bool verify(const struct dns_message *request, struct tt_str bytes, ldns_pkt *packet)
+{
+    ldns_rr *signature = ldns_pkt_tsig(packet);
+    bool is_valid = bytes.len <= SIGNED_SIZE_MAX &&
+                    ldns_pkt_tsig_verify(packet, (const uint8_t *)bytes.ptr, bytes.len,
+                                         request->key->name, request->key->secret, request->mac);
+    ldns_pkt_set_tsig(packet, signature); /* libldns leaks it if the algorithm is unknown */
+    return is_valid;
+}
+
 static int check_response(const struct dns_message *request, struct tt_str bytes, ldns_pkt *packet,
                           struct tt_err *err)
 {
@@ -397,9 +453,7 @@ static int check_response(const struct dns_message *request, struct tt_str bytes
     ldns_pkt_rcode code = ldns_pkt_get_rcode(packet);
     bool is_error = code != LDNS_RCODE_NOERROR && code != LDNS_RCODE_NXDOMAIN;
     bool is_signed = ldns_pkt_tsig(packet) != NULL;
-    if (key->name == NULL || (is_error && !is_signed) ||
-        ldns_pkt_tsig_verify(packet, (const uint8_t *)bytes.ptr, bytes.len, key->name, key->secret,
-                             request->mac)) {
+    if (key->name == NULL || (is_error && !is_signed) || verify(request, bytes, packet)) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EPROTO, "the response is not signed with the key %s", key->name);

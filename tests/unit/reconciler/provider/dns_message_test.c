@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 static const struct dns_key no_key = {.name = NULL};
+static const struct dns_key signing_key = {"tutti", "hmac-sha256", "c2VjcmV0"};
 
 struct fixture {
     struct tt_arena *arena;
@@ -137,6 +138,80 @@ static void unsigned_response_to_a_signed_query_is_rejected(void **state)
     dns_message_free(&plain);
 }
 
+/* The zone is appended to each relative name, and the targets of SRV records are not compressed. */
+static void oversized_update_is_not_signed(void **state)
+{
+    struct fixture *f = *state;
+    char zone[240] = "";
+    struct tt_str values[DNS_VALUES_MAX];
+    memset(zone, 'z', sizeof zone - 1);
+    zone[59] = zone[119] = zone[179] = '.';
+    for (int i = 0; i < DNS_VALUES_MAX; i++) {
+        values[i] = tt_str_c(tt_arena_printf(f->arena, "0 0 %d target", i));
+    }
+    struct dns_record_set set = set_of("SRV", values, DNS_VALUES_MAX),
+                          none = set_of("SRV", NULL, 0);
+    struct dns_message message;
+    set.zone = zone;
+    assert_int_equal(dns_update(&set, &none, &signing_key, &message, &f->err), TT_EINVALID);
+    assert_non_null(strstr(tt_err_cause(&f->err), "do not fit in one DNS message"));
+}
+
+/* The signature has an unknown algorithm, for which LeakSanitizer checks the cleanup. */
+static void forged_signature_is_rejected_at_any_size(void **state)
+{
+    struct fixture *f = *state;
+    /* A header and one answer of type NULL, up to the length of its data. */
+    static const char head[] = "\0\0\x84\0\0\0\0\1\0\0\0\1"
+                               "\0\0\x0a\0\1\0\0\0\0";
+    static const char signature[] = "\0\0\xfa\0\xff\0\0\0\0\0\x12"
+                                    "\0\0\0\0\0\0\0\0\0\0\1m\0\0\0\0\0\0";
+    static const size_t sizes[] = {100, DNS_MESSAGE_SIZE_MAX - 512, DNS_MESSAGE_SIZE_MAX};
+    struct dns_record_set set = set_of("A", NULL, 0);
+    struct dns_message query;
+    struct dns_response response;
+    assert_int_equal(dns_query(&set, &signing_key, &query, &f->err), TT_OK);
+    query.id = 0;
+    for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        TT_AUTO_FREE char *bytes = tt_xcalloc(sizes[i], 1);
+        size_t head_size = sizeof head - 1, signature_size = sizeof signature - 1;
+        size_t data_size = sizes[i] - head_size - 2 - signature_size;
+        memcpy(bytes, head, head_size);
+        bytes[head_size] = (char)(data_size >> 8);
+        bytes[head_size + 1] = (char)data_size;
+        memcpy(bytes + sizes[i] - signature_size, signature, signature_size);
+        tt_err_init(&f->err);
+        assert_int_equal(
+            dns_response(&query, tt_str(bytes, sizes[i]), f->arena, &response, &f->err), TT_EPROTO);
+        assert_non_null(strstr(tt_err_cause(&f->err), "not signed with the key tutti"));
+    }
+    dns_message_free(&query);
+}
+
+/* LeakSanitizer checks the cleanup after an invalid key. */
+static void only_valid_keys_sign(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        struct dns_key key;
+        int code;
+    } cases[] = {
+        {{"tutti", "hmac-md5", "c2VjcmV0"}, TT_OK},
+        {{"tutti.", "HMAC-SHA1", "c2Vj\ncmV0"}, TT_OK},
+        {{"tutti", "hmac-sha512", "c2VjcmU="}, TT_OK},
+        {{"tutti", "hmac-sha356", "c2VjcmV0"}, TT_EINVALID},
+        {{"tutti", "hmac-sha256", "not base64!"}, TT_EINVALID},
+        {{"a..b", "hmac-sha256", "c2VjcmV0"}, TT_EINVALID},
+    };
+    struct dns_record_set set = set_of("A", NULL, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct dns_message query = {.bytes = NULL};
+        tt_err_init(&f->err);
+        assert_int_equal(dns_query(&set, &cases[i].key, &query, &f->err), cases[i].code);
+        dns_message_free(&query);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -146,6 +221,9 @@ int main(void)
         TEST(a_value_of_another_type_is_named),
         TEST(unrelated_response_is_rejected),
         TEST(unsigned_response_to_a_signed_query_is_rejected),
+        TEST(oversized_update_is_not_signed),
+        TEST(forged_signature_is_rejected_at_any_size),
+        TEST(only_valid_keys_sign),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);
