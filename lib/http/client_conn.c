@@ -39,12 +39,20 @@ void http_client_conn_abort(struct http_client_conn *conn, int code, const char 
 
 /* ---- receiving ---- */
 
+/* Ends the call if the status is invalid. nghttp2 accepts any three digits, such as 099, as a final
+ * status, which a caller could relay to its own client. */
 static void take_status(struct tt_http_call *call, struct tt_str value)
 {
     uint64_t status;
-    if (tt_str_to_u64(value, &status) && status < 1000) {
+    if (tt_str_to_u64(value, &status) && status >= 100 && status < 1000) {
         call->status = (int)status;
+        return;
     }
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)TT_FAIL(&err, TT_EPROTO, "the response has an invalid status");
+    http_client_conn_detach(call);
+    http_client_end_call(call, &err);
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
