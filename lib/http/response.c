@@ -17,6 +17,7 @@ struct tt_http_response {
     struct tt_buf value; /* accumulates the current header value */
     bool is_head;        /* the response has no body */
     bool is_done;
+    enum tt_http_response_state state; /* final unless it is TT_HTTP_RESPONSE_MORE */
 };
 
 static int on_name(llhttp_t *parser, const char *at, size_t size)
@@ -120,8 +121,7 @@ void tt_http_response_free(struct tt_http_response *response)
     }
 }
 
-enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
-                                                  struct tt_str *input)
+static enum tt_http_response_state parse(struct tt_http_response *response, struct tt_str *input)
 {
     llhttp_errno_t r = llhttp_execute(&response->parser, input->ptr, input->len);
     if (r == HPE_OK) {
@@ -135,6 +135,16 @@ enum tt_http_response_state tt_http_response_read(struct tt_http_response *respo
     TT_ASSERT(end >= input->ptr && end <= input->ptr + input->len);
     *input = tt_str_skip(*input, (size_t)(end - input->ptr));
     return r == HPE_PAUSED ? TT_HTTP_RESPONSE_DONE : TT_HTTP_RESPONSE_UPGRADED;
+}
+
+enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
+                                                  struct tt_str *input)
+{
+    /* A parser that has stopped keeps reporting a position in the earlier input. */
+    if (response->state == TT_HTTP_RESPONSE_MORE) {
+        response->state = parse(response, input);
+    }
+    return response->state;
 }
 
 enum tt_http_response_state tt_http_response_end(struct tt_http_response *response)

@@ -27,7 +27,8 @@ struct tt_http_response *tt_http_response_new(const struct tt_http_response_even
 void tt_http_response_free(struct tt_http_response *response); /* accepts NULL */
 /* Parses the next bytes of an HTTP/1.1 response and advances *input past them. Returns whether the
  * response needs more input, is complete, has switched protocols or is malformed. Bytes after the
- * end of the response stay in *input, and malformed input leaves it unchanged. */
+ * end of the response stay in *input, and malformed input leaves it unchanged. Any result
+ * other than TT_HTTP_RESPONSE_MORE is permanent. */
 enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
                                                   struct tt_str *input);
 /* Signals that the connection has closed, which may delimit the body. Returns TT_HTTP_RESPONSE_DONE
