@@ -19,6 +19,7 @@ enum {
     LABELS_MAX = 8,
     ALIASES_MAX = 8, /* maximum CNAME chain length */
     UDP_SIZE_MAX = 1232,
+    COMPRESSION_COST_MAX = 1 << 17, /* admits a TCP message of addresses for five labels */
     NAME_SIZE = 256
 };
 #define DOMAIN  "cluster.local"
@@ -432,6 +433,34 @@ static bool has_question(const ldns_pkt *packet)
     return ldns_rr_list_rr_count(ldns_pkt_question(packet)) == 1;
 }
 
+/* Returns the relative time that libldns needs to compress a name, or 0 for other data. */
+static size_t name_cost(const ldns_rdf *data)
+{
+    size_t labels =
+        ldns_rdf_get_type(data) == LDNS_RDF_TYPE_DNAME ? ldns_dname_label_count(data) : 0;
+    return labels * labels;
+}
+
+/* Copies the records of an upstream response, whose zone a tenant may control. Truncates them if
+ * their names would block the thread, which can otherwise take seconds. */
+static void copy_answer(const ldns_rr_list *answer, ldns_pkt *packet)
+{
+    size_t cost = 0;
+    for (size_t i = 0; i < ldns_rr_list_rr_count(answer); i++) {
+        const ldns_rr *record = ldns_rr_list_rr(answer, i);
+        cost += name_cost(ldns_rr_owner(record));
+        for (size_t k = 0; k < ldns_rr_rd_count(record); k++) {
+            cost += name_cost(ldns_rr_rdf(record, k));
+        }
+        if (cost > COMPRESSION_COST_MAX) {
+            ldns_pkt_set_tc(packet, true);
+            return;
+        }
+        /* Fails only on OOM. */
+        (void)ldns_pkt_push_rr(packet, LDNS_SECTION_ANSWER, ldns_rr_clone(record));
+    }
+}
+
 static enum dns_outcome merge_response(const ldns_pkt *query, const ldns_pkt *response,
                                        size_t size_max, struct tt_buf *out)
 {
@@ -446,10 +475,7 @@ static enum dns_outcome merge_response(const ldns_pkt *query, const ldns_pkt *re
     ldns_pkt_set_tc(reply.packet, ldns_pkt_tc(response));
     ldns_pkt_set_rcode(reply.packet, (uint8_t)ldns_pkt_get_rcode(response));
     push(&reply, LDNS_RR_TYPE_CNAME, ldns_rdf_clone(ldns_rr_owner(target)));
-    for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(response)); i++) {
-        ldns_rr *record = ldns_rr_clone(ldns_rr_list_rr(ldns_pkt_answer(response), i));
-        (void)ldns_pkt_push_rr(reply.packet, LDNS_SECTION_ANSWER, record); /* fails only on OOM */
-    }
+    copy_answer(ldns_pkt_answer(response), reply.packet);
     return write_response(query, reply.packet, size_max, out);
 }
 

@@ -206,6 +206,39 @@ static void external_cname_target_is_resolved_upstream(void **state)
     ldns_pkt_free(packet);
 }
 
+/* Returns how many of 1,000 upstream records are relayed for a name with `label_count` labels. */
+static size_t relayed_count(int label_count)
+{
+    enum { RECORD_COUNT = 1000 };
+    TT_AUTO_BUF struct tt_buf response;
+    TT_AUTO_BUF struct tt_buf out;
+    ldns_pkt *packet = NULL;
+    tt_buf_init(&response, 65535);
+    tt_buf_init(&out, 65535);
+    tt_buf_str(&response, TT_STR("\0\0\x81\x80\0\1\x03\xe8\0\0\0\0"));
+    for (int i = 0; i < label_count; i++) {
+        tt_buf_c(&response, "\1a");
+    }
+    tt_buf_str(&response, TT_STR("\0\0\1\0\1"));
+    for (int i = 0; i < RECORD_COUNT; i++) {
+        tt_buf_str(&response, TT_STR("\xc0\x0c\0\1\0\1\0\0\0\5\0\4\1\2\3\4"));
+    }
+    struct tt_str query = TT_STR("\0\0\1\0\0\1\0\0\0\0\0\0\1q\0\0\1\0\1");
+    assert_int_equal(dns_reply_alias(query, tt_buf_view(&response), 0, &out), DNS_RESOLVED);
+    assert_int_equal(ldns_wire2pkt(&packet, (const uint8_t *)out.ptr, out.len), 0);
+    size_t count = ldns_rr_list_rr_count(ldns_pkt_answer(packet)) - 1; /* without the CNAME */
+    assert_int_equal(ldns_pkt_tc(packet), count < RECORD_COUNT);
+    ldns_pkt_free(packet);
+    return count;
+}
+
+static void upstream_records_with_many_labels_are_truncated(void **state)
+{
+    (void)state;
+    assert_int_equal(relayed_count(8), 1000);
+    assert_in_range(relayed_count(120), 1, 10);
+}
+
 static void malformed_query_is_ignored(void **state)
 {
     const struct fixture *fixture = *state;
@@ -227,6 +260,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cname_response_includes_target, set_up, tear_down),
         cmocka_unit_test_setup_teardown(external_cname_target_is_resolved_upstream, set_up,
                                         tear_down),
+        cmocka_unit_test(upstream_records_with_many_labels_are_truncated),
         cmocka_unit_test_setup_teardown(malformed_query_is_ignored, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
