@@ -6,8 +6,7 @@
  *   node_config.c   configurations in the log (rule 9)
  *   node_members.c  which peers may send which messages
  *   node_status.c   status and statistics
- *   node_send.c     outgoing messages, entries for followers, the outbox (rule 6)
- *   node_window.c   limits the entries in flight to followers
+ *   node_send.c, node_window.c   outgoing messages, entries in flight, the outbox (rule 6)
  *   node_space.c    low disk space (rule 8)
  *   node_marks.c    detects members whose disk was rolled back
  *   node_announce.c notifies followers of a commit immediately
@@ -79,6 +78,7 @@ struct node_peer {
     uint64_t matched;         /* match index, from its responses in matched_term */
     uint64_t matched_term;    /* the term in which matched and commit_sent are valid */
     uint64_t commit_sent;     /* highest commit index sent in matched_term */
+    uint64_t sent_first;      /* first index of the entries that it was last sent */
     bool reading;             /* a log read for this peer is in flight */
     uint64_t last_contact_ms; /* time of its last frame; 0 = never */
     uint64_t info_ms;         /* time of its last MemberInfo; 0 = never */

@@ -154,9 +154,9 @@ void node_announce_matched(struct tt_node *node, struct node_peer *peer, uint64_
 void node_announce_turn(struct tt_node *node);
 /* ---- node_window.c ---- */
 
-/* Returns how many log entries, starting at the index `first`, the leader may send to `peer` at
- * once. The result is never 0. `peer` is NULL if the peer is unknown. */
-size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first);
+/* Returns how many of the `count` log entries that start at the index `first` the leader may send
+ * to `peer` now, and records them as sent. `peer` is NULL if the peer is unknown. */
+size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t first, size_t count);
 /* Sets the core's limit on the unacknowledged entries per follower. Call it before each step. Does
  * nothing unless this server is the leader. */
 void node_window_update(struct tt_node *node);

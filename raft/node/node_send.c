@@ -175,7 +175,7 @@ static void send_append_entries(struct tt_node *node, const struct raft_message 
     const struct raft_append_entries *args = &raft->append_entries;
     uint64_t first = args->prev_log_index + 1;
     struct node_peer *peer = node_peer(node, raft->server_id);
-    size_t count = tt_size_min(args->n_entries, node_window(node, peer, first));
+    size_t count = node_window_take(node, peer, first, args->n_entries);
     TT_AUTO_FREE const struct tt_wal_entry **entries = tt_xcalloc(count, sizeof *entries);
     for (size_t i = 0; i < count; i++) {
         entries[i] = tt_wal_cache_get(node->cache, first + i);

@@ -39,10 +39,17 @@ static size_t window_at(const struct tt_node *node, uint64_t first)
     return tt_size_max(count, WINDOW_MIN);
 }
 
-size_t node_window(const struct tt_node *node, const struct node_peer *peer, uint64_t first)
+size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t first, size_t count)
 {
-    /* The core repeats its probe of a silent follower with every heartbeat. */
-    return peer && is_replicating(node, peer) ? window_at(node, first) : WINDOW_MIN;
+    if (!peer || count == 0) {
+        return tt_size_min(count, WINDOW_MIN);
+    }
+    /* While the core probes a follower, it repeats the same entries with every heartbeat. Whole
+     * windows would overflow the transport's queue before a connection is even established. */
+    bool is_probe = !is_replicating(node, peer) || first <= peer->sent_first;
+    count = tt_size_min(count, is_probe ? WINDOW_MIN : window_at(node, first));
+    peer->sent_first = first;
+    return count;
 }
 
 void node_window_update(struct tt_node *node)

@@ -86,7 +86,8 @@ class CpuShare(unittest.TestCase):
 
         def is_throttled():
             self.assertEqual(bob.call("GET", f"{NS}/secrets").code, 200)
-            planner.call("POST", "/tutti/v1/plan", plan, self.bearer)
+            if planner.call("POST", "/tutti/v1/plan", plan, self.bearer).code != 429:
+                return False  # a login waits for the disk, during which the share refills
             codes = [login(jwt) for jwt in (own, forged, other)]
             self.assertEqual(codes[1:], [403, 200])
             return codes[0] == 429

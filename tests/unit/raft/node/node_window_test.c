@@ -89,6 +89,23 @@ static void probes_of_a_silent_follower_stay_small(void **state)
     cluster_free(cluster);
 }
 
+static void repeated_probes_of_a_responding_follower_stay_small(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = idle_follower(cluster);
+    follower->cut = true;
+    commit(cluster, 400, 8 << 10);
+    follower->cut = false;
+    follower->latency_ms = LATENCY_MS;
+    for (int i = 0; i < 8 * LATENCY_MS; i++) {
+        cluster_run(cluster, 1);
+        assert_in_range(bytes_in_flight(cluster, follower), 0, 6 << 20);
+    }
+    assert_int_equal(follower->applied_count, 400);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +113,7 @@ int main(void)
         cmocka_unit_test(distant_follower_catches_up_during_sustained_writes),
         cmocka_unit_test(large_entries_in_flight_are_limited_in_bytes),
         cmocka_unit_test(probes_of_a_silent_follower_stay_small),
+        cmocka_unit_test(repeated_probes_of_a_responding_follower_stay_small),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
