@@ -393,6 +393,8 @@ static void measure(uv_work_t *work)
     for (size_t i = 0; i < eviction->scanned.count; i++) {
         usage_measure_files(&eviction->scanned.items[i], eviction->config.root,
                             &eviction->is_stopped);
+        usage_measure_runtime(&eviction->scanned.items[i], eviction->storage.image_fs,
+                              &eviction->is_stopped);
     }
     const struct deleted_files_query query = {.host = &eviction->host,
                                               .root = eviction->config.root,
@@ -446,6 +448,7 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
         return;
     }
     struct pod_usage *usage = usages_add(&eviction->scanned, pod);
+    usage_select_runtime(usage, observed);
     for (size_t i = 0; i < observed->container_count; i++) {
         const struct rt_container *container = &observed->containers[i];
         const struct rt_layer none = {0};

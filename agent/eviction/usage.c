@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,8 @@
 #include "model/schema/quantity.h"
 
 #define STORAGE "ephemeral-storage"
+/* The root of containerd's CRI plugin, which is a sibling of the snapshotter's directory. */
+#define CRI_PLUGIN "io.containerd.grpc.v1.cri"
 
 enum {
     DEPTH_MAX = 256,
@@ -26,6 +29,7 @@ void usage_fini(struct pod_usage *usage)
 {
     pod_unref(TT_TAKE(usage->pod));
     tt_free(TT_TAKE(usage->running));
+    tt_free(TT_TAKE(usage->directories));
 }
 
 static int64_t add_capped(int64_t a, int64_t b)
@@ -148,6 +152,47 @@ void usage_measure_files(struct pod_usage *usage, const char *root, const atomic
         (void)snprintf(path, sizeof path, "%s/%s", dir, pod->containers[i].name);
         usage->container_bytes[i] =
             add_capped(usage->container_bytes[i], add_tree(usage, path, cancel));
+    }
+}
+
+static void add_directory(struct pod_usage *usage, const char *kind, const char *id,
+                          size_t container)
+{
+    struct runtime_directory *directory = &usage->directories[usage->directory_count++];
+    (void)snprintf(directory->name, sizeof directory->name, "%s/%s", kind, id);
+    directory->container = container;
+}
+
+void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed)
+{
+    usage->directories = tt_xcalloc(observed->sandbox_count + observed->container_count + 1,
+                                    sizeof *usage->directories);
+    for (size_t i = 0; i < observed->sandbox_count; i++) {
+        add_directory(usage, "sandboxes", observed->sandboxes[i].id, POD_CONTAINERS_MAX);
+    }
+    for (size_t i = 0; i < observed->container_count; i++) {
+        const struct rt_container *container = &observed->containers[i];
+        add_directory(usage, "containers", container->id,
+                      container->state == RT_RUNNING
+                          ? pod_find(usage->pod, tt_str_c(container->name))
+                          : POD_CONTAINERS_MAX);
+    }
+}
+
+void usage_measure_runtime(struct pod_usage *usage, const char *image_fs, const atomic_bool *cancel)
+{
+    const char *slash = strrchr(image_fs, '/');
+    char path[PATH_MAX];
+    for (size_t i = 0; slash != NULL && i < usage->directory_count; i++) {
+        const struct runtime_directory *directory = &usage->directories[i];
+        (void)snprintf(path, sizeof path, "%.*s/" CRI_PLUGIN "/%s", (int)(slash - image_fs),
+                       image_fs, directory->name);
+        const struct disk_usage sum = measure_tree(path, cancel);
+        usage_add(&usage->layers, sum);
+        if (directory->container < usage->pod->container_count) {
+            int64_t *bytes = &usage->container_bytes[directory->container];
+            *bytes = add_capped(*bytes, sum.bytes);
+        }
     }
 }
 

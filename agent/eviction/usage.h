@@ -19,16 +19,23 @@ enum { USAGE_MESSAGE_SIZE = 320 };
 struct disk_usage {
     int64_t bytes, inodes;
 };
+/* A directory in which containerd keeps files that a pod can write outside its writable layers. */
+struct runtime_directory {
+    char name[sizeof "containers/" + RT_ID_SIZE]; /* relative to the root of the CRI plugin */
+    size_t container; /* index of the running container to charge too, or POD_CONTAINERS_MAX */
+};
 struct pod_usage {
     struct pod *pod;
     struct disk_usage files;                     /* emptyDir volumes on disk, logs, messages */
-    struct disk_usage layers;                    /* the containers' writable layers */
+    struct disk_usage layers;                    /* writable layers and runtime directories */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */
     int64_t memory, pids;
     char (*running)[RT_ID_SIZE]; /* owned; IDs of the containers to search for deleted files */
     size_t running_count;
+    struct runtime_directory *directories; /* owned */
+    size_t directory_count;
 };
 /* Adds `part` to `sum`, saturating. */
 void usage_add(struct disk_usage *sum, struct disk_usage part);
@@ -39,6 +46,13 @@ bool usage_has_limits(const struct pod *pod);
  * `usage`, and sets usage->full_volume if one exceeds its sizeLimit. Returns early once `cancel` is
  * set. */
 void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel);
+/* Selects the directories of the pod's sandboxes and containers for usage_measure_runtime. */
+void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed);
+/* Adds the selected directories to usage->layers. They hold /etc/resolv.conf, /etc/hostname and the
+ * volumes that images declare, which the CRI does not report. `image_fs` is the directory of
+ * containerd's snapshotter. Returns early once `cancel` is set. */
+void usage_measure_runtime(struct pod_usage *usage, const char *image_fs,
+                           const atomic_bool *cancel);
 /* Reports whether the measured usage exceeds an emptyDir's sizeLimit or the ephemeral-storage limit
  * of the pod or of a container, and if so writes which one to `message`. Ignores deleted files,
  * which may belong to a persistent volume. */

@@ -138,12 +138,15 @@ class PressureTest(unittest.TestCase):
         deep = "cd /v; mkdir -p $(yes d | head -n 300 | tr '\\n' /)"
         self.create(with_volume("deep", f"{deep}; {SLEEP}", {"sizeLimit": "2Mi"}))
         self.create(pod("layer", "n1", f"{write('/f', 3)}; {SLEEP}", resources=limit))
+        self.create(pod("hostname", "n1", f"{write('/etc/hostname', 3)}; {SLEEP}", resources=limit))
         self.wait_evicted("volume", 'Usage of EmptyDir volume "v" exceeds the limit "2Mi"', False)
         self.wait_evicted("deep", "exceeds the limit", False)
         self.wait_evicted("layer", "exceeds the total limit of containers 2Mi", False)
+        self.wait_evicted("hostname", "exceeds the total limit of containers 2Mi", False)
 
     def test_pod_that_fills_the_disk_is_evicted(self):
-        for name, path in (("fills-volume", "/v/f"), ("fills-layer", "/f")):
+        for name, path in (("fills-volume", "/v/f"), ("fills-layer", "/f"),
+                           ("fills-resolv-conf", "/etc/resolv.conf")):  # fmt: skip
             manifest = with_volume(name, f"trap '' TERM; {write(path, 1000)}; {SLEEP}")
             manifest["spec"]["terminationGracePeriodSeconds"] = 100000
             self.create(manifest)

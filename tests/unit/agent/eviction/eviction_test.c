@@ -225,6 +225,42 @@ static void deleted_files_count_once_while_open_or_mapped(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void fill_directory(const char *root, const char *name)
+{
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s/io.containerd.grpc.v1.cri/%s", root, name);
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/file", dir);
+    assert_int_equal(tt_dir_create(dir, 0700, NULL), TT_OK);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    assert_int_equal(posix_fallocate(fd, 0, MI), 0);
+    assert_int_equal(close(fd), 0);
+}
+
+static void runtime_directories_count_as_layers(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX";
+    const atomic_bool cancel = false;
+    struct pod_usage usage = usage_new(0, "{}", 0);
+    const char *name = usage.pod->containers[0].name;
+    const struct rt_sandbox sandbox = {.id = "s1"};
+    const struct rt_container containers[] = {{.id = "c2", .name = name, .state = RT_RUNNING},
+                                              {.id = "c1", .name = name, .state = RT_EXITED}};
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    TT_AUTO_FREE char *image_fs = tt_xasprintf("%s/io.containerd.snapshotter.v1.overlayfs", root);
+    fill_directory(root, "sandboxes/s1");
+    fill_directory(root, "sandboxes/other");
+    fill_directory(root, "containers/c1/volumes/v");
+    fill_directory(root, "containers/c2/volumes/v");
+    usage_select_runtime(&usage, &(struct rt_pod){&sandbox, 1, containers, 2});
+    usage_measure_runtime(&usage, "", &cancel);
+    assert_int_equal(usage.layers.bytes, 0);
+    usage_measure_runtime(&usage, image_fs, &cancel);
+    assert_int_equal(usage.layers.bytes / MI, 3);
+    assert_int_equal(usage.container_bytes[0] / MI, 1);
+    usage_fini(&usage);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +274,7 @@ int main(void)
         cmocka_unit_test(volumes_are_the_cause_only_if_they_contribute_more_than_pods),
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),
         cmocka_unit_test(deleted_files_count_once_while_open_or_mapped),
+        cmocka_unit_test(runtime_directories_count_as_layers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
