@@ -117,6 +117,13 @@ static int check_user(const struct pod *pod, const struct pod_container *contain
                        "verify user is non-root: set runAsUser",
                        image->user);
     }
+    /* Runtimes truncate a larger ID, or look it up as a name, and either can yield root. */
+    if (image->uid < 0 || image->uid > INT32_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "container has runAsNonRoot and image has an invalid user ID (%lld): set "
+                       "runAsUser",
+                       (long long)image->uid);
+    }
     return image->uid != 0 ? TT_OK
                            : TT_FAIL(err, TT_EBADREQUEST,
                                      "container has runAsNonRoot and image will run as root: set "
