@@ -71,7 +71,26 @@ class PressureTest(unittest.TestCase):
 
     @classmethod
     def create(cls, manifest):
-        cls.cluster.call("POST", PODS, manifest, codes=(201,))
+        """Creates a pod, and recreates it while its node rejects it: the agent can still be under
+        pressure when the Node has no taint yet.
+        """
+        name = manifest["metadata"]["name"]
+
+        def decided():
+            status = cls.get(name)["status"]
+            return ("containerStatuses" in status or status["phase"] == "Failed") and status
+
+        def is_admitted():
+            cls.cluster.call("POST", PODS, manifest, codes=(201,))
+            if not manifest["spec"].get("nodeName"):
+                return True
+            status = wait_for(f"the agent has seen {name}", decided)
+            if not status.get("message", "").startswith("Pod was rejected"):
+                return True
+            cls.cluster.ctl("delete", "pod", name)
+            return False
+
+        wait_for(f"{name} is admitted", is_admitted, step_s=0.2)
 
     @classmethod
     def get(cls, name):
@@ -258,7 +277,7 @@ class PressureTest(unittest.TestCase):
         self.assertIn("node n1 reports PIDPressure", self.cluster.ctl("doctor", code=None))
         self.assertIn("reports PIDPressure", self.cluster.ctl("why", "node/n1", code=None))
         self.create(pod("waits", "", SLEEP))
-        self.create(pod("bound", "n1", SLEEP))
+        self.cluster.call("POST", PODS, pod("bound", "n1", SLEEP), codes=(201,))
         forks = pod("forks", "n1", f"for i in $(seq 20); do sleep 1000 & done; {SLEEP}")
         forks["spec"]["tolerations"] = [{"operator": "Exists"}]
         self.create(forks)
