@@ -121,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                       tt_http_call_start(client, &plain, NULL) == TT_OK &&
                       tt_grpc_start(client, &unary, TT_STR(""), NULL) == TT_OK &&
                       tt_grpc_start(client, &streaming, TT_STR(""), NULL) == TT_OK;
-    TT_ASSERT(is_started);
+    TT_ASSERT(is_started && fake.config.events.opened != NULL);
     feed(&fake.config, tt_str((const char *)data + 1, size - 1), (size_t)data[0] * data[0] + 1);
     tt_http_client_close(client, set_true, &is_closed);
     while (!is_closed) {
