@@ -7,16 +7,11 @@
 #include <libfyaml.h>
 
 #include "base/map.h"
+#include "lib/yaml/hazard.h"
 #include "lib/yaml/scalar.h"
 
 enum { MARKS_INITIAL = 64, KEY_SIZE_MAX = 4096, ANCHORS_MAX = 1000, DIRECTIVES_MAX = 16 };
-enum {
-    NAME_SIZE_MAX = 256,        /* of an alias, and of the line of a directive */
-    DIRECTIVE_LINES_MAX = 1000, /* in the whole text */
-    BLANK_COST_MAX = 16 << 20,  /* one run of 4,000 empty lines, or 1,600 runs of 100 */
-    RUN_FREE_SIZE = 128,        /* of a run of spaces or a tag; what exceeds it is charged */
-    RUN_COST_MAX = 8 << 20,     /* one run of 4,000 spaces, or 3,000 runs of 200 */
-};
+enum { NAME_SIZE_MAX = 256 /* of an alias */ };
 
 struct tt_yaml {
     struct tt_arena *arena;     /* borrowed; holds the documents and their marks */
@@ -98,91 +93,12 @@ static bool has_too_many_definitions(struct tt_str text)
     return anchors > ANCHORS_MAX || directives > DIRECTIVES_MAX;
 }
 
-/* Returns the size of the line break at the start of `text`, or 0. YAML 1.1 has three beyond ASCII.
- * A byte order mark counts too, because it does not advance the column. */
-static size_t break_size(struct tt_str text)
-{
-    static const char *const breaks[] = {"\xc2\x85", "\xe2\x80\xa8", "\xe2\x80\xa9",
-                                         "\xef\xbb\xbf"};
-    if ((unsigned char)text.ptr[0] < 0x80) {
-        return tt_str_starts(text, TT_STR("\r\n")) ? 2 : text.ptr[0] == '\n' || text.ptr[0] == '\r';
-    }
-    for (size_t i = 0; i < sizeof breaks / sizeof breaks[0]; i++) {
-        if (tt_str_starts(text, tt_str_c(breaks[i]))) {
-            return strlen(breaks[i]);
-        }
-    }
-    return 0;
-}
-
-static bool has_short_first_line(struct tt_str text)
-{
-    struct tt_str head = tt_str_head(text, NAME_SIZE_MAX + 1);
-    return text.len <= NAME_SIZE_MAX || tt_str_find(head, '\n') >= 0 ||
-           tt_str_find(head, '\r') >= 0;
-}
-
-/* Returns why libfyaml would stall on `text` and stores the line, or returns NULL. It reads a
- * directive and a run of blank lines in quadratic time. */
-static const char *find_stall(struct tt_str text, unsigned *ret_line)
-{
-    size_t blank_size = 0, blank_cost = 0, directive_count = 0;
-    bool is_line_start = true;
-    *ret_line = 1;
-    while (text.len > 0) {
-        size_t size = break_size(text);
-        char c = text.ptr[0];
-        if (is_line_start && c == '%' &&
-            (++directive_count > DIRECTIVE_LINES_MAX || !has_short_first_line(text))) {
-            return "at most 1,000 lines may start with %, each with up to 256 bytes";
-        }
-        blank_cost += size > 0 ? 2 * blank_size : 0;
-        if (blank_cost > BLANK_COST_MAX) {
-            return "there are too many consecutive blank lines";
-        }
-        is_line_start = size > 0;
-        blank_size = size > 0 || c == ' ' || c == '\t' ? blank_size + 1 : 0;
-        *ret_line += size > 0 && text.ptr[size - 1] == '\n';
-        text = tt_str_skip(text, size > 0 ? size : 1);
-    }
-    return NULL;
-}
-
-/* Reports whether libfyaml would stall within a line of `text`, and stores that line. It reads a
- * run of spaces or tabs in quadratic time, and likewise a tag that has escapes or an error. Such
- * text also counts inside a scalar, because only the scanner could tell the difference. */
-static bool has_costly_runs(struct tt_str text, unsigned *ret_line)
-{
-    size_t space_size = 0, tag_size = 0, cost = 0;
-    *ret_line = 1;
-    for (size_t i = 0; i < text.len && cost <= RUN_COST_MAX; i++) {
-        char c = text.ptr[i];
-        bool ends_tag =
-            (unsigned char)c <= ' ' || (unsigned char)c > '~' || strchr("\"{}|\\", c) != NULL;
-        space_size = c == ' ' || c == '\t' ? space_size + 1 : 0;
-        tag_size = ends_tag ? 0 : tag_size + (tag_size > 0 || c == '!');
-        size_t size = space_size + tag_size; /* one of them is 0 */
-        cost += size > RUN_FREE_SIZE ? size - RUN_FREE_SIZE : 0;
-        *ret_line += c == '\n';
-    }
-    return cost > RUN_COST_MAX;
-}
-
 /* Returns why libfyaml must not read `text` and stores the line, or returns NULL. */
 static const char *find_hazard(struct tt_str text, unsigned *ret_line)
 {
-    *ret_line = 1;
-    for (struct tt_str rest = text, line; tt_str_cut(&rest, '\n', &line); ++*ret_line) {
-        if (!tt_utf8_valid(line)) { /* in a directive, the scanner would loop forever */
-            return "the text is not valid UTF-8";
-        }
-    }
-    const char *stall = find_stall(text, ret_line);
-    if (stall != NULL) {
-        return stall;
-    }
-    if (has_costly_runs(text, ret_line)) {
-        return "there are too many consecutive spaces, or a tag is too long";
+    const char *hazard = yaml_hazard_find(text, ret_line);
+    if (hazard != NULL) {
+        return hazard;
     }
     *ret_line = 1;
     return has_too_many_definitions(text) /* comes last, because it runs the scanner */

@@ -222,6 +222,55 @@ static void long_runs_within_a_line_are_not_parsed(void **state)
     }
 }
 
+/* libfyaml would corrupt the heap while it reports these errors. */
+static void a_tab_after_an_explicit_key_is_not_parsed(void **state)
+{
+    const struct tt_str texts[] = {TT_STR("? a: \t: :"), TT_STR("? a:\t|\n"),
+                                   TT_STR("- ?\ta:\t- b"), TT_STR("? a:\t ? b")};
+    (void)state;
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
+        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), texts[i]);
+        assert_problem(manifests, 1, "use a space");
+    }
+    TT_AUTO(tt_git_manifests) valid = tt_git_manifests_new();
+    tt_git_manifests_add_file(valid, TT_STR("a.yaml"),
+                              TT_STR(OBJECT "a: why? b\nc:\t|\n d\n? e\n: f\ng:\t-1\n"));
+    assert_int_equal(valid->object_count, 1);
+}
+
+/* libfyaml would allocate hundreds of bytes for each token before it finds the syntax error. */
+static void a_document_with_too_many_tokens_is_not_parsed(void **state)
+{
+    const char *const units[] = {"\"\"", "! ", "*a ", "a #\n"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(units); i++) {
+        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, TT_GIT_FILE_SIZE_MAX);
+        tt_buf_c(&text, "[");
+        for (size_t n = 0; n < 500000; n++) {
+            tt_buf_c(&text, units[i]);
+        }
+        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_buf_view(&text));
+        assert_problem(manifests, strchr(units[i], '\n') != NULL ? 500000 : 1,
+                       "500,000 indicators");
+    }
+}
+
+static void indicators_are_counted_per_document(void **state)
+{
+    TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
+    TT_AUTO_BUF struct tt_buf text;
+    (void)state;
+    tt_buf_init(&text, TT_GIT_FILE_SIZE_MAX);
+    for (size_t n = 0; n < 600000; n++) {
+        tt_buf_c(&text, n % 300000 == 0 ? "\n---\n" : "#");
+    }
+    tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_buf_view(&text));
+    assert_int_equal(manifests->problem_count, 0);
+}
+
 static void adjacent_escaped_quotes_are_decoded(void **state)
 {
     TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
@@ -315,6 +364,9 @@ int main(void)
         cmocka_unit_test(an_error_never_passes_for_the_end_of_a_file),
         cmocka_unit_test(costly_text_is_not_parsed),
         cmocka_unit_test(long_runs_within_a_line_are_not_parsed),
+        cmocka_unit_test(a_tab_after_an_explicit_key_is_not_parsed),
+        cmocka_unit_test(a_document_with_too_many_tokens_is_not_parsed),
+        cmocka_unit_test(indicators_are_counted_per_document),
         cmocka_unit_test(adjacent_escaped_quotes_are_decoded),
         cmocka_unit_test(aliases_and_time_are_limited_across_documents),
         cmocka_unit_test(an_aliased_scalar_is_decoded_once),
