@@ -576,7 +576,18 @@ void membership_op_applied(struct tt_node *node, uint64_t index, uint64_t term)
     }
 }
 
-void membership_op_leadership_lost(struct tt_node *node)
+/* Reports whether the appended entry is committed and was the change's last step. The message that
+ * deposes a leader can also replace that entry and commit its index, so the term must match. */
+static bool is_complete(const struct tt_node *node, uint64_t term)
+{
+    const struct membership_op *change = &node->change;
+    const struct tt_wal_entry *entry = tt_wal_cache_get(node->cache, change->index);
+    return change->index <= node->commit_index && entry && entry->term == term &&
+           (change->kind != TT_CHANGE_PROMOTE ||
+            tt_membership_is_voter(&node->membership, change->member.id));
+}
+
+void membership_op_leadership_lost(struct tt_node *node, uint64_t term)
 {
     struct membership_op *change = &node->change;
     switch ((enum change_state)tt_sm_state(&change->sm)) {
@@ -591,8 +602,8 @@ void membership_op_leadership_lost(struct tt_node *node)
         end_with(node, 0, ""); /* the status shows the new leader */
         break;
     case CHANGE_APPENDED:
-        if (change->index <= node->commit_index) {
-            end_with(node, 0, ""); /* committed: this server is no longer a member or voter */
+        if (is_complete(node, term)) {
+            end_with(node, 0, "");
             break;
         }
         end_with(node, TT_ETIMEOUT, "leadership was lost before the change was committed");

@@ -77,7 +77,8 @@ void membership_op_forwarded(struct tt_node *node, uint64_t peer_id,
 void membership_op_reply(struct tt_node *node, const Tt__Peer__ChangeReply *reply);
 void membership_op_turn(struct tt_node *node);
 void membership_op_applied(struct tt_node *node, uint64_t index, uint64_t term);
-void membership_op_leadership_lost(struct tt_node *node);
+/* Ends the change in progress, because this server no longer leads in `term`. */
+void membership_op_leadership_lost(struct tt_node *node, uint64_t term);
 void membership_op_stop(struct tt_node *node);
 bool membership_op_busy(const struct membership_op *change);
 /* Reports whether new client commands must wait, because they would delay the leadership transfer

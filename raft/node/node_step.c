@@ -148,12 +148,13 @@ static void step_down(struct tt_node *node)
 {
     TT_LOG(TT_LOG_INFO, "raft", "lost leadership", TT_F_U64("term", node->lead_term));
     bool was_ready = node->ready;
+    uint64_t term = node->lead_term;
     node->lead_term = 0;
     node->ready = false;
     node->barrier_index = 0;
     proposals_leadership_lost(node);
     read_index_leadership_lost(node);
-    membership_op_leadership_lost(node);
+    membership_op_leadership_lost(node, term);
     if (was_ready) {
         node->config.io.leading(node->config.io.ctx, 0);
     }

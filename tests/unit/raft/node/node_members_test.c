@@ -355,6 +355,41 @@ static void a_removal_and_its_command_are_one_entry(void **state)
     cluster_free(cluster);
 }
 
+static void change_that_a_new_leader_replaces_is_not_acknowledged(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *leader = cluster_elect(cluster);
+    uint64_t next_id = leader->id % 3 + 1;
+    struct tt_node_view view;
+    cluster_run(cluster, 100);
+    tt_node_view(leader->node, &view);
+    leader->cut = true;
+    struct tt_change_op op = {.code = 1, .kind = TT_CHANGE_REMOVE, .member.id = next_id % 3 + 1};
+    tt_node_change(leader->node, &op);
+    tt_node_turn(leader->node);
+    cluster_run(cluster, 10);
+    assert_int_equal(op.code, 1);
+
+    Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
+    Tt__Peer__AppendEntries append = TT__PEER__APPEND_ENTRIES__INIT;
+    Tt__Peer__Entry barrier = TT__PEER__ENTRY__INIT, *entries[] = {&barrier};
+    append.term = barrier.term = view.term + 1;
+    append.prev_log_index = view.last_index;
+    append.prev_log_term = view.term;
+    append.leader_commit = view.last_index + 1;
+    append.n_entries = 1;
+    append.entries = entries;
+    barrier.type = RAFT_BARRIER;
+    barrier.size = 8;
+    message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES;
+    message.append_entries = &append;
+    send_message(leader, next_id, &message, "12345678");
+    cluster_run(cluster, 10);
+    assert_int_equal(op.code, TT_ETIMEOUT);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +401,7 @@ int main(void)
         cmocka_unit_test(only_a_member_with_a_log_vouches_for_others),
         cmocka_unit_test(new_server_accepts_only_introduced_members),
         cmocka_unit_test(a_removal_and_its_command_are_one_entry),
+        cmocka_unit_test(change_that_a_new_leader_replaces_is_not_acknowledged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
