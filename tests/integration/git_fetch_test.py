@@ -176,8 +176,9 @@ class Hostile(Case):
     def test_bounds_files_and_downloads(self):
         self.start(download_size_max=MIB // 8)
         huge = noise(MIB // 4) + bytes(8 * MIB)
+        comment = "#".ljust(MIB, "x")
         self.repository.commit({"other/huge.yaml": huge,
-                                **{f"many/{i}.yaml": "#" * MIB for i in range(24)}})  # fmt: skip
+                                **{f"many/{i}.yaml": comment for i in range(24)}})  # fmt: skip
         self.assertEqual(self.names(), ["a"])
         self.assert_problems({"other/huge.yaml": "larger than 8 MiB"}, path="other")
         self.assert_problems({"many": "more than 16 MiB"}, path="many")
