@@ -89,7 +89,7 @@ static bool is_graphic(struct tt_str text, size_t at)
 static bool starts_document(struct tt_str line)
 {
     return tt_str_starts(line, TT_STR("---")) && line.len > 3 &&
-           memchr(" \t\r\n", line.ptr[3], 4) != NULL;
+           tt_str_find(TT_STR(" \t\r\n"), line.ptr[3]) >= 0;
 }
 
 /* Reports whether a document has too many characters that can start or separate tokens, and stores
