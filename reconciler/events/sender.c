@@ -1,6 +1,6 @@
-/* Events are sent in the binary mode of CloudEvents. A status of 2xx is a delivery. A failure to
- * connect, a timeout, and the statuses 404, 408, 409, 429 and 5xx are retried, as in Knative; any
- * other status rejects the event. */
+/* Events are sent in the binary mode of CloudEvents, unless that would be ambiguous. A status of
+ * 2xx is a delivery. A failure to connect, a timeout, and the statuses 404, 408, 409, 429 and 5xx
+ * are retried, as in Knative; any other status rejects the event. */
 #include "reconciler/events/sender.h"
 
 #include <stdio.h>
@@ -178,6 +178,39 @@ static int send_to_service(struct sender_request *request, const struct sender_e
     return TT_OK;
 }
 
+/* Reports whether a receiver may take a body of this type for a structured event or a batch, and
+ * so read the attributes from the publisher's data. Some receivers trim and fold Unicode. */
+static bool may_be_event_format(struct tt_str media_type)
+{
+    const struct tt_str prefix = TT_STR("application/cloudevents");
+    struct tt_str type = tt_str_trim(media_type);
+    for (size_t i = 0; i < type.len && type.ptr[i] != ';'; i++) {
+        if ((unsigned char)type.ptr[i] >= 0x80) {
+            return true;
+        }
+    }
+    return tt_str_eq_nocase(tt_str_head(type, prefix.len), prefix);
+}
+
+/* Writes the header lines and the body of an event's request. */
+static void write_message(const struct sender_endpoint *endpoint,
+                          const struct tt_candidate *candidate, struct tt_buf *lines,
+                          struct tt_buf *body)
+{
+    struct tt_str type = TT_STR("application/json");
+    if (endpoint->is_function || candidate->envelope != candidate->event) {
+        tt_json_mut_write(body, candidate->envelope);
+    } else if (may_be_event_format(tt_json_mut_get_text(candidate->event, "datacontenttype"))) {
+        tt_json_mut_write(body, candidate->event);
+        tt_buf_c(lines, "content-type: application/cloudevents+json\r\n");
+        return;
+    } else {
+        type = tt_event_write_data(candidate->event, body);
+    }
+    tt_event_write_headers(candidate->event, lines);
+    tt_buf_printf(lines, "content-type: %.*s\r\n", TT_STR_ARG(type));
+}
+
 struct sender_request *sender_start(struct sender *sender, const struct sender_endpoint *endpoint,
                                     const struct tt_candidate *candidate,
                                     struct sender_owner *owner)
@@ -197,14 +230,7 @@ struct sender_request *sender_start(struct sender *sender, const struct sender_e
     tt_buf_init(&request->body, 2 * TT_EVENT_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf lines;
     tt_buf_init(&lines, HEADERS_SIZE_MAX);
-    struct tt_str type = TT_STR("application/json");
-    if (endpoint->is_function || candidate->envelope != candidate->event) {
-        tt_json_mut_write(&request->body, candidate->envelope);
-    } else {
-        type = tt_event_write_data(candidate->event, &request->body);
-    }
-    tt_event_write_headers(candidate->event, &lines);
-    tt_buf_printf(&lines, "content-type: %.*s\r\n", TT_STR_ARG(type));
+    write_message(endpoint, candidate, &lines, &request->body);
     struct tt_err err;
     tt_err_init(&err);
     int r = is_service ? send_to_service(request, endpoint, &lines, &err)

@@ -149,6 +149,20 @@ class TopicsTest(Base):
             self.assertIn("admin", request.headers["ce-tuttipublisher"])
         self.assertEqual(len(self.stored()), 6)
 
+    def test_data_cannot_replace_the_attributes(self):
+        self.subscribe("all")
+        forged = event("forged", type="refund", tuttipublisher="root")
+        kinds = ("application/cloudevents+json", " Application/CloudEvents-Batch+json; a=b",
+                 "\u00a0application/cloudevents+json")  # fmt: skip
+        self.publish(*(event(kind, datacontenttype=kind, data=forged) for kind in kinds))
+        wait_for("the deliveries", lambda: len(self.requests("all")) >= len(kinds), HANG_S)
+        for request in self.requests("all"):
+            sent = json.loads(request.body)
+            self.assertEqual((sent["type"], sent.get("data")), ("t", forged))
+            self.assertIn("admin", sent["tuttipublisher"])
+            self.assertEqual(request.headers["Content-Type"], STRUCTURED["Content-Type"])
+            self.assertIsNone(request.id)
+
     def test_bad_events_are_rejected_with_a_reason(self):
         deep = json.loads("[" * 50 + "]" * 50)
         for bad, code, text in (
