@@ -331,9 +331,14 @@ static int run(struct evaluator *ev, const struct tt_expression *expression,
     if (tt_work_charge(ev->interp->work, work, err) != TT_OK) {
         return TT_EINVALID;
     }
+    if (r == TT_ETOOLARGE) {
+        /* With || and &&, the code can be that of one operand and the message that of the other. */
+        return TT_FAIL(err, TT_EINVALID, "%s",
+                       ev->is_secret ? "the expression exceeds a size, memory or cost limit"
+                                     : tt_err_cause(&cause));
+    }
     if (r != TT_OK) {
-        return r == TT_ETOOLARGE ? TT_FAIL(err, TT_EINVALID, "%s", tt_err_cause(&cause))
-                                 : explain(ev, expression, tt_err_cause(&cause), ret_result, err);
+        return explain(ev, expression, tt_err_cause(&cause), ret_result, err);
     }
     if (ev->is_blind || (ev->is_uncertain && expression->catches_errors)) {
         *ret_result = (struct tt_evaluation){.unknown = ev->unknown};

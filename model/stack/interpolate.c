@@ -96,6 +96,12 @@ static bool find_plain(const struct tt_interpolate *interp, struct tt_str text,
                      !interp->is_static;
 }
 
+/* Returns an expression as messages show it. In a secret field, its literals may be secret. */
+static struct tt_str shown(struct tt_str text, const struct target *target)
+{
+    return target->is_secret && !tt_expression_is_plain(text) ? TT_STR("...") : text;
+}
+
 /* Evaluates an expression. The error names the field and, unless it may be secret, the text. */
 static int evaluate(struct tt_interpolate *interp, struct tt_str text, const struct target *target,
                     struct tt_evaluation *ret_result, struct tt_err *err)
@@ -106,9 +112,7 @@ static int evaluate(struct tt_interpolate *interp, struct tt_str text, const str
     if (r != TT_EINVALID) {
         return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
-    if (target->is_secret && !tt_expression_is_plain(text)) {
-        text = TT_STR("...");
-    }
+    text = shown(text, target);
     if (interp->issues != NULL) {
         issue(interp, target, text, tt_err_cause(&cause), "");
         *ret_result = (struct tt_evaluation){.unknown = text};
@@ -419,7 +423,7 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
             *ret_val = unknown(interp, text, result.unknown);
             return TT_OK;
         } else if (r == TT_OK) {
-            r = append(&buf, result.value, segment, err);
+            r = append(&buf, result.value, shown(segment, target), err);
         }
         if (r != TT_OK) {
             return r;

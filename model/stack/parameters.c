@@ -18,9 +18,10 @@ enum {
 struct reader {
     struct tt_arena *arena;
     yyjson_mut_doc *doc;
-    struct tt_issues *issues; /* NULL: do not validate */
-    uint64_t work;            /* remaining steps */
-    bool is_full;             /* the arena or the budget for defaults is exhausted */
+    struct tt_issues *issues;              /* NULL: do not validate */
+    uint64_t work;                         /* remaining steps */
+    const struct tt_field_path *sensitive; /* the parameter being filled, if it is sensitive */
+    bool is_full;                          /* the arena or the budget for defaults is exhausted */
 };
 
 bool tt_parameter_is_sensitive(yyjson_val *spec, struct tt_str name)
@@ -200,7 +201,10 @@ static void fill(struct reader *reader, yyjson_mut_val *schema, yyjson_mut_val *
                                   ? tt_json_member(properties, here.name)
                                   : NULL;
         if (own == NULL && !is_open) {
-            add_issue(reader, TT_ISSUE_NOT_SUPPORTED, &here, "the definition has no such property");
+            bool is_hidden = reader->sensitive != NULL; /* the keys are part of the value */
+            add_issue(reader, TT_ISSUE_NOT_SUPPORTED, is_hidden ? reader->sensitive : &here,
+                      is_hidden ? "the sensitive value has a property that its definition lacks"
+                                : "the definition has no such property");
         }
         fill(reader, own != NULL ? own : yyjson_mut_obj_get(schema, "additionalProperties"), item,
              &here);
@@ -287,7 +291,9 @@ static void read_parameter(struct reader *reader, yyjson_mut_val *schema, yyjson
         add_issue(reader, TT_ISSUE_REQUIRED, &path,
                   "Required value: the parameter has no default; give it a value");
     } else {
+        reader->sensitive = is_sensitive ? &path : NULL;
         fill(reader, schema, val, &path);
+        reader->sensitive = NULL;
         if (is_checkable && !reader->is_full && !(is_given && is_unresolved(val))) {
             check_value(reader, schema, val, &path, is_sensitive);
         }

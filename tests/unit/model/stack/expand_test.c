@@ -173,6 +173,15 @@ static const struct {
     {SENSITIVE(MAP("z", "`forEach`:[`${locals.l}`],", "")), "!cannot use a sensitive value"},
     {SENSITIVE(OF("Secret", "z", "", ",`stringData`:{`x`:`${parameters.m[locals.l]}`}")),
      "!the cause is hidden"},
+    {SENSITIVE(OF("Secret", "z", "",
+                  ",`stringData`:{`x`:`${string(locals.l.matches('(a{1000}){1000}') || "
+                  "parameters.m[locals.l])}`}")),
+     "!${...}: the expression exceeds a size"},
+    {ALL(OF("Secret", "z", "", ",`stringData`:{`x`:`a${['password']}`}")),
+     "!${...} is not a string"},
+    {"{`parameterDefinitions`:{`p`:{`type`:`object`,`sensitive`:true,`properties`:{`a`:{`type`:"
+     "`string`}}}},`parameters`:{`p`:{`password`:1}},`resources`:[]}",
+     "!spec.parameters.p: the sensitive value has a property"},
     {WITH(LOOP, "${z['c'].data.id}"), "!forEach has no such key"},
     {ALL(LOOP "," MAP("c", "`dependsOn`:[`z[b]`],", "")), "z[a]=z-a;z[b]=z-b;c=c<z[b];"},
     {ALL(MAP("z", ZONES "`when`:`${each.key != 'a'}`,", "")), "z[b]=z-b;"},
