@@ -43,19 +43,34 @@ static struct tt_str operator_of(yyjson_mut_val *object, yyjson_mut_val **ret_op
     return tt_json_mut_str_of(key);
 }
 
+/* Reads an integer that needs no conversion from floating-point text. */
+static bool read_plain_integer(yyjson_mut_val *value, int64_t *ret_integer)
+{
+    return yyjson_mut_is_raw(value)
+               ? tt_str_to_i64(tt_str(yyjson_mut_get_raw(value), yyjson_mut_get_len(value)),
+                               ret_integer)
+               : tt_json_mut_to_i64(value, ret_integer);
+}
+
 /* Stores the sign of a - b in *ret_order. Returns false unless both are numbers. */
 static bool compare_numbers(struct match *match, yyjson_mut_val *a, yyjson_mut_val *b,
                             int *ret_order)
 {
     int64_t i, j;
     double x, y;
-    if (tt_json_mut_to_i64(a, &i) && tt_json_mut_to_i64(b, &j)) {
+    if (!tt_json_is_number(a) || !tt_json_is_number(b)) {
+        return false;
+    }
+    bool is_plain = read_plain_integer(a, &i) && read_plain_integer(b, &j);
+    if (!is_plain &&
+        !spend(match, CONVERSION_SIZE + 2 * (yyjson_mut_get_len(a) + yyjson_mut_get_len(b)))) {
+        return false;
+    }
+    if (is_plain || (tt_json_mut_to_i64(a, &i) && tt_json_mut_to_i64(b, &j))) {
         *ret_order = (i > j) - (i < j);
         return true;
     }
-    if (!tt_json_is_number(a) || !tt_json_is_number(b) ||
-        !spend(match, CONVERSION_SIZE + 2 * (yyjson_mut_get_len(a) + yyjson_mut_get_len(b))) ||
-        !tt_json_to_double(a, &x) || !tt_json_to_double(b, &y)) {
+    if (!tt_json_to_double(a, &x) || !tt_json_to_double(b, &y)) {
         return false;
     }
     *ret_order = (x > y) - (x < y);

@@ -82,7 +82,7 @@ static void operators_match_as_documented(void **state)
 
 static void the_work_is_bounded(void **state)
 {
-    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 8 << 20);
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
     struct tt_pattern_result result;
     (void)state;
     const char *pattern = tt_arena_printf(arena, "{'a':[{'wildcard':'*%03000d1'}]}", 0);
@@ -94,6 +94,12 @@ static void the_work_is_bounded(void **state)
         numbers = tt_arena_printf(arena, "%s,2.%0200d", numbers, 1);
     }
     pattern = tt_arena_printf(arena, "{'a':[%s]}", literals);
+    event = tt_arena_printf(arena, "{'a':[%s]}", numbers);
+    assert_string_equal(verdict(parse(arena, pattern), parse(arena, event), &result), "costly");
+    numbers = "0";
+    for (size_t i = 0; i < 400; i++) { /* these equal an integer, but only after a conversion */
+        numbers = tt_arena_printf(arena, "%s,2.%060d", numbers, 1);
+    }
     event = tt_arena_printf(arena, "{'a':[%s]}", numbers);
     assert_string_equal(verdict(parse(arena, pattern), parse(arena, event), &result), "costly");
 }
