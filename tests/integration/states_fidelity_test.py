@@ -130,6 +130,9 @@ class Fidelity(StatesCase):
         found = self.run_task("arn:aws:states:::aws-sdk:lambda:invoke", FunctionName="echo",
                               Payload=json.dumps(f"got {token}"))  # fmt: skip
         self.assertIn("got (sensitive value)", found.get("output", ""), found)
+        found = self.run_task("arn:aws:states:::aws-sdk:lambda:publishVersion", FunctionName="echo",
+                              Description=f"got {token}")  # fmt: skip
+        self.assertIn("got (sensitive value)", found.get("output", ""), found)
 
     def test_http_tasks_use_every_parameter(self):
         with self.cluster.servers["s1"].client() as admin:

@@ -54,6 +54,8 @@ class Functions(http.server.BaseHTTPRequestHandler):
         elif "bytes" in payload:
             result = "x" * (payload["bytes"] - 2)
         body = json.dumps(result).encode()
+        if self.path.endswith("/versions"):  # PublishVersion, escaped as Gson does
+            body = json.dumps(payload).replace("=", "\\u003d").encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.send_header("X-Amz-Executed-Version", "$LATEST")

@@ -258,6 +258,28 @@ static bool add_headers(struct tt_arena *scratch, yyjson_mut_doc *doc, yyjson_mu
     return tt_json_put(doc, result, TT_STR("headers"), all);
 }
 
+/* Redacts the session token from decoded strings, because the response may have escaped it. The
+ * caller has checked the depth. */
+static void redact_decoded(const struct aws_account *account, struct tt_arena *arena,
+                           yyjson_mut_val *value)
+{
+    struct tt_str text = tt_json_mut_str_of(value);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    if (text.len > 0 && tt_str_find_str(text, account->session) >= 0) {
+        text = aws_account_redact(account, arena, text);
+        (void)yyjson_mut_set_strn(value, text.ptr, text.len); /* it is a string */
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        redact_decoded(account, arena, item);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        redact_decoded(account, arena, item);
+    }
+}
+
 static int read_response(const struct work *work, struct tt_arena *scratch,
                          const struct tt_web_result *end, yyjson_mut_val **ret_result,
                          struct tt_err *err)
@@ -312,6 +334,9 @@ static void done(void *ctx, const struct tt_web_result *end)
         return;
     }
     int r = read_response(work, scratch, end, &result, &err);
+    if (r == TT_OK && work->account.session.len > 0) {
+        redact_decoded(&work->account, scratch, result);
+    }
     if (r != TT_OK) {
         fail(work, r, tt_err_cause(&err));
     } else if (work->is_assuming) {
