@@ -44,7 +44,7 @@ static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *
                    struct tt_str cas)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
-    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL); /* keeps the callback */
     if (config->ca_pem.len > 0) {
         trust_cas(context, cas);
     } else if (SSL_CTX_set_default_verify_paths(context) != 1) {
@@ -87,9 +87,10 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
             return r;
         }
     }
+    struct tt_tls_pipe *pipe = TT_NEW(struct tt_tls_pipe);
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     if (context != NULL) {
-        tt_tls_limit_handshakes(context, NULL);
+        tt_tls_limit_handshakes(context, &pipe->problem);
     }
     SSL *ssl = context != NULL ? SSL_new(context) : NULL;
     BIO *in = BIO_new(BIO_s_mem());
@@ -103,11 +104,11 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
         SSL_free(ssl);
         BIO_free(in);
         BIO_free(out);
+        tt_free(pipe);
         return TT_FAIL_SSL(err, TT_ETLS, "create a TLS client");
     }
     SSL_set_bio(ssl, in, out);
     SSL_set_connect_state(ssl);
-    struct tt_tls_pipe *pipe = TT_NEW(struct tt_tls_pipe);
     *pipe = (struct tt_tls_pipe){.ssl = ssl, .in = in, .out = out, .request = config->request};
     SSL_set_msg_callback(ssl, on_message);     /* replaces the installed callback */
     (void)SSL_set_msg_callback_arg(ssl, pipe); /* cannot fail */

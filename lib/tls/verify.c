@@ -5,6 +5,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -113,7 +114,11 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
 
 /* ---- the cost of a handshake ---- */
 
-enum { CERTIFICATES_MAX = 16 };
+enum {
+    CERTIFICATES_MAX = 16,
+    COMPARISONS_MAX = 250000, /* the default of Go's MaxConstraintComparisions */
+    NAME_UNIT_SIZE = 64,      /* OpenSSL scans a long name or constraint in every comparison */
+};
 
 #ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
 #define NO_COMPRESSION SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
@@ -170,6 +175,15 @@ const char *tls_verify_message(int is_sent, int version, int type, const void *b
     return problem;
 }
 
+/* Stores `problem`, unless it is NULL, in the `ret_problem` of tt_tls_limit_handshakes. */
+static void report(const SSL *ssl, const char *problem)
+{
+    const char **ret_problem = problem != NULL ? SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)) : NULL;
+    if (ret_problem != NULL) {
+        *ret_problem = problem;
+    }
+}
+
 /* Checks a message. `ctx` is the number of handshake messages that the connection has received. */
 static void on_message(int is_sent, int version, int type, const void *bytes, size_t size, SSL *ssl,
                        void *ctx)
@@ -183,17 +197,85 @@ static void on_message(int is_sent, int version, int type, const void *bytes, si
         /* SSL_read does not return while key updates or session tickets keep arriving. */
         SSL_set_shutdown(ssl, SSL_get_shutdown(ssl) | SSL_RECEIVED_SHUTDOWN);
     }
-    const char *problem = tls_verify_message(is_sent, version, type, bytes, size);
-    const char **ret_problem = problem != NULL ? SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)) : NULL;
-    if (ret_problem != NULL) {
-        *ret_problem = problem;
+    report(ssl, tls_verify_message(is_sent, version, type, bytes, size));
+}
+
+/* Returns the size of the value of the certificate's extension `nid`, or 0. */
+static size_t extension_size(const X509 *cert, int nid)
+{
+    X509_EXTENSION *extension = X509_get_ext(cert, X509_get_ext_by_NID(cert, nid, -1));
+    return extension != NULL ? (size_t)ASN1_STRING_length(X509_EXTENSION_get_data(extension)) : 0;
+}
+
+/* Converts a count or size from OpenSSL, which returns -1 for a missing list. */
+static uint64_t count_of(int num)
+{
+    return num > 0 ? (uint64_t)num : 0;
+}
+
+/* Returns the number of the certificate's subject attributes and alternative names, plus one for
+ * every NAME_UNIT_SIZE bytes of them. */
+static uint64_t weigh_names(const X509 *cert)
+{
+    const X509_NAME *subject = X509_get_subject_name(cert);
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    uint64_t count =
+        count_of(X509_NAME_entry_count(subject)) + count_of(sk_GENERAL_NAME_num(names));
+    GENERAL_NAMES_free(names);
+    uint64_t size =
+        count_of(i2d_X509_NAME(subject, NULL)) + extension_size(cert, NID_subject_alt_name);
+    return count + size / NAME_UNIT_SIZE;
+}
+
+/* Returns the number of the certificate's name constraints, plus one for every NAME_UNIT_SIZE bytes
+ * of them. */
+static uint64_t weigh_constraints(const X509 *cert)
+{
+    NAME_CONSTRAINTS *constraints = X509_get_ext_d2i(cert, NID_name_constraints, NULL, NULL);
+    if (constraints == NULL) {
+        return 0; /* OpenSSL has rejected a malformed or repeated extension */
     }
+    uint64_t count = count_of(sk_GENERAL_SUBTREE_num(constraints->permittedSubtrees)) +
+                     count_of(sk_GENERAL_SUBTREE_num(constraints->excludedSubtrees));
+    NAME_CONSTRAINTS_free(constraints);
+    return count + extension_size(cert, NID_name_constraints) / NAME_UNIT_SIZE;
+}
+
+/* Reports whether OpenSSL needs at most COMPARISONS_MAX comparisons to check the names of each
+ * certificate against the constraints of all above it. Its own limit applies to each pair. */
+static bool has_few_comparisons(const STACK_OF(X509) * chain)
+{
+    uint64_t constraints = 0, comparisons = 0;
+    for (int i = sk_X509_num(chain) - 1; i > 0 && comparisons <= COMPARISONS_MAX; i--) {
+        constraints += weigh_constraints(sk_X509_value(chain, i));
+        if (constraints > 0) {
+            comparisons += constraints * weigh_names(sk_X509_value(chain, i - 1));
+        }
+    }
+    return comparisons <= COMPARISONS_MAX;
+}
+
+/* Rejects a chain whose name constraints are too expensive. OpenSSL calls this function for each
+ * certificate from the root down, and then checks the constraints. The chain includes the root from
+ * the CA bundle, which the peer need not send. */
+static int on_verified(int is_valid, X509_STORE_CTX *store)
+{
+    if (!is_valid || X509_STORE_CTX_get_error_depth(store) > 0 ||
+        has_few_comparisons(X509_STORE_CTX_get0_chain(store))) {
+        return is_valid;
+    }
+    X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REJECTED);
+    report(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()),
+           "checking the name constraints takes more than 250,000 comparisons; use fewer "
+           "constraints or subject alternative names");
+    return 0;
 }
 
 void tls_verify_install(SSL *ssl)
 {
     (void)SSL_set_options(ssl, NO_COMPRESSION); /* returns all options */
     SSL_set_msg_callback(ssl, on_message);
+    SSL_set_verify(ssl, SSL_get_verify_mode(ssl), on_verified);
 }
 
 /* Applies the system's policy, and also rejects finite-field key exchanges, as Go does. They would
@@ -222,4 +304,5 @@ void tt_tls_limit_handshakes(SSL_CTX *context, const char **ret_problem)
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | NO_COMPRESSION); /* cannot fail */
     (void)SSL_CTX_set_app_data(context, ret_problem); /* a failure loses only the reason */
     SSL_CTX_set_msg_callback(context, on_message);
+    SSL_CTX_set_verify(context, SSL_CTX_get_verify_mode(context), on_verified);
 }

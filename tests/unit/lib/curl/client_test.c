@@ -1,11 +1,14 @@
 /* Tests requests over TLS to a real web server (web_server.py) that can also misbehave. */
 #include "lib/curl/client.h"
 
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
 
 #include "lib/tls/address.h"
+#include "lib/tls/pki_internal.h"
 #include "tests/unit/lib/tls/fixture.h"
 
 enum { CALLS_MAX = 3, TEXT_SIZE = 4096, SOON_MS = 300, BUFFER_MAX = 1 << 20 };
@@ -308,6 +311,35 @@ static void long_certificate_list_is_rejected(void **state)
     assert_int_equal(teardown(&own), 0);
 }
 
+static void ca_with_many_name_constraints_is_rejected(void **state)
+{
+    struct world *world = *state;
+    TT_PKI_AUTO_CERT ca = NULL;
+    TT_AUTO_BUF struct tt_buf value = {0};
+    BIO *pem = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    tt_buf_init(&value, 1 << 20);
+    for (int i = 0; i < 60000; i++) {
+        tt_buf_printf(&value, "%sexcluded;DNS:c", i > 0 ? "," : "");
+    }
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, NULL, NID_name_constraints, value.ptr);
+    assert_int_equal(tt_pki_cert_from_pem(tt_buf_view(&world->ca), &ca, NULL), TT_OK);
+    /* OpenSSL does not verify the signature of a root. */
+    assert_true(X509_add_ext(ca, extension, -1) && i2d_re_X509_tbs(ca, NULL) > 0 &&
+                PEM_write_bio_X509(pem, ca));
+    X509_EXTENSION_free(extension);
+    size_t size = (size_t)BIO_get_mem_data(pem, &text);
+    struct tt_buf own = world->ca;
+    tt_buf_init(&world->ca, size + 1);
+    tt_buf_append(&world->ca, text, size);
+    int r = call(world, GET(.timeout_ms = 0), "/echo");
+    tt_buf_fini(&world->ca);
+    world->ca = own;
+    BIO_free(pem);
+    assert_int_equal(r, TT_ETLS);
+    assert_non_null(strstr(world->message, "comparisons"));
+}
+
 static void plain_http_requires_opt_in(void **state)
 {
     struct world *world = *state;
@@ -456,6 +488,7 @@ int main(void)
         cmocka_unit_test(untrusted_servers_are_rejected),
         cmocka_unit_test(unusable_ca_bundle_is_rejected_immediately),
         cmocka_unit_test(long_certificate_list_is_rejected),
+        cmocka_unit_test(ca_with_many_name_constraints_is_rejected),
         cmocka_unit_test(plain_http_requires_opt_in),
         cmocka_unit_test(metadata_addresses_are_blocked),
         cmocka_unit_test(invalid_requests_are_rejected_immediately),

@@ -18,12 +18,22 @@ enum { ROUNDS_MAX = 20, CERTIFICATE_S = 3600 };
 
 static const struct tt_tls_pipe_config unverified = {.request = {REQUEST, sizeof REQUEST - 1}};
 
-static void add_name(X509 *certificate, const char *names)
+static void add_extension(X509 *certificate, int nid, const char *value)
 {
-    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, names);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, NULL, nid, value);
     assert_non_null(extension);
     assert_int_equal(X509_add_ext(certificate, extension, -1), 1);
     X509_EXTENSION_free(extension);
+}
+
+static void append_pem(struct tt_buf *pem, X509 *certificate)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    char *bytes = NULL;
+    assert_int_equal(PEM_write_bio_X509(text, certificate), 1);
+    long size = BIO_get_mem_data(text, &bytes);
+    tt_buf_append(pem, bytes, (size_t)size);
+    BIO_free(text);
 }
 
 /* Creates a server. Appends its certificate to `ret_pem` unless that is NULL. */
@@ -38,18 +48,13 @@ static SSL *server_new(struct tt_buf *ret_pem)
     assert_non_null(X509_gmtime_adj(X509_getm_notBefore(certificate), 0));
     assert_non_null(X509_gmtime_adj(X509_getm_notAfter(certificate), CERTIFICATE_S));
     assert_int_equal(X509_set_version(certificate, X509_VERSION_3), 1);
-    add_name(certificate, "DNS:hook.live.svc");
+    add_extension(certificate, NID_subject_alt_name, "DNS:hook.live.svc");
     assert_int_equal(X509_set_pubkey(certificate, key), 1);
     assert_true(X509_sign(certificate, key, EVP_sha256()) > 0);
     assert_int_equal(SSL_CTX_use_certificate(context, certificate), 1);
     assert_int_equal(SSL_CTX_use_PrivateKey(context, key), 1);
     if (ret_pem != NULL) {
-        BIO *text = BIO_new(BIO_s_mem());
-        char *bytes = NULL;
-        assert_int_equal(PEM_write_bio_X509(text, certificate), 1);
-        long size = BIO_get_mem_data(text, &bytes);
-        tt_buf_append(ret_pem, bytes, (size_t)size);
-        BIO_free(text);
+        append_pem(ret_pem, certificate);
     }
     SSL *ssl = SSL_new(context);
     SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
@@ -79,17 +84,17 @@ static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
 
 /* Runs one exchange and frees `server`. Returns TT_OK if the response arrived, and otherwise the
  * error. */
-static int exchange(SSL *server, const struct tt_tls_pipe_config *config)
+static int try_exchange(SSL *server, const struct tt_tls_pipe_config *config, struct tt_err *err)
 {
     struct tt_tls_pipe *tls = NULL;
     struct tt_buf sent, received, response;
     tt_buf_init(&sent, 1 << 16);
     tt_buf_init(&received, 1 << 16);
     tt_buf_init(&response, 1 << 16);
-    int r = tt_tls_pipe_new(config, &tls, NULL);
+    int r = tt_tls_pipe_new(config, &tls, err);
     for (int i = 0; i < ROUNDS_MAX && r == TT_OK && response.len == 0; i++) {
         tt_buf_reset(&sent);
-        r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &response, NULL);
+        r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &response, err);
         tt_buf_reset(&received);
         serve(server, tt_buf_view(&sent), &received);
     }
@@ -100,6 +105,11 @@ static int exchange(SSL *server, const struct tt_tls_pipe_config *config)
     tt_buf_fini(&received);
     tt_buf_fini(&response);
     return r;
+}
+
+static int exchange(SSL *server, const struct tt_tls_pipe_config *config)
+{
+    return try_exchange(server, config, NULL);
 }
 
 static void any_certificate_is_accepted_without_ca(void **state)
@@ -315,6 +325,96 @@ static void long_certificate_request_is_accepted(void **state)
     }
 }
 
+/* A chain whose root is in the client's bundle. The server sends the other certificates. */
+struct chain {
+    int ca_count;
+    int constraint_count; /* in each CA */
+    int name_count;       /* in the server's certificate, besides its host name */
+    int name_size;        /* of each of those */
+    const char *excluded; /* the first constraint, or NULL */
+};
+
+/* Adds an extension whose value is `first`, followed by `count` numbers with a prefix. */
+static void add_list(X509 *certificate, int nid, const char *first, const char *prefix, int count,
+                     int size)
+{
+    TT_AUTO_BUF struct tt_buf value = {0};
+    tt_buf_init(&value, 1 << 20);
+    tt_buf_c(&value, first);
+    for (int i = 0; i < count; i++) {
+        tt_buf_printf(&value, ",%s%0*d", prefix, size, i);
+    }
+    tt_buf_append(&value, "", 1);
+    add_extension(certificate, nid, value.ptr);
+}
+
+/* Returns the certificate at `depth` of the chain. All certificates have the same key. */
+static X509 *chain_certificate(const struct chain *chain, int depth, EVP_PKEY *key)
+{
+    X509 *certificate = X509_new();
+    const uint8_t names[] = {(uint8_t)('A' + depth),
+                             (uint8_t)('A' + depth + (depth < chain->ca_count))};
+    assert_true(X509_set_version(certificate, X509_VERSION_3) &&
+                X509_gmtime_adj(X509_getm_notBefore(certificate), -CERTIFICATE_S) &&
+                X509_gmtime_adj(X509_getm_notAfter(certificate), CERTIFICATE_S) &&
+                X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "O", MBSTRING_ASC,
+                                           &names[0], 1, -1, 0) &&
+                X509_NAME_add_entry_by_txt(X509_get_issuer_name(certificate), "O", MBSTRING_ASC,
+                                           &names[1], 1, -1, 0) &&
+                X509_set_pubkey(certificate, key));
+    if (depth == 0) {
+        add_list(certificate, NID_subject_alt_name, "DNS:hook.live.svc", "DNS:n", chain->name_count,
+                 chain->name_size);
+    } else {
+        add_extension(certificate, NID_basic_constraints, "critical,CA:TRUE");
+        add_list(certificate, NID_name_constraints,
+                 chain->excluded != NULL ? chain->excluded : "excluded;DNS:c", "excluded;DNS:c",
+                 chain->constraint_count, 1);
+    }
+    assert_true(X509_sign(certificate, key, EVP_sha256()) > 0);
+    return certificate;
+}
+
+/* Checks that the client rejects the chain with `reason`, or accepts it if that is NULL. */
+static void check_chain(struct chain chain, const char *reason)
+{
+    struct tt_tls_pipe_config config = unverified;
+    TT_AUTO_BUF struct tt_buf pem = {0};
+    struct tt_err err;
+    SSL *server = server_new(NULL);
+    tt_buf_init(&pem, 1 << 20);
+    tt_err_init(&err);
+    for (int depth = 0; depth <= chain.ca_count; depth++) {
+        X509 *certificate = chain_certificate(&chain, depth, SSL_get_privatekey(server));
+        if (depth == 0) {
+            assert_int_equal(SSL_use_certificate(server, certificate), 1);
+        } else if (depth < chain.ca_count) {
+            assert_int_equal(SSL_add1_chain_cert(server, certificate), 1);
+        } else {
+            append_pem(&pem, certificate);
+        }
+        X509_free(certificate);
+    }
+    config.ca_pem = tt_buf_view(&pem);
+    config.server_name = "hook.live.svc";
+    assert_int_equal(try_exchange(server, &config, &err), reason == NULL ? TT_OK : TT_ETLS);
+    assert_true(reason == NULL || strstr(tt_err_cause(&err), reason) != NULL);
+}
+
+static void name_constraint_comparisons_are_limited(void **state)
+{
+    (void)state;
+    check_chain((struct chain){.ca_count = 1, .constraint_count = 400, .name_count = 400}, NULL);
+    check_chain((struct chain){.ca_count = 1, .constraint_count = 600, .name_count = 600},
+                "comparisons");
+    check_chain((struct chain){.ca_count = 2, .constraint_count = 400, .name_count = 400},
+                "comparisons");
+    check_chain(
+        (struct chain){.ca_count = 1, .constraint_count = 400, .name_count = 1, .name_size = 50000},
+        "comparisons");
+    check_chain((struct chain){.ca_count = 1, .excluded = "excluded;DNS:live.svc"}, "excluded");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +427,7 @@ int main(void)
         cmocka_unit_test(finite_field_key_exchange_is_not_offered),
         cmocka_unit_test(expensive_certificate_lists_are_not_parsed),
         cmocka_unit_test(long_certificate_request_is_accepted),
+        cmocka_unit_test(name_constraint_comparisons_are_limited),
     };
     /* The host's configuration may restrict the algorithms. */
     assert_int_equal(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL), 1);
