@@ -151,7 +151,7 @@ static const char *check_certificates(struct tt_str body, bool is_tls13)
         if (count == CERTIFICATES_MAX) {
             return "it sent more than 16; shorten its certificate chain";
         }
-        const char *problem = tls_check_cert_key(certificate);
+        const char *problem = tls_check_cert(certificate);
         if (problem != NULL) {
             return problem;
         }

@@ -8,11 +8,13 @@
 #include <openssl/objects.h>
 
 enum {
-    INTEGER = 0x02, /* identifier octets (X.690, section 8.1.2) */
+    BOOLEAN = 0x01, /* identifier octets (X.690, section 8.1.2) */
+    INTEGER = 0x02,
     BIT_STRING = 0x03,
     OCTET_STRING = 0x04,
     OID = 0x06,
     SEQUENCE = 0x30,
+    IMPLICIT_0 = 0x80,
     EXPLICIT_0 = 0xa0,
     MODULUS_SIZE_MAX = 8192 / 8,
     EXPONENT_SIZE_MAX = 64 / 8,
@@ -26,6 +28,8 @@ static const char bad_curve[] = "the key has explicit curve parameters or an uns
                                 "use the named curve P-256, P-384 or P-521";
 static const char bad_rsa[] = "the RSA key is too large; use at most 8192 bits, two primes and the "
                               "public exponent 65537";
+static const char relative_point[] = "a CRL distribution point has a name relative to the CRL "
+                                     "issuer; use a full name, such as a URL";
 
 /* Removes the first element of `rest` if it has this identifier, and returns whether it did. Stores
  * its content in `ret_content`, which may be NULL or `rest`. */
@@ -104,8 +108,8 @@ static const char *take_algorithm(struct tt_str *rest, int *ret_nid)
 }
 
 /* Checks the SubjectPublicKeyInfo that follows a number and `skip_count` sequences in the signed
- * part of `der`. */
-static const char *check_public_key(struct tt_str der, int skip_count)
+ * part of `der`. Stores the remainder of that part in `ret_rest`. */
+static const char *check_public_key(struct tt_str der, int skip_count, struct tt_str *ret_rest)
 {
     int nid;
     bool ok = take(&der, SEQUENCE, &der);
@@ -115,7 +119,9 @@ static const char *check_public_key(struct tt_str der, int skip_count)
     for (int i = 0; i < skip_count; i++) {
         ok = ok && take(&der, SEQUENCE, NULL);
     }
-    const char *problem = ok && take(&der, SEQUENCE, &der) ? take_algorithm(&der, &nid) : malformed;
+    *ret_rest = der;
+    const char *problem =
+        ok && take(ret_rest, SEQUENCE, &der) ? take_algorithm(&der, &nid) : malformed;
     if (problem != NULL || nid != NID_rsaEncryption) {
         return problem;
     }
@@ -131,14 +137,60 @@ static const char *check_public_key(struct tt_str der, int skip_count)
                                                                                        : bad_rsa;
 }
 
-const char *tls_check_cert_key(struct tt_str der)
+/* Checks the value of a CRL distribution points extension. OpenSSL copies the issuer's name for
+ * every point whose name is relative to it. Go rejects such points too. */
+static const char *check_distribution_points(struct tt_str points)
 {
-    return check_public_key(der, 4); /* signature algorithm, issuer, validity and subject */
+    struct tt_str point, name;
+    if (!take(&points, SEQUENCE, &points)) {
+        return malformed;
+    }
+    while (take(&points, SEQUENCE, &point)) {
+        if (take(&point, EXPLICIT_0, &name) && !take(&name, EXPLICIT_0, NULL)) {
+            return relative_point;
+        }
+        (void)take(&point, IMPLICIT_0 + 1, NULL); /* the optional reasons */
+        (void)take(&point, EXPLICIT_0 + 2, NULL); /* the optional CRL issuer */
+        if (point.len > 0) {
+            return malformed;
+        }
+    }
+    return points.len == 0 ? NULL : malformed;
+}
+
+/* Checks the fields that follow the key in the signed part of a certificate. */
+static const char *check_extensions(struct tt_str rest)
+{
+    struct tt_str extension, oid, value;
+    const char *problem = NULL;
+    (void)take(&rest, IMPLICIT_0 + 1, NULL); /* the optional unique identifiers */
+    (void)take(&rest, IMPLICIT_0 + 2, NULL);
+    if (rest.len > 0 && !(take(&rest, EXPLICIT_0 + 3, &rest) && take(&rest, SEQUENCE, &rest))) {
+        return malformed;
+    }
+    while (problem == NULL && rest.len > 0) {
+        if (!take(&rest, SEQUENCE, &extension) || !take(&extension, OID, &oid)) {
+            return malformed;
+        }
+        if (is_oid(oid, NID_crl_distribution_points)) {
+            (void)take(&extension, BOOLEAN, NULL); /* the optional critical flag */
+            problem = take(&extension, OCTET_STRING, &value) ? check_distribution_points(value)
+                                                             : malformed;
+        }
+    }
+    return problem;
+}
+
+const char *tls_check_cert(struct tt_str der)
+{
+    /* The signature algorithm, issuer, validity and subject precede the key. */
+    const char *problem = check_public_key(der, 4, &der);
+    return problem != NULL ? problem : check_extensions(der);
 }
 
 const char *tls_check_csr_key(struct tt_str der)
 {
-    return check_public_key(der, 1); /* subject */
+    return check_public_key(der, 1, &der); /* subject */
 }
 
 /* Checks the fields of an RSAPrivateKey after its version. OpenSSL signs with the five CRT values

@@ -7,14 +7,15 @@
  *
  * Ownership: arguments are borrowed; results are static.
  * Thread: any.
- * Errors: each function returns NULL, or a sentence that says why the key is rejected. */
+ * Errors: each function returns NULL, or a sentence that says why the input is rejected. */
 #ifndef LIB_TLS_PEM_KEY_LIMITS_H
 #define LIB_TLS_PEM_KEY_LIMITS_H
 
 #include "base/str.h"
 
-/* Checks the public key of a certificate (RFC 5280). */
-const char *tls_check_cert_key(struct tt_str der);
+/* Checks the public key of a certificate (RFC 5280). Also rejects CRL distribution points with a
+ * relative name, which can cost OpenSSL gigabytes of memory. */
+const char *tls_check_cert(struct tt_str der);
 /* Checks the public key of a certificate request (RFC 2986). */
 const char *tls_check_csr_key(struct tt_str der);
 /* Checks a private key in the format of PKCS #8 (RFC 5958), PKCS #1 (RFC 8017) or SEC 1

@@ -60,7 +60,7 @@ static int read_block(BIO *in, const char *suffix, const char *(*check)(struct t
 int tt_pem_read_cert(BIO *in, X509 **ret_cert, struct tt_err *err)
 {
     AUTO_BLOCK block = {0};
-    int r = read_block(in, PEM_STRING_X509, tls_check_cert_key, &block, err);
+    int r = read_block(in, PEM_STRING_X509, tls_check_cert, &block, err);
     if (r != TT_OK) {
         return r;
     }
@@ -101,7 +101,7 @@ int tt_pem_filter_bundle(struct tt_str pem, struct tt_buf *ret_pem, struct tt_er
     size_t count = 0;
     while (out != NULL && count <= TT_PEM_BUNDLE_CERTS_MAX &&
            next_block(in, PEM_STRING_X509, &block)) {
-        problem = tls_check_cert_key(der_of(&block));
+        problem = tls_check_cert(der_of(&block));
         count += problem == NULL && PEM_write_bio(out, block.label, "", block.der, block.size) > 0;
     }
     char *text = NULL;

@@ -229,6 +229,40 @@ static void truncated_and_indefinite_encodings_are_rejected(void **state)
     assert_non_null(tls_check_csr_key(der));
 }
 
+/* Returns the PEM text of a certificate whose CRL distribution points extension has this value. */
+static struct tt_str cert_with_points(struct tt_arena *arena, struct tt_str points)
+{
+    TT_PKI_AUTO_CERT cert = NULL;
+    TT_PKI_AUTO_KEY key = EVP_EC_gen("P-256");
+    ASN1_OCTET_STRING *value = ASN1_OCTET_STRING_new();
+    BIO *out = BIO_new(BIO_s_mem());
+    assert_int_equal(tt_pki_cert_from_pem(texts_of(arena, EVP_EC_gen("P-256")).cert, &cert, NULL),
+                     TT_OK);
+    assert_true(ASN1_OCTET_STRING_set(value, (const uint8_t *)points.ptr, (int)points.len));
+    X509_EXTENSION *extension =
+        X509_EXTENSION_create_by_NID(NULL, NID_crl_distribution_points, 1, value);
+    assert_true(X509_add_ext(cert, extension, -1) && X509_sign(cert, key, EVP_sha256()) &&
+                PEM_write_bio_X509(out, cert));
+    X509_EXTENSION_free(extension);
+    ASN1_OCTET_STRING_free(value);
+    return take_text(arena, out);
+}
+
+#define FULL_POINT    "\x30\x07\xa0\x05\xa0\x03\x86\x01u"
+#define RELATIVE_NAME "\xa1\x0a\x30\x08\x06\x03\x55\x04\x03\x0c\x01n"
+
+static void relative_distribution_points_are_rejected(void **state)
+{
+    TT_PKI_AUTO_CERT cert = NULL;
+    struct tt_str pem =
+        cert_with_points(*state, TT_STR("\x30\x19" FULL_POINT "\x30\x0e\xa0\x0c" RELATIVE_NAME));
+    ASSERT_REJECTED(tt_pki_cert_from_pem(pem, &cert, &err), "relative");
+    pem = cert_with_points(*state, TT_STR("\x30\x12\x30\x10\xa0\x80" RELATIVE_NAME "\0\0"));
+    ASSERT_REJECTED(tt_pki_cert_from_pem(pem, &cert, &err), "DER"); /* an indefinite length */
+    pem = cert_with_points(*state, TT_STR("\x30\x12" FULL_POINT FULL_POINT));
+    assert_int_equal(tt_pki_cert_from_pem(pem, &cert, NULL), TT_OK);
+}
+
 static void bundle_keeps_only_supported_certificates(void **state)
 {
     struct texts good = texts_of(*state, EVP_EC_gen("P-256"));
@@ -259,6 +293,7 @@ int main(void)
         cmocka_unit_test(dsa_and_encrypted_keys_are_rejected),
         cmocka_unit_test(rsa_numbers_are_limited),
         cmocka_unit_test(truncated_and_indefinite_encodings_are_rejected),
+        cmocka_unit_test(relative_distribution_points_are_rejected),
         cmocka_unit_test(bundle_keeps_only_supported_certificates),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
