@@ -1,6 +1,7 @@
 #include "api/client/site_request.h"
 
 #include "lib/http/multiplex.h"
+#include "lib/http/tenant.h"
 
 /* Reports whether the text is printable ASCII. `min_char` is ' ', or '!' to exclude spaces. */
 static bool is_printable(struct tt_str text, char min_char)
@@ -116,16 +117,7 @@ int tt_site_handshake_read(struct tt_str lines,
     return TT_OK;
 }
 
-/* Returns the user name, which for a ServiceAccount ends before the account's own name. */
-static struct tt_str tenant_of(struct tt_str user)
-{
-    const struct tt_str prefix = TT_STR("system:serviceaccount:");
-    ptrdiff_t colon =
-        tt_str_starts(user, prefix) ? tt_str_find(tt_str_skip(user, prefix.len), ':') : -1;
-    return colon >= 0 ? tt_str_head(user, prefix.len + (size_t)colon + 1) : user;
-}
-
 bool tt_site_is_same_tenant(const char *user, const char *other)
 {
-    return tt_str_eq(tenant_of(tt_str_c(user)), tenant_of(tt_str_c(other)));
+    return tt_str_eq(tt_http_tenant_of(tt_str_c(user)), tt_http_tenant_of(tt_str_c(other)));
 }

@@ -5,27 +5,15 @@
 
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
-
-#define SERVICE_ACCOUNT_PREFIX "system:serviceaccount:"
+#include "lib/http/tenant.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
 
-/* Returns `name`, or for a ServiceAccount the prefix that all those of its namespace have. */
-static struct tt_str tenant_of(struct tt_str name)
-{
-    const struct tt_str prefix = TT_STR(SERVICE_ACCOUNT_PREFIX);
-    if (!tt_str_starts(name, prefix)) {
-        return name;
-    }
-    ptrdiff_t colon = tt_str_find(tt_str_skip(name, prefix.len), ':');
-    return tt_str_head(name, prefix.len + (size_t)(colon + 1));
-}
-
 struct tt_str api_throttle_client(const struct api_request *rq)
 {
-    return tenant_of(rq->subject.actor);
+    return tt_http_tenant_of(rq->subject.actor);
 }
 
 /* Returns the caller's account. Anonymous callers are exempt, because one of them could otherwise
@@ -35,7 +23,7 @@ static uint64_t account_of(const struct tt_subject *subject)
     if (subject->kind != TT_SUBJECT_SITE && !tt_auth_uses_rbac(subject)) {
         return TT_CPU_EXEMPT;
     }
-    return tt_cpu_account(tenant_of(subject->user));
+    return tt_cpu_account(tt_http_tenant_of(subject->user));
 }
 
 static int check(struct api_request *rq, uint64_t overdraft_ms, struct tt_err *err)
@@ -110,7 +98,8 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
                        int (*handle)(struct api_request *rq, struct tt_err *err),
                        struct tt_err *err)
 {
-    const char *name = tt_arena_printf(rq->arena, SERVICE_ACCOUNT_PREFIX "%.*s:", TT_STR_ARG(ns));
+    const char *name =
+        tt_arena_printf(rq->arena, TT_SERVICE_ACCOUNT_PREFIX "%.*s:", TT_STR_ARG(ns));
     return run_as(rq, name, handle, err);
 }
 

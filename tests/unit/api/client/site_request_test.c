@@ -96,6 +96,7 @@ static void service_accounts_of_a_namespace_are_one_tenant(void **state)
     assert_false(tt_site_is_same_tenant("oidc:alice", "oidc:bob"));
     assert_true(tt_site_is_same_tenant("system:serviceaccount:a:x", "system:serviceaccount:a:y"));
     assert_false(tt_site_is_same_tenant("system:serviceaccount:a:x", "system:serviceaccount:ab:x"));
+    assert_true(tt_site_is_same_tenant("system:serviceaccount:a", "system:serviceaccount:b"));
 }
 
 int main(void)
