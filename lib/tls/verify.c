@@ -278,16 +278,24 @@ void tls_verify_install(SSL *ssl)
     SSL_set_verify(ssl, SSL_get_verify_mode(ssl), on_verified);
 }
 
+/* Reports whether the two bytes of a SignatureScheme are mldsa44, mldsa65 or mldsa87. */
+static bool is_ml_dsa(const uint8_t *scheme)
+{
+    return scheme[0] == 0x09 && scheme[1] >= 0x04 && scheme[1] <= 0x06;
+}
+
 /* Applies the system's policy, and also rejects finite-field key exchanges, as Go does. They would
- * let a server choose a group that blocks the caller's thread for over 100 ms. `data` is the
- * function that implements the system's policy. */
+ * let a server choose a group that blocks the caller's thread for over 100 ms. Rejects ML-DSA,
+ * which OpenSSL 3.5 prefers, so that a server with several certificates chooses a supported one.
+ * `data` is the function that implements the system's policy. */
 static int is_acceptable(const SSL *ssl, const SSL_CTX *context, int op, int bits, int nid,
                          void *other, void *data)
 {
     __typeof__(&is_acceptable) system_policy;
     unsigned type = (unsigned)op & SSL_SECOP_OTHER_TYPE;
     if ((type == SSL_SECOP_OTHER_CIPHER && SSL_CIPHER_get_kx_nid(other) == NID_kx_dhe) ||
-        (type == SSL_SECOP_OTHER_CURVE && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192)) {
+        (type == SSL_SECOP_OTHER_CURVE && nid >= NID_ffdhe2048 && nid <= NID_ffdhe8192) ||
+        (type == SSL_SECOP_OTHER_SIGALG && is_ml_dsa(other))) {
         return 0;
     }
     memcpy(&system_policy, &data, sizeof system_policy);

@@ -41,9 +41,9 @@ const char *tls_verify_message(int is_sent, int version, int type, const void *b
  * TLS_MESSAGES_MAX. Disables certificate compression, which would hide the certificates from it.
  * Installs a verification callback that limits the comparisons of name constraints. */
 void tls_verify_install(SSL *ssl);
-/* Applies the same limits to the connections of a client context, and disables renegotiation and
- * finite-field key exchanges. Call it once. Unless `ret_problem` is NULL, a connection stores there
- * why it rejected the certificates, which happens only during the handshake. */
+/* Applies the same limits to the connections of a client context, and disables renegotiation,
+ * ML-DSA and finite-field key exchanges. Call it once. Unless `ret_problem` is NULL, a connection
+ * stores there why it rejected the certificates, which happens only during the handshake. */
 void tt_tls_limit_handshakes(SSL_CTX *context, const char **ret_problem);
 
 #endif

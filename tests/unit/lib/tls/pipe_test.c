@@ -415,6 +415,34 @@ static void name_constraint_comparisons_are_limited(void **state)
     check_chain((struct chain){.ca_count = 1, .excluded = "excluded;DNS:live.svc"}, "excluded");
 }
 
+#if OPENSSL_VERSION_PREREQ(3, 5)
+static void post_quantum_key_exchange_is_accepted(void **state)
+{
+    (void)state;
+    SSL *server = server_new(NULL);
+    assert_int_equal(SSL_set1_groups_list(server, "X25519MLKEM768"), 1);
+    assert_int_equal(exchange(server, &unverified), TT_OK);
+}
+
+/* A server that also has an ML-DSA certificate prefers it if the client offers its algorithm. */
+static void unsupported_key_type_is_not_requested(void **state)
+{
+    static const char *const types[] = {"ML-DSA-44", "ML-DSA-65", "ML-DSA-87"};
+    (void)state;
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        SSL *server = server_new(NULL);
+        EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, types[i]);
+        X509 *certificate = X509_dup(SSL_get_certificate(server));
+        assert_true(X509_set_pubkey(certificate, key) &&
+                    X509_sign(certificate, SSL_get_privatekey(server), EVP_sha256()) &&
+                    SSL_use_certificate(server, certificate) && SSL_use_PrivateKey(server, key));
+        X509_free(certificate);
+        EVP_PKEY_free(key);
+        assert_int_equal(exchange(server, &unverified), TT_OK);
+    }
+}
+#endif
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +456,10 @@ int main(void)
         cmocka_unit_test(expensive_certificate_lists_are_not_parsed),
         cmocka_unit_test(long_certificate_request_is_accepted),
         cmocka_unit_test(name_constraint_comparisons_are_limited),
+#if OPENSSL_VERSION_PREREQ(3, 5)
+        cmocka_unit_test(post_quantum_key_exchange_is_accepted),
+        cmocka_unit_test(unsupported_key_type_is_not_requested),
+#endif
     };
     /* The host's configuration may restrict the algorithms. */
     assert_int_equal(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL), 1);
