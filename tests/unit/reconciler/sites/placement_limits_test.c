@@ -261,6 +261,35 @@ static int reconcile_once(struct world *world)
     return r;
 }
 
+static void assert_failed(struct world *world, const char *cause)
+{
+    const struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &all, &view, NULL), TT_OK);
+    yyjson_val *ready = tt_view_condition(&view, "Ready");
+    assert_true(tt_str_eq_c(tt_json_get_str(ready, "status"), "False"));
+    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "PlacementFailed"));
+    assert_true(tt_str_find_str(tt_json_get_str(ready, "message"), tt_str_c(cause)) >= 0);
+}
+
+static void rejected_delivery_is_reported_in_the_status(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "ResourceQuota", "site-north",
+                 "{\"metadata\":{\"name\":\"full\"},\"spec\":{\"hard\":{"
+                 "\"count/deliveries.site.tutti.dev\":\"0\"}}}");
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"next\"}}");
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), select_maps);
+    assert_int_equal(reconcile_once(world), TT_OK);
+    assert_failed(world, "quota: full");
+    assert_int_equal(reconcile_once(world), TT_EFORBIDDEN); /* the status is written only once */
+    check(world, delivery("shop.configmaps.next"), "spec.remove", "-");
+    world_delete(world, world_ref("", "resourcequotas", "site-north", "full"));
+    settle(world);
+    check(world, delivery("shop.configmaps.next"), "spec.remove", "");
+}
+
 static void exceeded_memory_limit_is_reported_in_the_status(void **state)
 {
     struct world *world = *state;
@@ -270,12 +299,7 @@ static void exceeded_memory_limit_is_reported_in_the_status(void **state)
     assert_int_equal(reconcile_once(world), TT_OK);
     assert_int_equal(reconcile_once(world), TT_ETOOLARGE); /* the status is written only once */
     check(world, delivery("shop.deployments.web"), "spec.remove", "");
-    TT_AUTO(tt_pass) pass = world_pass(world);
-    struct tt_view view;
-    assert_int_equal(tt_pass_get(pass, &all, &view, NULL), TT_OK);
-    yyjson_val *ready = tt_view_condition(&view, "Ready");
-    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "PlacementFailed"));
-    assert_true(tt_str_find_str(tt_json_get_str(ready, "message"), TT_STR("memory limit")) >= 0);
+    assert_failed(world, "memory limit");
 }
 
 static void reference_large_maps(struct tt_object *deployment)
@@ -319,6 +343,7 @@ int main(void)
         TEST(colliding_name_does_not_replace_a_delivery),
         TEST(matching_of_placements_and_objects_is_limited),
         TEST(matching_of_paused_placements_and_deliveries_is_limited),
+        TEST(rejected_delivery_is_reported_in_the_status),
         TEST(exceeded_memory_limit_is_reported_in_the_status),
         TEST(deliveries_that_exceed_the_memory_limit_are_withdrawn),
         TEST(account_deletion_enqueues_only_its_namespace),
