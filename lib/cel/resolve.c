@@ -93,13 +93,16 @@ static void compile_pattern(struct parser *p, struct cel_node *call)
 {
     const struct cel_node *text = call->first->next;
     struct tt_regex *pattern;
+    uint64_t cost = 0;
     if (p->has_library || text->op != CEL_LITERAL || text->literal.type != TT_CEL_STRING ||
         p->pattern_work >= PATTERN_WORK_MAX) {
         return;
     }
-    bool is_valid = tt_regex_new(p->arena, text->literal.text, &pattern, NULL) == TT_OK;
-    p->pattern_work += is_valid ? 1 + tt_regex_cost(pattern) : PATTERN_WORK_MAX;
-    call->pattern = is_valid ? pattern : NULL;
+    bool is_compiled = tt_regex_check(text->literal.text, false, &cost, NULL) == TT_OK &&
+                       cost <= PATTERN_WORK_MAX &&
+                       tt_regex_new(p->arena, text->literal.text, &pattern, NULL) == TT_OK;
+    p->pattern_work += is_compiled ? 1 + cost : PATTERN_WORK_MAX;
+    call->pattern = is_compiled ? pattern : NULL;
 }
 
 int parser_resolve(struct parser *p, size_t at, struct tt_str name, bool is_method,

@@ -115,6 +115,8 @@ extern const struct jn_builtin jn_collection_functions[], jn_string_functions[],
     jn_matching_functions[], jn_number_functions[], jn_time_functions[], jn_aws_functions[];
 
 struct jn_value jn_regex_new(struct jn_run *run, struct tt_str pattern);
+/* Fails the run if jn_regex_new would reject the pattern. Returns undefined. */
+struct jn_value jn_regex_check(struct jn_run *run, struct tt_str pattern);
 /* Finds the first match at or after the byte offset `from`. *ret_groups receives an array, in the
  * run's arena, of the whole match followed by each group (ptr NULL: unmatched). Returns false if
  * there is no match or a limit of `run` is exceeded. */

@@ -68,7 +68,7 @@ int tt_jsonata_check(struct tt_str text, const struct tt_jsonata_visitor *visito
     /* The budget is proportional to the text, which bounds the cost of many expressions. */
     struct jn_run run =
         run_of(&(struct tt_jsonata_env){.budget = 64 * (text.len + 64)}, arena, err);
-    struct jn_parser p = {.run = &run, .source = text};
+    struct jn_parser p = {.run = &run, .source = text, .is_check = true};
     visit_input(&run, jn_parse(&p), visitor);
     for (size_t i = 0; i < p.variables.count && run.code == TT_OK; i++) {
         const struct jn_node *node = p.variables.at[i];

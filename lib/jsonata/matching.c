@@ -7,6 +7,19 @@
 
 enum { REGEX_WORK_PER_STEP = 4 };
 
+static struct jn_value fail_pattern(struct jn_run *run, const struct tt_err *cause)
+{
+    return jn_fail(run, "S0303: Invalid regular expression: %s", tt_err_cause(cause));
+}
+
+struct jn_value jn_regex_check(struct jn_run *run, struct tt_str pattern)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    return tt_regex_check(pattern, true, NULL, &cause) == TT_OK ? JN_NONE
+                                                                : fail_pattern(run, &cause);
+}
+
 struct jn_value jn_regex_new(struct jn_run *run, struct tt_str pattern)
 {
     struct tt_regex *regex = NULL;
@@ -14,7 +27,7 @@ struct jn_value jn_regex_new(struct jn_run *run, struct tt_str pattern)
     size_t before = tt_arena_used(run->arena);
     tt_err_init(&cause);
     if (tt_regex_new_capturing(run->arena, pattern, &regex, &cause) != TT_OK) {
-        return jn_fail(run, "S0303: Invalid regular expression: %s", tt_err_cause(&cause));
+        return fail_pattern(run, &cause);
     }
     size_t size = tt_arena_used(run->arena) - before;
     run->memory_size += size;

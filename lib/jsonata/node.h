@@ -96,6 +96,7 @@ struct jn_parser {
     struct jn_value bound;      /* an object with the names of the variables that are bound */
     unsigned parent_count;
     bool has_literal_step; /* an error that syntax errors take precedence over */
+    bool is_check;         /* the tree is not evaluated, so patterns are not compiled */
 };
 
 /* ---- token.c ---- */
@@ -106,7 +107,8 @@ void jn_advance(struct jn_parser *p);
  * parsing. */
 void jn_reject(struct jn_parser *p, const char *message);
 /* Consumes the regular expression and its flags (i, m) after the current token, "/", and returns it
- * as a matcher function. Fails the run if it is invalid. Does not read the next token. */
+ * as a matcher function, or undefined if p->is_check. Fails the run if it is invalid. Does not read
+ * the next token. */
 struct jn_value jn_read_regex(struct jn_parser *p);
 
 /* ---- steps.c: the construction of paths ---- */

@@ -221,5 +221,5 @@ struct jn_value jn_read_regex(struct jn_parser *p)
         tt_buf_printf(&all, "(?%c)", p->rest.ptr[-1]);
     }
     tt_buf_str(&all, tt_buf_view(&pattern));
-    return jn_regex_new(p->run, tt_buf_view(&all));
+    return (p->is_check ? jn_regex_check : jn_regex_new)(p->run, tt_buf_view(&all));
 }

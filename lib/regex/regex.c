@@ -1,15 +1,17 @@
 /* Thompson's construction and simulation. The tree is compiled to a program of simple steps, and
  * matching follows all active steps in parallel, each at most once per character.
- * Failure modes: a program longer than STEPS_MAX is rejected (counted repetitions are unrolled).
- * Matching stops when the budget is exhausted. */
+ * Failure modes: a program longer than STEPS_MAX is rejected before it is written (counted
+ * repetitions are unrolled). Matching stops when the budget is exhausted. */
 #include "lib/regex/regex.h"
 
+#include "base/intmath.h"
 #include "lib/regex/regex_tree.h"
 
 enum {
     STEPS_MAX = 16 << 10,
     VISITS_MAX = 256 << 10, /* tree nodes visited while compiling, including empty repetitions */
     TEXT_SIZE_MAX = 4096,
+    TREE_SIZE_MAX = 8 << 20,
     LOCAL_STEPS = 32, /* a shorter program is matched without an allocation */
     NO_CHARACTER = -1,
 };
@@ -34,19 +36,39 @@ struct tt_regex {
     uint32_t group_count;
 };
 
+/* The size of a program. A value above its maximum is not exact. */
+struct size {
+    uint32_t steps, visits;
+};
+
+/* Returns what write_node needs for `node`, without unrolling its repetitions. */
+static struct size measure(const struct regex_node *node)
+{
+    struct size left = node->left != NULL ? measure(node->left) : (struct size){0};
+    struct size right = node->right != NULL ? measure(node->right) : (struct size){0};
+    uint64_t copies = 1, own = 0;
+    if (node->kind == REGEX_REPEAT) {
+        bool is_unbounded = node->max == REGEX_UNBOUNDED;
+        copies = (uint64_t)(is_unbounded ? node->min + 1 : node->max);
+        own = (uint64_t)(is_unbounded ? 2 : node->max - node->min);
+    } else if (node->kind == REGEX_ALTERNATE || node->kind == REGEX_GROUP) {
+        own = 2;
+    } else if (node->kind == REGEX_SET || node->kind == REGEX_ASSERT) {
+        own = 1;
+    }
+    return (struct size){
+        (uint32_t)tt_u64_min(own + copies * (left.steps + right.steps), STEPS_MAX + 1),
+        (uint32_t)tt_u64_min(1 + copies * (left.visits + right.visits), VISITS_MAX + 1)};
+}
+
 struct writer {
-    struct step *steps; /* capacity STEPS_MAX */
-    uint32_t count;     /* steps written */
-    uint32_t visits;    /* tree nodes visited */
-    bool is_full;       /* a limit was exceeded; the program is incomplete */
+    struct step *steps;
+    uint32_t count, capacity; /* of `steps` */
 };
 
 static uint32_t write_step(struct writer *w, enum step_kind kind)
 {
-    if (w->count == STEPS_MAX) {
-        w->is_full = true;
-        return 0;
-    }
+    TT_ASSERT(w->count < w->capacity);
     w->steps[w->count] = (struct step){.kind = kind};
     return w->count++;
 }
@@ -62,7 +84,7 @@ static void close_split(struct writer *w, uint32_t split, bool is_lazy)
 
 static void write_repeat(struct writer *w, const struct regex_node *node)
 {
-    for (int i = 0; i < node->min && !w->is_full; i++) {
+    for (int i = 0; i < node->min; i++) {
         write_node(w, node->left);
     }
     if (node->max == REGEX_UNBOUNDED) {
@@ -71,7 +93,7 @@ static void write_repeat(struct writer *w, const struct regex_node *node)
         w->steps[write_step(w, STEP_JUMP)].a = (uint16_t)split;
         close_split(w, split, node->is_lazy);
     }
-    for (int i = node->min; i < node->max && !w->is_full; i++) {
+    for (int i = node->min; i < node->max; i++) {
         uint32_t split = write_step(w, STEP_SPLIT);
         write_node(w, node->left);
         close_split(w, split, node->is_lazy);
@@ -100,10 +122,6 @@ static void write_boundary(struct writer *w, int boundary)
 /* The recursion is bounded by the tree depth, which the parser limits. */
 static void write_node(struct writer *w, const struct regex_node *node)
 {
-    w->is_full |= ++w->visits > VISITS_MAX;
-    if (w->is_full) {
-        return;
-    }
     switch (node->kind) {
     case REGEX_EMPTY:
         break;
@@ -131,35 +149,64 @@ static void write_node(struct writer *w, const struct regex_node *node)
     }
 }
 
-static int compile(struct tt_arena *arena, struct tt_str text, bool captures,
-                   struct tt_regex **ret_pattern, struct tt_err *err)
+static int fail_size(struct tt_err *err)
 {
-    uint32_t group_count = 0;
-    const struct regex_node *root = NULL;
+    return TT_FAIL(err, TT_ETOOLARGE,
+                   "the pattern expands beyond the size limit: reduce its repetition counts");
+}
+
+/* Parses a pattern, and sets the sizes in *ret_pattern. */
+static int parse(struct tt_arena *arena, struct tt_str text, bool captures,
+                 const struct regex_node **ret_root, struct tt_regex *ret_pattern,
+                 struct tt_err *err)
+{
     if (text.len > TEXT_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pattern exceeds %d bytes", TEXT_SIZE_MAX);
     }
-    int r = regex_parse(arena, text, &root, captures ? &group_count : NULL, err);
+    int r = regex_parse(arena, text, ret_root, captures ? &ret_pattern->group_count : NULL, err);
     if (r != TT_OK) {
         return r;
     }
-    TT_AUTO_FREE struct step *steps = tt_xmalloc(STEPS_MAX * sizeof *steps);
-    struct writer w = {.steps = steps};
-    write_node(&w, root);
-    (void)write_step(&w, STEP_MATCH); /* is_full reports failure */
-    struct tt_regex *pattern =
-        w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
-    if (pattern == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "the pattern expands beyond the size limit: reduce its repetition counts");
+    struct size size = measure(*ret_root);
+    ret_pattern->count = size.steps + 1; /* with STEP_MATCH */
+    ret_pattern->visits = size.visits;
+    return ret_pattern->count <= STEPS_MAX && size.visits <= VISITS_MAX ? TT_OK : fail_size(err);
+}
+
+static int compile(struct tt_arena *arena, struct tt_str text, bool captures,
+                   struct tt_regex **ret_pattern, struct tt_err *err)
+{
+    struct tt_regex sizes = {0};
+    const struct regex_node *root = NULL;
+    int r = parse(arena, text, captures, &root, &sizes, err);
+    if (r != TT_OK) {
+        return r;
     }
+    struct tt_regex *pattern =
+        tt_arena_alloc(arena, sizeof *pattern + sizes.count * sizeof *pattern->steps);
+    if (pattern == NULL) {
+        return fail_size(err);
+    }
+    *pattern = sizes;
     pattern->steps = (struct step *)(void *)(pattern + 1);
-    pattern->count = w.count;
-    pattern->visits = w.visits;
-    pattern->group_count = group_count;
-    memcpy(pattern->steps, steps, w.count * sizeof *steps);
+    struct writer w = {.steps = pattern->steps, .capacity = pattern->count};
+    write_node(&w, root);
+    (void)write_step(&w, STEP_MATCH);
+    TT_ASSERT(w.count == w.capacity);
     *ret_pattern = pattern;
     return TT_OK;
+}
+
+int tt_regex_check(struct tt_str text, bool captures, uint64_t *ret_cost, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, TREE_SIZE_MAX);
+    struct tt_regex sizes = {0};
+    const struct regex_node *root = NULL;
+    int r = parse(arena, text, captures, &root, &sizes, err);
+    if (ret_cost != NULL) {
+        *ret_cost = tt_regex_cost(&sizes);
+    }
+    return r;
 }
 
 int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,

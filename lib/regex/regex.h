@@ -20,6 +20,11 @@ int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **r
 /* Returns the work that compiling the pattern took, in the units of the budget of tt_regex_matches.
  * The caller charges it to its own budget. */
 uint64_t tt_regex_cost(const struct tt_regex *pattern);
+/* Validates a pattern in time proportional to its length, whereas compiling unrolls repetitions.
+ * Sets *ret_cost, unless that is NULL, to what tt_regex_cost would return. `captures` selects the
+ * limits of tt_regex_new_capturing. */
+int tt_regex_check(struct tt_str text, bool captures, uint64_t *ret_cost,
+                   struct tt_err *err) TT_MUST_USE;
 /* Reports whether the pattern matches anywhere in `text`, which must be valid UTF-8. Subtracts the
  * steps taken from the budget *work. If it returns false and *work is 0, the budget ran out and the
  * result is unknown. */

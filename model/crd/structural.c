@@ -7,9 +7,11 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/validate.h"
 
+enum { RULE_WORK = 128 }; /* steps for compiling a CEL rule and its patterns */
+
 struct checker {
     struct rule_check rule; /* causes and arena */
-    uint64_t work;          /* remaining budget for validating defaults */
+    uint64_t work;          /* remaining budget for defaults and CEL rules */
     bool is_junctor;        /* inside allOf, anyOf, oneOf or not */
     bool is_uncorrelatable; /* inside a list that has no map keys */
 };
@@ -95,18 +97,29 @@ static void check_pattern(struct checker *ctx, yyjson_mut_val *schema,
                           const struct tt_field_path *path)
 {
     struct tt_str text = tt_json_mut_str_of(keyword(schema, "pattern"));
-    struct tt_regex *pattern = NULL;
     struct tt_err err;
     tt_err_init(&err);
     if (text.ptr == NULL) {
         return;
     }
-    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
-    if (tt_regex_new(arena, text, &pattern, &err) != TT_OK) {
+    if (tt_regex_check(text, false, NULL, &err) != TT_OK) {
         rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "pattern",
                    "Invalid value: %s: must be a valid regular expression, but isn't: %s",
                    rule_format_value(&ctx->rule, keyword(schema, "pattern")), tt_err_cause(&err));
     }
+}
+
+static void check_rules(struct checker *ctx, yyjson_mut_val *schema,
+                        const struct tt_field_path *path)
+{
+    size_t count = yyjson_mut_arr_size(keyword(schema, "x-kubernetes-validations"));
+    if (count > ctx->work / RULE_WORK) {
+        rule_cause(&ctx->rule, TT_ISSUE_TOO_MANY, path, "x-kubernetes-validations",
+                   "Too many: compiling the rules exceeds the cost budget");
+        return;
+    }
+    ctx->work -= count * RULE_WORK;
+    schema_rules_check(&ctx->rule, schema, !ctx->is_uncorrelatable, path);
 }
 
 static void check_list(struct checker *ctx, yyjson_mut_val *schema,
@@ -216,7 +229,7 @@ static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_f
     check_type(ctx, schema, path);
     check_pattern(ctx, schema, path);
     check_list(ctx, schema, path);
-    schema_rules_check(&ctx->rule, schema, !ctx->is_uncorrelatable, path);
+    check_rules(ctx, schema, path);
     check_members(ctx, keyword(schema, "properties"), TT_STR("properties"), path);
     check_items(ctx, schema, path);
     check_child(ctx, schema, "additionalProperties", path);

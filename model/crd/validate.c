@@ -286,7 +286,8 @@ static bool check_pattern(struct checker *ctx, yyjson_mut_val *schema, yyjson_mu
     if (!spend(ctx, text.len) || tt_regex_new(arena, text, &pattern, NULL) != TT_OK) {
         return invalid(ctx, val, path, "cannot be matched: the schema's pattern is invalid");
     }
-    return tt_regex_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
+    return (spend(ctx, tt_regex_cost(pattern)) &&
+            tt_regex_matches(pattern, tt_json_mut_str_of(val), &ctx->work)) ||
            invalid(ctx, val, path,
                    format_message(ctx, "should match '", keyword(schema, "pattern"), "'"));
 }

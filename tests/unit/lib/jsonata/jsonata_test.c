@@ -145,6 +145,9 @@ static void check_lists_references(void **state)
                      TT_OK);
     assert_string_equal(buf.ptr, ".d a.b f.() $. ");
     assert_int_equal(tt_jsonata_check(TT_STR("1 +"), &visitor, NULL), TT_EINVALID);
+    /* Compiling this pattern would exceed the budget of the check. */
+    assert_int_equal(tt_jsonata_check(TT_STR("/(?:(?:){1000}){250}/"), &visitor, NULL), TT_OK);
+    assert_int_equal(tt_jsonata_check(TT_STR("/a**/"), &visitor, NULL), TT_EINVALID);
 }
 
 int main(void)

@@ -133,6 +133,33 @@ static void exhausted_budget_ends_the_match(void **state)
     assert_int_equal(work, 0);
 }
 
+static void check_agrees_with_compiling(void **state)
+{
+    static const struct {
+        const char *pattern;
+        int code;
+    } cases[] = {
+        {"^(a|b+?)*c{2,}d{3,50}$", TT_OK},
+        {"(?:a{1000}){16}a{383}", TT_OK},
+        {"(?:a{1000}){16}a{384}", TT_ETOOLARGE},
+        {"((){1000}){250}", TT_OK},
+        {"((){1000}){270}", TT_ETOOLARGE},
+        {"((((a{1000}){1000}){1000}){1000}){0}", TT_OK},
+        {"((((a{512}){512}){512}){512}){512}", TT_ETOOLARGE},
+        {"(a", TT_EINVALID},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+        struct tt_regex *pattern = NULL;
+        uint64_t cost;
+        assert_int_equal(tt_regex_check(tt_str_c(cases[i].pattern), false, &cost, NULL),
+                         cases[i].code);
+        assert_int_equal(compile(arena, cases[i].pattern, &pattern), cases[i].code);
+        assert_true(pattern == NULL || tt_regex_cost(pattern) == cost);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +167,7 @@ int main(void)
         cmocka_unit_test(unsupported_syntax_is_rejected),
         cmocka_unit_test(hostile_patterns_take_little_work),
         cmocka_unit_test(exhausted_budget_ends_the_match),
+        cmocka_unit_test(check_agrees_with_compiling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -213,11 +213,44 @@ static void unchanged_values_need_not_match_the_schema(void **state)
     }
 }
 
+/* The pattern is short and matches at once, but compiling it unrolls 15,000 repetitions. */
+static void compiling_a_pattern_is_charged(void **state)
+{
+    struct tt_arena *arena = *state;
+    struct tt_issues causes;
+    uint64_t work = 3000;
+    yyjson_mut_val *schema = parse(arena, "{\"type\":\"string\",\"pattern\":\"|(a{1000}){15}\"}");
+    tt_issues_init(&causes, arena);
+    assert_true(schema_value_check(&causes, schema, parse(arena, "\"\""), NULL, NULL, &work));
+    assert_false(schema_value_check(&causes, schema, parse(arena, "\"\""), NULL, NULL, &work));
+    assert_cause(&causes, "exceeds the cost budget", "pattern");
+}
+
+static void compiling_rules_is_bounded(void **state)
+{
+    struct tt_arena *arena = *state;
+    struct schema_rules rules;
+    struct tt_issues causes;
+    uint64_t work = 200;
+    yyjson_mut_val *schema = parse(arena, "{\"type\":\"string\",\"x-kubernetes-validations\":[{"
+                                          "\"rule\":\"self.matches('(a{1000}){15}')\"}]}");
+    tt_issues_init(&causes, arena);
+    schema_check_field(&causes, schema, &(struct tt_field_path){.name = TT_STR("p")}, &work);
+    assert_cause(&causes, "", "rules");
+    schema_check_field(&causes, schema, &(struct tt_field_path){.name = TT_STR("p")}, &work);
+    assert_cause(&causes, "exceeds the cost budget", "rules");
+    /* The pattern is left to the evaluation, which has a budget. */
+    assert_true(schema_rules_compile(arena, schema, &rules));
+    assert_true(tt_arena_used(arena) < 256 << 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rules_hold_for_values_and_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(all_rules_share_one_budget, setup, teardown),
+        cmocka_unit_test_setup_teardown(compiling_a_pattern_is_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(compiling_rules_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_rules_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(old_self_is_rejected_in_unkeyed_list, setup, teardown),
         cmocka_unit_test_setup_teardown(unchanged_values_need_not_match_the_schema, setup,
