@@ -5,9 +5,12 @@ There are no nodes: the test starts a pod by reading its Secret and reporting th
 """
 import base64
 import datetime
+import socketserver
+import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
 from aws import Aws
@@ -25,6 +28,28 @@ PREFIXES = {"credentialclaims": API, "credentialleases": API, "deployments": "/a
 def condition(found, kind="Ready"):
     conditions = found.get("status", {}).get("conditions", [])
     return next((one for one in conditions if one["type"] == kind), {})
+
+
+def message(kind, body):
+    return kind + struct.pack(">I", len(body) + 4) + body
+
+
+class Flood(socketserver.BaseRequestHandler):
+    """A PostgreSQL server that accepts any user, sends `first`, and repeats `rest` for 32 MiB."""
+
+    def handle(self):
+        first, rest = self.server.script
+        try:
+            self.request.recv(4096)
+            self.request.sendall(message(b"R", bytes(4)))
+            if first:
+                self.request.sendall(message(b"Z", b"I"))
+                self.request.recv(4096)
+                self.request.sendall(first)
+            for _ in range((32 << 20) // len(rest)):
+                self.request.sendall(rest)
+        except OSError:
+            pass  # the client has disconnected
 
 
 class Base(unittest.TestCase):
@@ -363,6 +388,29 @@ class Credentials(Base):
             wait_for(expected, lambda: expected in self.wait_reason(
                 "credentialsources", self.ns, "CheckFailed"))
         self.delete("credentialsources", self.ns)
+
+    def test_database_cannot_fill_memory_or_the_log(self):
+        server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Flood))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        self.create("secrets", "issuer", stringData=ISSUER)
+        text = b"injected" * 1000
+        for name, server.script in {
+            "notices": (b"", message(b"N", b"SWARNING\0M" + text + b"\0\0")),
+            "rows": (message(b"T", b"\0\1a\0" + bytes(18)),
+                     message(b"D", struct.pack(">HI", 1, len(text)) + text)),
+            "row": (b"D" + struct.pack(">I", 64 << 20), text),
+        }.items():  # fmt: skip
+            self.create("credentialsources", name, spec={
+                "namespaces": [self.ns], "secretRef": {"namespace": self.ns, "name": "issuer"},
+                "postgres": {"host": "127.0.0.1", "port": server.server_address[1],
+                             "database": "shop", "role": "shop", "sslMode": "Disable"}})
+            self.addCleanup(self.delete, "credentialsources", name)
+            wait_for(f"the limit on {name}", lambda name=name: "more than 1 MiB" in
+                     self.wait_reason("credentialsources", name, "CheckFailed"))  # fmt: skip
+            self.delete("credentialsources", name)
+            wait_for("the deletion", lambda name=name: not self.get("credentialsources", name))
+        self.assertFalse("injected" in self.cluster.first[0].log())
 
     def test_certificate_verifies_and_names_are_restricted(self):
         work = self.enterContext(tempfile.TemporaryDirectory())

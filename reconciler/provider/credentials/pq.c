@@ -1,10 +1,11 @@
-/* Loads libpq, resolves the host, connects and runs statements. Every wait is bounded, and a wait
- * for a result ends when the job is cancelled. Nothing is read from the home directory of the
- * server's user. */
+/* Loads libpq, resolves the host, connects and runs statements. The database server is not
+ * trusted: every wait ends when the job is cancelled, and the bytes that it may send are limited.
+ * Nothing is read from the home directory of the server's user. */
 #include "reconciler/provider/credentials/pq.h"
 
 #include <dlfcn.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -20,7 +21,8 @@
 #define OPTIONS                                                                                    \
     "-c search_path=pg_catalog,pg_temp -c statement_timeout=10s -c lock_timeout=3s -c role=none "  \
     "-c default_transaction_read_only=off"
-enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64 };
+enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64, CONNECT_TIMEOUT_MS = 5000 };
+enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
 
 static void fail(struct pq *pq, int code, const char *message)
 {
@@ -57,8 +59,8 @@ static int load(struct pq *pq, struct tt_err *err)
     return TT_OK;
 }
 
-/* Fills libpq's parallel lists of names and addresses, leaving out metadata addresses. */
-static void resolve(struct pq *pq, const char *host, struct tt_buf *hosts, struct tt_buf *addresses)
+/* Stores the addresses of `host` other than metadata addresses, and returns their count. */
+static size_t resolve(struct pq *pq, const char *host, char ret[ADDRESSES_MAX][TT_REMOTE_SIZE])
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
@@ -66,15 +68,12 @@ static void resolve(struct pq *pq, const char *host, struct tt_buf *hosts, struc
     int r = getaddrinfo(host, NULL, &hints, &found);
     if (r != 0) {
         fail(pq, TT_EUNAVAILABLE, gai_strerror(r));
-        return;
+        return 0;
     }
     for (struct addrinfo *at = found; at != NULL && count < ADDRESSES_MAX; at = at->ai_next) {
-        char text[TT_REMOTE_SIZE];
         if (!tt_address_is_metadata(at->ai_addr) &&
-            getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) ==
-                0) {
-            tt_buf_printf(hosts, "%s%s", count > 0 ? "," : "", host);
-            tt_buf_printf(addresses, "%s%s", count > 0 ? "," : "", text);
+            getnameinfo(at->ai_addr, at->ai_addrlen, ret[count], TT_REMOTE_SIZE, NULL, 0,
+                        NI_NUMERICHOST) == 0) {
             count++;
         }
     }
@@ -82,6 +81,7 @@ static void resolve(struct pq *pq, const char *host, struct tt_buf *hosts, struc
     if (count == 0) {
         fail(pq, TT_EFORBIDDEN, "link-local and cloud metadata addresses are not allowed");
     }
+    return count;
 }
 
 /* Writes the Secret's ca.crt to an anonymous file, because libpq needs a path. Returns the
@@ -115,14 +115,61 @@ static void ignore_notice(void *ctx, const char *message)
     (void)ctx, (void)message; /* libpq would print it to the log */
 }
 
+/* Waits briefly for `events` on the socket. Returns false if none occurred or the connection has
+ * failed. libpq buffers a result of any size, so the limit uses the kernel's count of bytes. */
+static bool is_ready(struct pq *pq, short events)
+{
+    struct pollfd ready = {.fd = pq->socket(pq->conn), .events = events};
+    struct {
+        char other[128];
+        uint64_t bytes_received;
+    } info = {0}; /* the start of the kernel's struct tcp_info, which is longer than glibc's */
+    socklen_t size = sizeof info;
+    int count = poll(&ready, 1, POLL_MS);
+    if (getsockopt(ready.fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) {
+        pq->received_size = info.bytes_received;
+    }
+    if (atomic_load(&pq->job->is_cancelled)) {
+        fail(pq, TT_ETIMEOUT, "timed out");
+    } else if (pq->received_size > RECEIVED_SIZE_MAX) {
+        fail(pq, TT_EUNAVAILABLE, "the database server sent more than 1 MiB");
+    }
+    return pq->code == TT_OK && count > 0;
+}
+
+/* Replaces the connection with one to a single address. Returns NULL on success, or the reason. */
+static const char *connect_once(struct pq *pq, const char *const *keys, const char *const *values)
+{
+    uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + CONNECT_TIMEOUT_MS;
+    const int buffer_size = RECEIVE_BUFFER_SIZE;
+    pq_close(pq);
+    pq->conn = pq->connectStartParams(keys, values, 0);
+    if (pq->status(pq->conn) == CONNECTION_BAD) {
+        return pq->errorMessage(pq->conn);
+    }
+    pq->setNoticeProcessor(pq->conn, ignore_notice, NULL);
+    /* One call of libpq reads a large message until the socket is empty. */
+    (void)setsockopt(pq->socket(pq->conn), SOL_SOCKET, SO_RCVBUF, &buffer_size, sizeof buffer_size);
+    PostgresPollingStatusType state = PGRES_POLLING_WRITING;
+    while (state != PGRES_POLLING_OK && state != PGRES_POLLING_FAILED) {
+        if (is_ready(pq, state == PGRES_POLLING_READING ? POLLIN : POLLOUT)) {
+            state = pq->connectPoll(pq->conn);
+        }
+        if (pq->code != TT_OK ||
+            (state != PGRES_POLLING_OK && tt_clock_ms(tt_clock_real()) >= deadline_ms)) {
+            return "the connection timed out";
+        }
+    }
+    return state == PGRES_POLLING_OK && pq->setnonblocking(pq->conn, 1) == 0
+               ? NULL
+               : pq->errorMessage(pq->conn);
+}
+
 void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err)
 {
     const char *user, *password;
-    char port[16], ca_path[PATH_SIZE];
-    TT_AUTO_BUF struct tt_buf hosts;
-    TT_AUTO_BUF struct tt_buf addresses;
-    tt_buf_init(&hosts, 4096);
-    tt_buf_init(&addresses, 4096);
+    const char *host = yyjson_get_str(tt_json_get(job->source, "postgres.host")), *failure = NULL;
+    char port[16], ca_path[PATH_SIZE], addresses[ADDRESSES_MAX][TT_REMOTE_SIZE];
     *pq = (struct pq){.job = job, .err = err};
     if ((pq->code = issuer_secret(job, "username", &user, err)) != TT_OK ||
         (pq->code = issuer_secret(job, "password", &password, err)) != TT_OK ||
@@ -130,7 +177,7 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
         return;
     }
     (void)snprintf(port, sizeof port, "%d", (int)tt_json_get_i64(job->source, "postgres.port", 0));
-    resolve(pq, yyjson_get_str(tt_json_get(job->source, "postgres.host")), &hosts, &addresses);
+    size_t count = resolve(pq, host, addresses);
     int ca_fd = write_ca(pq, ca_path);
     const char *const keys[] = {"host",
                                 "hostaddr",
@@ -143,20 +190,21 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
                                 "sslcert",
                                 "passfile",
                                 "gssencmode",
-                                "connect_timeout",
                                 "client_encoding",
                                 "application_name",
                                 "options",
                                 NULL};
-    const char *const values[] = {
-        hosts.ptr, addresses.ptr, port,      database, user,   password, pq_ssl_mode(job), ca_path,
-        NO_FILE,   NO_FILE,       "disable", "5",      "UTF8", "tutti",  (OPTIONS),        NULL};
-    if (pq->code == TT_OK) {
-        pq->conn = pq->connectdbParams(keys, values, 0);
-        if (pq->status(pq->conn) != CONNECTION_OK) {
-            fail(pq, TT_EUNAVAILABLE, pq->errorMessage(pq->conn));
+    /* The next address is tried only if the previous one has not responded. */
+    for (size_t i = 0; i < count && pq->code == TT_OK && pq->received_size == 0; i++) {
+        const char *const values[] = {host,      addresses[i],     port,    database,  user,
+                                      password,  pq_ssl_mode(job), ca_path, NO_FILE,   NO_FILE,
+                                      "disable", "UTF8",           "tutti", (OPTIONS), NULL};
+        if ((failure = connect_once(pq, keys, values)) == NULL) {
+            break;
         }
-        pq->setNoticeProcessor(pq->conn, ignore_notice, NULL);
+    }
+    if (failure != NULL) {
+        fail(pq, TT_EUNAVAILABLE, failure);
     }
     if (ca_fd >= 0) {
         (void)close(ca_fd);
@@ -184,11 +232,8 @@ static const char *copy(struct pq *pq, const char *text)
 static PGresult *next_result(struct pq *pq)
 {
     while (pq->code == TT_OK && pq->isBusy(pq->conn)) {
-        struct pollfd readable = {.fd = pq->socket(pq->conn), .events = POLLIN};
-        (void)poll(&readable, 1, POLL_MS); /* the loop repeats after any outcome */
-        if (atomic_load(&pq->job->is_cancelled)) {
-            fail(pq, TT_ETIMEOUT, "timed out");
-        } else if (!pq->consumeInput(pq->conn)) {
+        (void)is_ready(pq, POLLIN); /* consumeInput also sends the rest of a statement */
+        if (pq->code == TT_OK && !pq->consumeInput(pq->conn)) {
             fail(pq, TT_ETIMEOUT, pq->errorMessage(pq->conn));
         }
     }

@@ -13,10 +13,10 @@
 
 /* clang-format off */
 #define PQ_FUNCTIONS(X)                                                                            \
-    X(clear) X(connectdbParams) X(consumeInput) X(encryptPasswordConn) X(errorMessage)             \
-    X(escapeIdentifier) X(escapeLiteral) X(finish) X(freemem) X(getResult) X(getvalue) X(isBusy)   \
-    X(ntuples) X(resultErrorField) X(resultStatus) X(sendQuery) X(setNoticeProcessor) X(socket)    \
-    X(status)
+    X(clear) X(connectPoll) X(connectStartParams) X(consumeInput) X(encryptPasswordConn)           \
+    X(errorMessage) X(escapeIdentifier) X(escapeLiteral) X(finish) X(freemem) X(getResult)         \
+    X(getvalue) X(isBusy) X(ntuples) X(resultErrorField) X(resultStatus) X(sendQuery)              \
+    X(setNoticeProcessor) X(setnonblocking) X(socket) X(status)
 /* clang-format on */
 
 struct pq {
@@ -24,7 +24,8 @@ struct pq {
     PQ_FUNCTIONS(PQ_MEMBER)
 #undef PQ_MEMBER
     struct issuer_job *job;
-    PGconn *conn; /* NULL: not connected */
+    PGconn *conn;           /* NULL: not connected */
+    uint64_t received_size; /* on `conn` */
     int code;
     struct tt_err *err;
 };
