@@ -20,6 +20,7 @@ import tempfile
 import threading
 import unittest
 import zipfile
+import zlib
 
 from cluster import HANG_S, Cluster, landlock_abi, run_tests, wait_for
 from real_providers import VERSIONS, provider_path, terraform_mirror
@@ -44,6 +45,16 @@ def write(path, content):
     with open(path, "w", encoding="utf-8") as file:
         file.write(content if isinstance(content, str) else json.dumps(content))
     return path
+
+
+def signature_bomb():
+    """Returns nested compressed packets (RFC 4880, 5.6) that expand to 40 GB of marker packets."""
+    head, block = b"", b"\xca\x03PGP"
+    for _ in range(2):
+        deflate = zlib.compressobj(wbits=-13)
+        head = b"\xa3\x01" + deflate.compress(head) + deflate.flush(zlib.Z_FULL_FLUSH)
+        block = deflate.compress(block * 9000) + deflate.flush(zlib.Z_FULL_FLUSH)
+    return head + block * 100
 
 
 def provider(name, source, **spec):
@@ -313,6 +324,13 @@ class Network(unittest.TestCase):
         # The server retries each failed installation, so a staging directory can exist at any time.
         staging = f"{self.cluster.first[0].data_dir}/providers/.staging*"
         wait_for("the staging directories are removed", lambda: not glob.glob(staging))
+
+    def test_signature_verification_is_limited(self):
+        with open(f"{os.path.dirname(self.publish('bomb', '1.0.0'))}/SUMS.sig", "wb") as file:
+            file.write(signature_bomb())
+        self.addCleanup(self.cluster.call, "DELETE", f"{PROVIDERS}/bomb", codes=(200, 202))
+        ready, _ = create(self.cluster, "bomb", f"{self.host}/acme/bomb")
+        self.assertIn("gpgv was stopped", ready["message"])
 
     def test_mirror_written_by_terraform(self):
         self.publish("copied", "1.0.0",

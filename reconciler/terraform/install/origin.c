@@ -9,15 +9,20 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <spawn.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "lib/curl/download.h"
 #include "lib/json/json.h"
 
 enum { DOCUMENT_SIZE_MAX = 4 << 20, ARCHIVE_SIZE_MAX = 1 << 30, KEYRING_SIZE_MAX = 1 << 20 };
+enum { GPGV_CPU_S = 2, GPGV_MEMORY_SIZE = 256 << 20, GPGV_TIMEOUT_MS = 60000, POLL_MS = 10 };
 #define ARCHIVE_SUFFIX "_" INSTALL_PLATFORM ".zip"
 #define GPGV           "/usr/bin/gpgv"
 
@@ -223,6 +228,25 @@ static void dearmor(struct tt_str armor, struct tt_buf *keyring)
     tt_buf_append(keyring, bytes, size > 0 ? (size_t)size : 0);
 }
 
+/* Limits gpgv, because a signature may contain nested compressed packets. Returns its wait status.
+ */
+static int wait_for_gpgv(const struct job *job, pid_t pid)
+{
+    const struct rlimit cpu = {GPGV_CPU_S, GPGV_CPU_S};
+    const struct rlimit memory = {GPGV_MEMORY_SIZE, GPGV_MEMORY_SIZE};
+    uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + GPGV_TIMEOUT_MS;
+    int status = -1;
+    (void)prlimit(pid, RLIMIT_CPU, &cpu, NULL); /* the deadline applies even if these fail */
+    (void)prlimit(pid, RLIMIT_AS, &memory, NULL);
+    while (waitpid(pid, &status, WNOHANG) == 0) {
+        if (atomic_load(job->is_cancelled) || tt_clock_ms(tt_clock_real()) >= deadline_ms) {
+            (void)kill(pid, SIGKILL);
+        }
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    return status;
+}
+
 /* Verifies the files that locate_in_registry has put into the staging directory. */
 static int run_gpgv(struct job *job, struct tt_err *err)
 {
@@ -232,7 +256,7 @@ static int run_gpgv(struct job *job, struct tt_err *err)
     char *const argv[] = {name, home, keys, signature, sums, NULL}, *const env[] = {NULL};
     posix_spawn_file_actions_t actions;
     pid_t pid = 0;
-    int status = -1, code = posix_spawn_file_actions_init(&actions);
+    int code = posix_spawn_file_actions_init(&actions);
     if (code == 0) {
         bool ok = posix_spawn_file_actions_addchdir_np(&actions, job->staging) == 0 &&
                   posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0) == 0;
@@ -242,7 +266,9 @@ static int run_gpgv(struct job *job, struct tt_err *err)
     if (code != 0) {
         return TT_FAIL_ERRNO(err, code, "verifying a signature requires the gpgv package: " GPGV);
     }
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    int status = wait_for_gpgv(job, pid);
+    if (WIFSIGNALED(status)) {
+        return TT_FAIL(err, TT_ETIMEOUT, "gpgv was stopped before it had verified SHA256SUMS");
     }
     return status == 0 ? TT_OK
                        : TT_FAIL(err, TT_ECONFLICT,
