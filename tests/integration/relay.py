@@ -61,7 +61,9 @@ class Pipe:
     def __init__(self, source, target, ends):
         self.pair = (source, target)
         self.ends = ends
-        self.held = {ends[0]: b"", ends[1]: b""}  # keyed by the socket it was read from
+        # Keyed by the socket it was read from. With bytes, every append would copy the backlog, and
+        # a few MiB would stall all connections for longer than an election timeout.
+        self.held = {end: bytearray() for end in ends}
 
     def other(self, end):
         return self.ends[1] if end is self.ends[0] else self.ends[0]
@@ -182,7 +184,7 @@ class Switch:
                         sent = writer.send(pipe.held[reader])
                     except BlockingIOError:
                         sent = 0
-                    pipe.held[reader] = pipe.held[reader][sent:]
+                    del pipe.held[reader][:sent]
         except OSError:
             self.drop(pipe)
             return
