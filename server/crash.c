@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "reconciler/engine/quarantine.h"
 
@@ -24,6 +25,10 @@ enum { WAIT_MS = 5000, WAIT_STEP_MS = 5, RETRY_MS = 200, FILE_SIZE_MAX = 1 << 20
 struct server_crashes {
     struct server_crashes_config config;
     struct tt_crash_guard guard;
+    /* These three belong to the thread of the compliance scan. */
+    struct tt_compliance_guard scan_guard;
+    struct tt_quarantine_set scan_quarantined;
+    uint64_t scan_hash; /* of the input of scan_quarantined */
     char path[PATH_MAX];
     struct tt_buf file;   /* holds the strings of `past` */
     struct tt_crash past; /* from the file; valid while guard.unrecorded is set */
@@ -190,6 +195,44 @@ static void on_retry(struct tt_timer *timer)
     record_next(TT_CONTAINER_OF(timer, struct server_crashes, retry));
 }
 
+/* ---- the compliance scan ---- */
+
+/* Loads the scan's Quarantines only if they have changed, because loading logs each of them. */
+static void load_for_scan(struct tt_compliance_guard *guard)
+{
+    static const struct tt_controller scanner = {.name = TT_COMPLIANCE_CONTROLLER};
+    struct server_crashes *crashes = TT_CONTAINER_OF(guard, struct server_crashes, scan_guard);
+    /* Read before the version, which then contains the crash if it is no longer unrecorded. */
+    const struct tt_crash_site *unrecorded = atomic_load(&crashes->guard.unrecorded);
+    TT_AUTO(tt_version) version = tt_store_version(crashes->config.engine.store);
+    uint64_t hash = TT_FNV_OFFSET_BASIS + (unrecorded != NULL);
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(version, TT_STR(TT_QUARANTINE_PREFIX), TT_STR(TT_QUARANTINE_PREFIX_END), 0,
+                        &scan, NULL);
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        hash = tt_fnv1a_str(hash, item->key);
+    }
+    if (hash != crashes->scan_hash) {
+        crashes->scan_hash = hash;
+        tt_quarantine_set_load(&crashes->scan_quarantined, &scanner, version, unrecorded);
+    }
+}
+
+static bool is_quarantined_for_scan(const struct tt_compliance_guard *guard, struct tt_str key)
+{
+    return tt_quarantine_hides(
+        &TT_CONTAINER_OF(guard, const struct server_crashes, scan_guard)->scan_quarantined, key);
+}
+
+struct tt_scanner *server_crashes_new_scanner(struct server_crashes *crashes)
+{
+    const struct tt_engine_config *engine = &crashes->config.engine;
+    crashes->scan_guard = (struct tt_compliance_guard){&crashes->guard.handler, load_for_scan,
+                                                       is_quarantined_for_scan};
+    return tt_scanner_new(engine->store, engine->registry, engine->clock, &crashes->scan_guard);
+}
+
 /* ---- lifecycle ---- */
 
 /* Parses the file into `past`. Returns false if it is incomplete. */
@@ -261,6 +304,7 @@ void server_crashes_stop(struct server_crashes *crashes)
 void server_crashes_free(struct server_crashes *crashes)
 {
     if (crashes != NULL) {
+        tt_quarantine_set_fini(&crashes->scan_quarantined);
         tt_buf_fini(&crashes->file);
         tt_free(crashes);
     }

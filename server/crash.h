@@ -10,6 +10,7 @@
 #ifndef SERVER_CRASH_H
 #define SERVER_CRASH_H
 
+#include "api/compliance/scanner.h"
 #include "base/loop.h"
 #include "server/reconcilers.h"
 
@@ -23,6 +24,8 @@ struct server_crashes_config {
 /* Creates the recorder and reads the file of a previous crash, if there is one. */
 struct server_crashes *server_crashes_new(const struct server_crashes_config *config);
 struct tt_crash_guard *server_crashes_guard(struct server_crashes *crashes);
+/* Creates a compliance scanner whose crashes are recorded. The caller frees it before `crashes`. */
+struct tt_scanner *server_crashes_new_scanner(struct server_crashes *crashes);
 /* Starts committing Quarantines on `loop`, beginning with that of a crash before the restart. Call
  * it from the loop's thread. */
 void server_crashes_start(struct server_crashes *crashes, struct tt_loop *loop);

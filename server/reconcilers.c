@@ -1,5 +1,6 @@
 #include "server/reconcilers.h"
 
+#include "api/compliance/scan.h"
 #include "base/log.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/containers/containers.h"
@@ -105,6 +106,7 @@ static int check_selection(const struct server_reconcilers *reconcilers, struct 
     while (rest.len > 0 && tt_str_cut(&rest, ',', &item)) {
         struct tt_str name = tt_str_skip(item, tt_str_starts(item, TT_STR("-")) ? 1 : 0);
         if (!tt_str_eq_c(item, "*") && !tt_str_eq_c(item, "none") &&
+            !tt_str_eq_c(name, TT_COMPLIANCE_CONTROLLER) &&
             server_reconcilers_find(reconcilers, name) == NULL) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "--controllers: unknown controller \"%.*s\"; docs/ops/quarantine.md "
@@ -130,6 +132,11 @@ static bool is_enabled(const char *selection, const char *name)
         has_star = has_star || tt_str_eq_c(item, "*");
     }
     return has_star;
+}
+
+bool server_reconcilers_has_scan(const struct server_reconcilers *reconcilers)
+{
+    return is_enabled(reconcilers->selection, TT_COMPLIANCE_CONTROLLER);
 }
 
 /* Moves the enabled controllers to the front, keeping their order, and returns their number. */
@@ -177,6 +184,7 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
             return r;
         }
     }
+    reconcilers->disabled_count += !server_reconcilers_has_scan(reconcilers);
     if (reconcilers->disabled_count > 0) {
         TT_LOG(TT_LOG_WARN, "server", "--controllers disables controllers while this server leads",
                TT_F_C("controllers", reconcilers->selection),

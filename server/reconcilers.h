@@ -33,6 +33,8 @@ struct server_reconcilers {
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
+/* Reports whether `selection` enables the compliance scan, which runs outside the engines. */
+bool server_reconcilers_has_scan(const struct server_reconcilers *reconcilers);
 /* Returns the controller with this name, even if it is disabled, or NULL. */
 const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
                                                     struct tt_str name);

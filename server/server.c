@@ -89,7 +89,7 @@ struct server {
     struct server_state_metrics *state_metrics; /* owned */
     struct tt_metric_store *metric_store;       /* owned */
     struct server_audit *audit;                 /* owned */
-    struct tt_scanner *scanner;                 /* owned */
+    struct tt_scanner *scanner;                 /* owned; NULL if it is disabled */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
@@ -431,8 +431,6 @@ static int open_api(struct server *server, struct tt_err *err)
 static int open_reconcilers(struct server *server, struct tt_err *err)
 {
     server->metric_store = tt_metric_store_new(tt_clock_real());
-    server->scanner =
-        tt_scanner_new(tt_replica_store(server->replica), server->registry, tt_clock_real());
     server->ca_bundle = server_ca_new();
     server_ca_read(server->ca_bundle, server->options.ca);
     struct tt_engine_config common = {.store = tt_replica_store(server->replica),
@@ -460,6 +458,9 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
     server->crashes = server_crashes_new(&crashes);
     common.crash_guard = server_crashes_guard(server->crashes);
     server->reconcilers.selection = server->options.controllers;
+    if (server_reconcilers_has_scan(&server->reconcilers)) {
+        server->scanner = server_crashes_new_scanner(server->crashes);
+    }
     return server_reconcilers_start(&server->reconcilers, &common, server_keys_sealer(server->keys),
                                     &env, err);
 }

@@ -481,8 +481,17 @@ static void evaluate_fairly(struct scan *scan, const struct tt_item *item,
                         true);
         return;
     }
+    if (scan->input->guard->is_quarantined(scan->input->guard, item->key)) {
+        add_unevaluated(scan, item, "not scanned: the object is quarantined", true);
+        return;
+    }
     scan->steps = item->value.bytes.len / BYTES_PER_STEP;
-    if (evaluate(scan, item, ref, NULL) != TT_OK) {
+    tt_crash_enter((struct tt_crash_site){.controller = TT_COMPLIANCE_CONTROLLER,
+                                          .object = item->key,
+                                          .revision = scan->report->revision});
+    int evaluated = evaluate(scan, item, ref, NULL);
+    tt_crash_leave();
+    if (evaluated != TT_OK) {
         add_unevaluated(scan, item, "not scanned: the object is too large or unreadable", false);
     }
     if (scan->steps <= OBJECT_STEPS_FREE) {

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 
 #include "api/admission/webhooks.h"
+#include "base/crash.h"
 
 /* The result types of openreports.io, without "pass". */
 enum tt_compliance_result {
@@ -69,6 +70,18 @@ TT_DEFINE_AUTO(tt_compliance_report)
 /* Returns the index of the first finding whose key is not less than `key`, or report->count. */
 size_t tt_compliance_report_seek(const struct tt_compliance_report *report, struct tt_str key);
 
+/* The name of the scan in --controllers and in Quarantines. */
+#define TT_COMPLIANCE_CONTROLLER "compliance"
+
+/* Connects the scan to the component that records its crashes. Only the scan's thread calls it. */
+struct tt_compliance_guard {
+    struct tt_crash_handler *handler;
+    /* Loads the current Quarantines. Runs before each scan. */
+    void (*load)(struct tt_compliance_guard *guard);
+    /* Reports whether the object with this store key has crashed a scan. */
+    bool (*is_quarantined)(const struct tt_compliance_guard *guard, struct tt_str key);
+};
+
 struct tt_compliance_input {
     struct tt_version *version;
     const struct tt_kinds *kinds;
@@ -76,11 +89,12 @@ struct tt_compliance_input {
     const struct tt_compliance_report *previous; /* NULL: evaluate every object */
     uint64_t now_ms;                             /* wall clock */
     const atomic_bool *is_cancelled;
+    const struct tt_compliance_guard *guard;
 };
 /* Scans a store version and sets *ret_report to a new report. Evaluates only the objects that were
  * deferred or changed, or whose Namespace changed, since the previous report, unless the rules have
  * changed. Skips encrypted kinds and the bindings that get a skip_reason. Defers the remaining
- * objects of a namespace that exceeds its cost limit. */
+ * objects of a namespace that exceeds its cost limit, and quarantined objects. */
 int tt_compliance_scan(const struct tt_compliance_input *input,
                        struct tt_compliance_report **ret_report, struct tt_err *err) TT_MUST_USE;
 

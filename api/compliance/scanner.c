@@ -24,6 +24,7 @@ struct tt_scanner {
     struct tt_store *store;
     struct tt_registry *registry;
     const struct tt_clock *clock;
+    struct tt_compliance_guard *guard;
     struct tt_pool *pool; /* owned */
     struct tt_work work;
     struct tt_webhooks policies; /* the pool's thread only */
@@ -33,8 +34,8 @@ struct tt_scanner {
     struct tt_compliance_report *report; /* owned; NULL before the first scan */
     char *failure;                       /* owned; NULL if the latest scan succeeded */
     uint64_t failed_revision;
-    uint64_t ended_ms; /* monotonic */
-    uint64_t cpu_ms;   /* of the latest scan */
+    uint64_t started_ms, ended_ms; /* monotonic */
+    uint64_t cpu_ms;               /* of the latest scan */
     uint64_t evaluated_total, failures_total;
     struct tt_histogram durations;
 };
@@ -43,6 +44,8 @@ static void run(struct tt_work *work)
 {
     struct tt_scanner *scanner = TT_CONTAINER_OF(work, struct tt_scanner, work);
     uint64_t start_ns = tt_clock_ns(scanner->clock), start_cpu_ns = tt_clock_thread_ns();
+    /* First, so that an object that a change has released is read with that change. */
+    scanner->guard->load(scanner->guard);
     TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     TT_AUTO(tt_kinds) kinds = tt_registry_get(scanner->registry);
     TT_AUTO(tt_compliance_report) report = NULL;
@@ -54,8 +57,11 @@ static void run(struct tt_work *work)
                                               .previous =
                                                   scanner->report, /* only this thread changes it */
                                               .now_ms = tt_clock_wall_ms(scanner->clock),
-                                              .is_cancelled = &scanner->is_cancelled};
+                                              .is_cancelled = &scanner->is_cancelled,
+                                              .guard = scanner->guard};
+    tt_crash_thread_start(scanner->guard->handler);
     int r = tt_compliance_scan(&input, &report, &err);
+    tt_crash_thread_stop();
     if (r != TT_OK && r != TT_ECLOSED && scanner->failure == NULL) {
         TT_LOG(TT_LOG_WARN, "compliance", "the compliance scan failed", TT_F_ERR(&err));
     }
@@ -78,12 +84,13 @@ static void run(struct tt_work *work)
 }
 
 struct tt_scanner *tt_scanner_new(struct tt_store *store, struct tt_registry *registry,
-                                  const struct tt_clock *clock)
+                                  const struct tt_clock *clock, struct tt_compliance_guard *guard)
 {
     struct tt_scanner *scanner = TT_NEW(struct tt_scanner);
     scanner->store = store;
     scanner->registry = registry;
     scanner->clock = clock;
+    scanner->guard = guard;
     scanner->pool = tt_pool_new(1, NICE, 2);
     int r = pthread_mutex_init(&scanner->mutex, NULL);
     TT_ASSERT(r == 0);
@@ -117,6 +124,7 @@ static bool refresh(struct tt_scanner *scanner, uint64_t revision, uint64_t paus
     }
     uint64_t pause_ms = tt_u64_min(scanner->cpu_ms * pause_factor, PAUSE_MS_MAX);
     if (!scanner->is_running && tt_clock_ms(scanner->clock) >= scanner->ended_ms + pause_ms) {
+        scanner->started_ms = tt_clock_ms(scanner->clock);
         scanner->work = (struct tt_work){.work = run};
         scanner->is_running = tt_pool_submit(scanner->pool, &scanner->work) == TT_OK;
     }
@@ -125,6 +133,9 @@ static bool refresh(struct tt_scanner *scanner, uint64_t revision, uint64_t paus
 
 void tt_scanner_tick(struct tt_scanner *scanner)
 {
+    if (scanner == NULL) {
+        return;
+    }
     TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     pthread_mutex_lock(&scanner->mutex);
     if (scanner->report == NULL) {
@@ -172,14 +183,21 @@ void tt_scanner_write_metrics(struct tt_scanner *scanner, struct tt_buf *buf)
         {"tutti_compliance_objects", "gauge", "Objects of the kinds that policies name.", NULL},
         {"tutti_compliance_evaluations_total", "counter", "Objects that scans evaluated.", NULL},
         {"tutti_compliance_scan_failures_total", "counter", "Compliance scans that failed.", NULL},
+        {"tutti_compliance_scan_failing", "gauge", "1 if the latest scan failed.", NULL},
+        {"tutti_compliance_scan_running_seconds", "gauge", "Age of the scan in progress.", NULL},
     };
+    if (scanner == NULL) {
+        return;
+    }
     TT_AUTO(tt_version) version = tt_store_version(scanner->store);
     pthread_mutex_lock(&scanner->mutex);
     (void)refresh(scanner, tt_version_revision(version), PAUSE_FACTOR); /* for the next scrape */
     TT_AUTO(tt_compliance_report)
     report = scanner->report != NULL ? tt_compliance_report_ref(scanner->report) : NULL;
+    uint64_t since_ms = scanner->is_running ? scanner->started_ms : 0;
     const uint64_t values[] = {report != NULL ? report->object_count : 0, scanner->evaluated_total,
-                               scanner->failures_total};
+                               scanner->failures_total, scanner->failure != NULL,
+                               tt_metric_age_ms(since_ms, tt_clock_ms(scanner->clock))};
     pthread_mutex_unlock(&scanner->mutex);
     for (size_t i = 0; i < sizeof metrics / sizeof metrics[0]; i++) {
         tt_metric_begin(buf, &metrics[i]);

@@ -15,6 +15,9 @@ from cluster import HANG_S, Cluster, Unknown, run_tests, wait_for
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 REPLICASETS = "/apis/apps/v1/namespaces/default/replicasets"
 QUARANTINES = "/apis/infra.tutti.dev/v1/quarantines"
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+MAPS = "/api/v1/namespaces/default/configmaps"
+REPORT = "/tutti/v1/compliance?namespace=default"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 
 
@@ -144,11 +147,45 @@ class Quarantine(unittest.TestCase):
             server.start(wait=True)
             self.check_quarantined(cluster, "SIGABRT")
 
+    def test_compliance_scan_skips_the_object_that_crashed_it(self):
+        with CrashingCluster(1) as cluster:
+            server = cluster.leader()
+            for name in ("poison", "healthy"):
+                body = {"metadata": {"name": name, "labels": {"scan": "yes"}}, "data": {"k": name}}
+                cluster.call("POST", MAPS, body, codes=(201,))
+            rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+                    "resources": ["configmaps"]}  # fmt: skip
+            policy = {"matchConstraints": {"objectSelector": {"matchLabels": {"scan": "yes"}},
+                                           "resourceRules": [rule]},
+                      "validations": [{"expression": "object.data.k.contains('!')"}]}  # fmt: skip
+            binding = {"policyName": "p", "validationActions": ["Audit"]}
+            cluster.call("GET", REPORT)  # after its first report, the server scans only on demand
+            for plural, spec in (("policies", policy), ("policybindings", binding)):
+                cluster.call("POST", f"{ADMISSION}/validatingadmission{plural}",
+                             {"metadata": {"name": "p"}, "spec": spec}, codes=(201,))
+
+            def results():
+                found = cluster.call("GET", REPORT)["violations"]
+                return {v["object"]["name"]: v["result"] for v in found if v["policy"] == "p"}
+
+            cluster.arm("k")
+            with server.client() as client, contextlib.suppress(Unknown):
+                client.try_call("GET", REPORT)
+            server.wait_exit()
+            server.start(wait=True)
+            (quarantine,) = wait_for("a Quarantine", lambda: cluster.items(QUARANTINES))
+            self.assertEqual(quarantine["spec"]["controller"], "compliance")
+            self.assertEqual(results(), {"poison": "error", "healthy": "warn"})
+            cluster.call("PATCH", f"{MAPS}/poison", {"data": {"k": "fixed!"}}, MERGE)
+            wait_for("the release", lambda: results() == {"healthy": "warn"}, step_s=0.2)
+
     def test_controllers_option_and_external_signals(self):
         with Cluster(1, options=["--controllers", "none"]) as cluster:
             server = cluster.leader()
             cluster.call("POST", DEPLOYMENTS, deployment("web"), codes=(201,))
             self.assertIn("does not run", cluster.ctl("doctor", code=2))
+            with server.client() as client:
+                self.assertIn("does not scan", client.call("GET", REPORT).text)
             server.process.send_signal(signal.SIGABRT)
             self.assertEqual(server.wait_exit(), -signal.SIGABRT)
             self.assertNotIn("reconciling as leader", server.log())
@@ -158,7 +195,7 @@ class Quarantine(unittest.TestCase):
             self.assertNotEqual(server.wait_exit(), 0)
             self.assertIn("deploymnet", server.tail())
 
-            cluster.options = ["--controllers", "*,-deployment"]
+            cluster.options = ["--controllers", "*,-deployment,-compliance"]
             server.start(wait=True)
             cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "n"}}, codes=(201,))
             wait_for("the account controller runs", lambda: cluster.call(

@@ -7,7 +7,9 @@
  *   a  abort, as a failed assertion does
  *   s  a write to an invalid address
  *   o  a stack overflow
- *   k  abort, and then SIGKILL as soon as the signal handler has closed its file */
+ *   k  abort, and then SIGKILL as soon as the signal handler has closed its file
+ * The compliance scan crashes in the same way when a policy evaluates "poison".contains("!").
+ */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -66,6 +68,20 @@ void *memchr(const void *bytes, int wanted, size_t size)
     for (size_t i = 0; i < size; i++) {
         if (at[i] == (unsigned char)wanted) {
             return (void *)(at + i);
+        }
+    }
+    return NULL;
+}
+
+void *memmem(const void *text, size_t size, const void *part, size_t part_size)
+{
+    if (size == sizeof NAME - 1 && memcmp(text, NAME, size) == 0 && part_size == 1 &&
+        *(const char *)part == '!') {
+        crash();
+    }
+    for (size_t i = 0; i + part_size <= size; i++) {
+        if (memcmp((const char *)text + i, part, part_size) == 0) {
+            return (void *)((const char *)text + i);
         }
     }
     return NULL;
