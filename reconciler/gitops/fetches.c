@@ -98,12 +98,21 @@ static bool take_slot(struct gitops_fetches *fetches, struct gitops_fetch_owner 
     return true;
 }
 
+static void publish_oldest(struct gitops_fetches *fetches)
+{
+    fetches->waiting_since_ms =
+        tt_list_empty(&fetches->queue)
+            ? 0
+            : TT_CONTAINER_OF(fetches->queue.next, struct gitops_fetch_owner, link)->queued_ms;
+}
+
 static void leave_queue(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner)
 {
     if (!tt_list_empty(&owner->link)) {
         tt_list_remove(&owner->link);
         tt_list_init(&owner->link);
         fetches->waiting_count--;
+        publish_oldest(fetches);
     }
 }
 
@@ -149,6 +158,8 @@ bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_ow
     if (owner->fetch == NULL && tt_list_empty(&owner->link) && !take_slot(fetches, owner)) {
         tt_list_push_back(&fetches->queue, &owner->link);
         fetches->waiting_count++;
+        owner->queued_ms = tt_clock_ms(fetches->clock);
+        publish_oldest(fetches);
     }
     return owner->fetch != NULL && owner->fetch->state == FETCH_RESERVED;
 }
@@ -237,6 +248,11 @@ void gitops_fetches_write_metrics(const struct gitops_fetches *fetches, struct t
                                              "Fetches that run or wait for a slot.", "state"};
     static const struct tt_metric duration = {"tutti_git_fetch_duration_seconds", "histogram",
                                               "Duration of a fetch, including parsing.", NULL};
+    static const struct tt_metric oldest = {"tutti_git_fetch_oldest_wait_seconds", "gauge",
+                                            "Longest wait of a fetch for a slot.", NULL};
+    tt_metric_begin(buf, &oldest);
+    tt_metric_write(buf, &oldest, NULL,
+                    tt_metric_age_ms(fetches->waiting_since_ms, tt_clock_ms(fetches->clock)));
     tt_metric_begin(buf, &total);
     for (size_t i = 0; i < FETCH_RESULT_COUNT; i++) {
         tt_metric_write(buf, &total, results[i], fetches->result_counts[i]);

@@ -23,6 +23,7 @@ struct gitops_fetch_owner {
     struct tt_str key;          /* borrowed; NAMESPACE/NAME */
     struct tt_list link;        /* in the queue; self-linked otherwise */
     struct gitops_fetch *fetch; /* NULL: it has no slot */
+    uint64_t queued_ms;         /* monotonic; when it entered the queue */
 };
 
 struct gitops_fetch {
@@ -50,8 +51,9 @@ struct gitops_fetches {
     struct gitops_fetch slots[GITOPS_FETCHES_MAX];
     struct tt_list queue;
     _Atomic uint64_t running_count, waiting_count, result_counts[FETCH_RESULT_COUNT];
+    _Atomic uint64_t waiting_since_ms; /* queued_ms of the first owner in the queue; 0: none */
     struct tt_histogram duration;
-    const struct tt_clock *clock; /* borrowed; for `cpu` */
+    const struct tt_clock *clock; /* borrowed; for `cpu` and the queue */
     struct tt_cpu_share *cpu;     /* owned; by namespace */
     struct tt_timer retry;        /* offers free slots to the owners that wait for CPU time */
 };

@@ -95,6 +95,32 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod, controller: stack}
             exp_annotations: {summary: "A pass of the stack controller has been running for 5m 0s."}
+  - name: work outside the controllers' queues is stuck
+    interval: 1m
+    input_series:
+      - {series: 'tutti_git_fetch_oldest_wait_seconds{job="tutti-prod", instance="s1"}', values: 0+60x30}
+      - {series: 'tutti_subscription_oldest_event_seconds{job="tutti-prod", instance="s1"}', values: 3600+60x30}
+      - {series: 'tutti_compliance_scan_running_seconds{job="tutti-prod", instance="s1"}', values: 0+60x30}
+      - {series: 'tutti_compliance_scan_failing{job="tutti-prod", instance="s2"}', values: 1x30}
+      - {series: 'tutti_compliance_scan_failing{job="tutti-prod", instance="s3"}', values: 1x5 0x25}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: TuttiGitFetchesQueued
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod}
+            exp_annotations: {summary: "A fetch of a GitRepository has been queued for 20m 0s."}
+      - eval_time: 20m
+        alertname: TuttiEventsDelayed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod}
+            exp_annotations: {summary: "An event has awaited delivery for 1h 20m 0s."}
+      - eval_time: 30m
+        alertname: TuttiComplianceScanStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod, instance: s1}
+            exp_annotations: {summary: The compliance scan of s1 hangs or fails.}
+          - exp_labels: {severity: warning, job: tutti-prod, instance: s2}
+            exp_annotations: {summary: The compliance scan of s2 hangs or fails.}
   - name: a budget is spent, and pods wait only briefly for new nodes
     interval: 1m
     input_series:

@@ -86,6 +86,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "More than half of the external calls of class {{ $labels.class }} fail."
+      - alert: TuttiGitFetchesQueued
+        expr: max by (job) (tutti_git_fetch_oldest_wait_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A fetch of a GitRepository has been queued for {{ $value | humanizeDuration }}."
+      - alert: TuttiEventsDelayed
+        expr: max by (job) (tutti_subscription_oldest_event_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An event has awaited delivery for {{ $value | humanizeDuration }}."
+      - alert: TuttiComplianceScanStuck
+        expr: tutti_compliance_scan_running_seconds > 600 or tutti_compliance_scan_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The compliance scan of {{ $labels.instance }} hangs or fails."
       - alert: TuttiObjectsNotReady
         expr: max by (job, kind) (tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}) > 0
         for: 1h

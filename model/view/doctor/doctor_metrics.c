@@ -9,7 +9,7 @@
 enum { FSYNC_COUNT_MIN = 100, TEXT_SIZE_MAX = 4096 };
 
 struct check {
-    const char *metric; /* has one label */
+    const char *metric; /* has at most one label */
     uint64_t min;       /* a value of at least this is a finding */
     const char *only;   /* checks only this label value; NULL: all but `except` */
     const char *except; /* comma-separated label values; may be NULL */
@@ -39,6 +39,17 @@ static const struct check checks[] = {
     {"tutti_effect_oldest_wait_seconds", 30,
      .finding = "external calls of class $l are queued: one has waited for $v seconds",
      .hint = "earlier calls occupy the slots of the class: docs/ops/controllers.md"},
+    {"tutti_git_fetch_oldest_wait_seconds", 60,
+     .finding = "fetches of GitRepositories are queued: one has waited for $v seconds",
+     .hint = "look for slow or large repositories: tuttictl get gitrepositories -A"},
+    {"tutti_subscription_oldest_event_seconds", 900,
+     .finding = "an event has awaited delivery for $v seconds",
+     .hint = "find the Subscription with a lag: tuttictl get subscriptions -A"},
+    {"tutti_compliance_scan_running_seconds", 300,
+     .finding = "the compliance scan of $s has been running for $v seconds",
+     .hint = "check the CPU load of $s, and restart it if it is idle"},
+    {"tutti_compliance_scan_failing", 1, .finding = "the latest compliance scan of $s failed",
+     .hint = "on the host of $s: journalctl -u tuttid-server | grep \"scan failed\""},
     {"tutti_objects_longest_not_ready_seconds", 900, .except = "CustomResource,Node,Pod,Site",
      .finding = "an object of kind $l has not been ready for $v seconds",
      .hint = "find it with \"tuttictl get KIND -A\", then: tuttictl why KIND/NAME -n NAMESPACE"},
@@ -47,7 +58,7 @@ static const struct check checks[] = {
 };
 
 struct series {
-    struct tt_str label; /* the value of its only label */
+    struct tt_str label; /* the value of its only label, or "" */
     uint64_t value;      /* rounded down */
 };
 
@@ -56,10 +67,13 @@ static bool next_series(struct tt_str *lines, const char *metric, struct series 
 {
     struct tt_str line, name, skipped, whole;
     while (tt_str_cut(lines, '\n', &line)) {
-        if (tt_str_cut(&line, '{', &name) && tt_str_eq_c(name, metric) &&
-            tt_str_cut(&line, '"', &skipped) && tt_str_cut(&line, '"', &ret_series->label) &&
-            tt_str_cut(&line, ' ', &skipped) && tt_str_cut(&line, '.', &whole) &&
-            tt_str_to_u64(whole, &ret_series->value)) {
+        bool has_label = tt_str_find(line, '{') >= 0;
+        ret_series->label = TT_STR("");
+        if (tt_str_cut(&line, has_label ? '{' : ' ', &name) && tt_str_eq_c(name, metric) &&
+            (!has_label ||
+             (tt_str_cut(&line, '"', &skipped) && tt_str_cut(&line, '"', &ret_series->label) &&
+              tt_str_cut(&line, ' ', &skipped))) &&
+            tt_str_cut(&line, '.', &whole) && tt_str_to_u64(whole, &ret_series->value)) {
             return true;
         }
     }
@@ -70,7 +84,7 @@ static bool applies_to(const struct check *check, struct tt_str label)
 {
     struct tt_str rest = tt_str_c(check->except != NULL ? check->except : ""), item;
     while (tt_str_cut(&rest, ',', &item)) {
-        if (tt_str_eq(item, label)) {
+        if (item.len > 0 && tt_str_eq(item, label)) {
             return false;
         }
     }

@@ -71,6 +71,9 @@ static void metrics_above_their_thresholds_are_findings(void **state)
         TT_STR("tutti_workqueue_oldest_wait_seconds{controller=\"job\"} 29.999\n"
                "tutti_workqueue_oldest_wait_seconds{controller=\"stack\"} 31.500\n"
                "tutti_objects_longest_not_ready_seconds{kind=\"Pod\"} 5000.000\n"
+               "tutti_git_fetch_oldest_wait_seconds 61.000\n"
+               "tutti_subscription_oldest_event_seconds 899.000\n"
+               "tutti_compliance_scan_failing 1\n"
                "tutti_sites{status=\"Ready\"} 7\n"
                "tutti_sites{status=\"Unreachable\"} 2\n"
                "tutti_effect_slow_calls{class=\"dns\"\n"
@@ -82,12 +85,12 @@ static void metrics_above_their_thresholds_are_findings(void **state)
     doctor_check_metrics(TT_STR("s1"), metrics, &w);
     tt_json_array_end(&w);
     yyjson_doc *findings = yyjson_read(text.ptr, text.len, 0);
-    assert_int_equal(yyjson_arr_size(yyjson_doc_get_root(findings)), 3);
+    assert_int_equal(yyjson_arr_size(yyjson_doc_get_root(findings)), 5);
     yyjson_doc_free(findings);
     const char *expected[] = {
-        "s1 is slow: 50 of 200", "heartbeats: 2\"",
-        "the stack controller is behind: an object has waited for 31 seconds"};
-    for (size_t i = 0; i < 3; i++) {
+        "s1 is slow: 50 of 200", "heartbeats: 2\"", "one has waited for 61 seconds",
+        "scan of s1 failed", "the stack controller is behind: an object has waited for 31 seconds"};
+    for (size_t i = 0; i < 5; i++) {
         assert_true(tt_str_find_str(tt_buf_view(&text), tt_str_c(expected[i])) >= 0);
     }
 }

@@ -54,6 +54,15 @@ static void run_fetch(struct gitops_fetches *fetches, struct gitops_fetch_owner 
                   &(struct tt_git_outcome){.code = TT_ETIMEOUT, .cpu_us = cpu_ms * 1000});
 }
 
+static void assert_oldest_wait(const struct gitops_fetches *fetches, const char *seconds)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_FREE char *line = tt_xasprintf("\ntutti_git_fetch_oldest_wait_seconds %s\n", seconds);
+    tt_buf_init(&text, 1 << 16);
+    gitops_fetches_write_metrics(fetches, &text);
+    assert_true(tt_str_find_str(tt_buf_view(&text), tt_str_c(line)) >= 0);
+}
+
 static void namespace_beyond_its_share_waits(void **state)
 {
     uint64_t now_ms = 100000;
@@ -77,6 +86,8 @@ static void namespace_beyond_its_share_waits(void **state)
     assert_false(gitops_fetch_reserve(fetches, &owners[1]));
     run_fetch(fetches, &owners[2], 100);
     assert_int_equal(fetches->waiting_count, 2);
+    now_ms += 1500;
+    assert_oldest_wait(fetches, "1.500");
 
     now_ms += TT_CPU_BURST_MS * TT_CPU_DIVISOR;
     while (fetches->waiting_count > 0) {
@@ -88,6 +99,7 @@ static void namespace_beyond_its_share_waits(void **state)
         assert_true(owners[i].fetch->needs_pass);
         gitops_fetch_release(fetches, &owners[i]);
     }
+    assert_oldest_wait(fetches, "0.000");
     gitops_fetches_attach(fetches, NULL, NULL);
     tt_loop_free(loop);
     gitops_fetches_fini(fetches);
