@@ -25,3 +25,18 @@ size_t tt_buf_printable(struct tt_buf *buf, struct tt_str text)
     }
     return width;
 }
+
+void tt_buf_printable_json(struct tt_buf *buf, struct tt_str json)
+{
+    size_t copied = 0;
+    for (size_t i = 0; i < json.len; i++) {
+        unsigned char c = (unsigned char)json.ptr[i];
+        bool is_c1 = c >= 0x80 && c < 0xa0 && i > copied && (unsigned char)json.ptr[i - 1] == 0xc2;
+        if (is_c1 || c == 0x7f) {
+            tt_buf_append(buf, json.ptr + copied, i - copied - is_c1);
+            tt_buf_printf(buf, "\\u%04x", c);
+            copied = i + 1;
+        }
+    }
+    tt_buf_str(buf, tt_str_skip(json, copied));
+}

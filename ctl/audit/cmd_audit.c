@@ -153,7 +153,7 @@ static void print_records(struct listing *self, yyjson_val *records)
     yyjson_arr_foreach(records, i, count, record)
     {
         if (self->table == NULL) {
-            tt_json_write(&text, record);
+            ctl_write_compact_json(&text, record);
             tt_buf_char(&text, '\n');
         } else if (self->is_history) {
             add_changes(self->table, record, &text);

@@ -29,7 +29,7 @@ static void add_report(struct verification *self, yyjson_val *report)
     self->damaged_count += !is_intact;
     if (self->format != CTL_FORMAT_TABLE) {
         tt_buf_c(out, out->len > 0 ? "," : "{\"items\":[");
-        tt_json_write(out, report);
+        ctl_write_compact_json(out, report);
         return;
     }
     yyjson_arr_foreach(yyjson_obj_get(report, "chains"), i, count, item)

@@ -7,6 +7,7 @@
 #include "base/elide.h"
 #include "base/mem.h"
 #include "base/printable.h"
+#include "lib/json/json.h"
 #include "lib/yaml/write.h"
 
 enum { VALUE_SIZE_MAX = 1 << 30 };
@@ -42,9 +43,18 @@ void ctl_write_json(struct tt_buf *buf, const yyjson_val *val)
         buf->failed = true;
         return;
     }
-    tt_buf_append(buf, text, size);
+    tt_buf_printable_json(buf, tt_str(text, size));
     tt_buf_char(buf, '\n');
     tt_free(text); /* yyjson's default allocator is libc's, like ours */
+}
+
+void ctl_write_compact_json(struct tt_buf *buf, yyjson_val *val)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, VALUE_SIZE_MAX);
+    tt_json_write(&json, val);
+    tt_buf_printable_json(buf, tt_buf_view(&json));
+    buf->failed |= !tt_buf_ok(&json);
 }
 
 size_t ctl_write_printable(struct tt_buf *buf, struct tt_str text)

@@ -24,8 +24,11 @@ int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
 /* Parses the value of the -o option for a command that supports only "json" and "yaml". NULL
  * selects the table format. Returns TT_EBADREQUEST for any other text. */
 int ctl_format_parse_data(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
-/* Appends `val` as JSON, indented by two spaces and followed by a newline. */
+/* Appends `val` as JSON, indented by two spaces and followed by a newline. Escapes all control
+ * characters in strings. */
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val);
+/* Appends `val` as ctl_write_json does, but without whitespace or a newline. */
+void ctl_write_compact_json(struct tt_buf *buf, yyjson_val *val);
 /* Appends `text` with control characters and invalid UTF-8 replaced by '?'. Returns the number of
  * code points written. */
 size_t ctl_write_printable(struct tt_buf *buf, struct tt_str text);

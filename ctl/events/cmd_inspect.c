@@ -52,7 +52,7 @@ static void print_item(const struct options *options, yyjson_val *item)
     tt_buf_init(&line, TEXT_SIZE_MAX);
     tt_buf_init(&json, TEXT_SIZE_MAX);
     if (options->format == CTL_FORMAT_JSON) {
-        tt_json_write(&line, item);
+        ctl_write_compact_json(&line, item);
     } else {
         tt_buf_printf(&line, "%" PRId64, tt_json_get_i64(item, "offset", 0));
         put(&line, " ", item, "time");

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/rng.h"
+#include "ctl/common/output.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -165,7 +166,7 @@ static int run_dead_letters(const struct ctl_args *args, struct tt_err *err)
         while ((item = yyjson_arr_iter_next(&letters)) != NULL) {
             TT_AUTO_BUF struct tt_buf line;
             tt_buf_init(&line, BODY_SIZE_MAX);
-            tt_json_write(&line, yyjson_obj_get(item, "event"));
+            ctl_write_compact_json(&line, yyjson_obj_get(item, "event"));
             ctl_print("%s\n", line.ptr);
         }
     }

@@ -34,8 +34,10 @@ struct waiting {
 
 static void set_state(struct waiting *waiting, struct tt_str text)
 {
-    (void)snprintf(waiting->state, sizeof waiting->state, "%.*s",
-                   TT_STR_ARG(tt_str_head(text, 100)));
+    TT_AUTO_BUF struct tt_buf shown;
+    tt_buf_init(&shown, STATE_SIZE);
+    (void)ctl_write_printable(&shown, tt_utf8_head(text, 100));
+    (void)snprintf(waiting->state, sizeof waiting->state, "%.*s", TT_STR_ARG(tt_buf_view(&shown)));
 }
 
 static bool check_condition(struct waiting *waiting, yyjson_val *object)

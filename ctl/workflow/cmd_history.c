@@ -91,7 +91,7 @@ static void print_end(yyjson_val *execution)
     tt_buf_str(&text, tt_json_get_str(execution, "status.phase"));
     tt_buf_char(&text, '\n');
     if (output != NULL) {
-        tt_json_write(&text, output);
+        ctl_write_compact_json(&text, output);
         tt_buf_char(&text, '\n');
     } else if (error.len > 0) {
         tt_buf_printf(&text, "%.*s: %.*s\n", TT_STR_ARG(error),

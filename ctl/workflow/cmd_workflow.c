@@ -166,7 +166,7 @@ static void print_json(yyjson_val *value)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, RESULT_SIZE_MAX);
-    tt_json_write(&text, value);
+    ctl_write_compact_json(&text, value);
     ctl_print_buf(&text);
     ctl_print("\n");
 }

@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/printable.h"
 
 enum { DEPTH_MAX = 80, PLAIN_SIZE_MAX = 1024, INDENT_MAX = DEPTH_MAX * 2 };
 
@@ -107,6 +108,15 @@ static void write_block(struct tt_buf *buf, struct tt_str s, unsigned indent)
     }
 }
 
+/* Writes a double-quoted scalar. Unlike JSON, YAML requires escapes for DEL and C1 controls. */
+static void write_quoted(struct tt_buf *buf, struct tt_str s)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 6 * s.len + 3); /* an escape has at most 6 bytes */
+    tt_json_quote(&json, s);
+    tt_buf_printable_json(buf, tt_buf_view(&json));
+}
+
 /* Writes a string and the newline that ends it. */
 static void write_string(struct tt_buf *buf, struct tt_str s, unsigned indent)
 {
@@ -117,7 +127,7 @@ static void write_string(struct tt_buf *buf, struct tt_str s, unsigned indent)
     if (is_plain(s)) {
         tt_buf_str(buf, s);
     } else {
-        tt_json_quote(buf, s);
+        write_quoted(buf, s);
     }
     tt_buf_char(buf, '\n');
 }
@@ -130,7 +140,7 @@ static void write_json_line(struct tt_buf *buf, yyjson_val *val)
         buf->failed = true;
         return;
     }
-    tt_buf_append(buf, text, size);
+    tt_buf_printable_json(buf, tt_str(text, size));
     tt_buf_char(buf, '\n');
     tt_free(text);
 }
@@ -164,7 +174,7 @@ static void write_object(struct tt_buf *buf, yyjson_val *obj, unsigned depth, un
         if (is_plain(name)) {
             tt_buf_str(buf, name);
         } else {
-            tt_json_quote(buf, name);
+            write_quoted(buf, name);
         }
         tt_buf_char(buf, ':');
         if (!is_container(val) || depth >= DEPTH_MAX) {

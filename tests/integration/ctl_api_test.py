@@ -11,7 +11,7 @@ import sys
 import unittest
 
 from api_server import Server
-from cluster import HANG_S, programs
+from cluster import HANG_S, programs, wait_for
 
 SERVER = None
 PODS = "/api/v1/namespaces/default/pods"
@@ -216,6 +216,16 @@ class Wait(CtlTest):
         self.assertEqual(out, "configmap/odd condition met\n")
         self.fails(5, "configmap/none not found", "wait", "configmap/none",
                    "--for=jsonpath={.data.k}")  # fmt: skip
+
+    def test_control_characters_are_not_printed(self):
+        create("/api/v1/namespaces/default/configmaps", {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "escapes"},
+            "data": {"k": "\x1b[2J\x9b2J"},
+        })  # fmt: skip
+        wait = ("wait", "configmap/escapes", "--for=jsonpath={.data.k}=x", "--timeout=1s")
+        wait_for("the state", lambda: "current state: ?[2J?2J" in self.run_ctl(*wait).stderr)
+        for output in ("json", "yaml"):
+            self.assertIn(r"\u009b2J", self.ok("get", "configmap/escapes", "-o", output))
 
 
 class Delete(CtlTest):

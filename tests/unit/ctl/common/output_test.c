@@ -47,6 +47,23 @@ static void ambiguous_strings_are_quoted(void **state)
         "- \"~\"\n- \"2001-01-01\"\n- \" a\"\n- \"@x\"\n- plain text\n- \"\\u0007\"\n");
 }
 
+static void control_characters_are_escaped(void **state)
+{
+    /* The last two characters are printable, but share a byte with the encoding of U+009B. */
+    static const char json[] = "{\"\\u0085\":\"\\u009b2J\\u007f\\u0080\\n\xc2\xa0\xc4\x9b\"}";
+    TT_AUTO_BUF struct tt_buf text;
+    (void)state;
+    assert_yaml(json, "\"\\u0085\": \"\\u009b2J\\u007f\\u0080\\n\xc2\xa0\xc4\x9b\"\n");
+    tt_buf_init(&text, 256);
+    yyjson_doc *doc = yyjson_read(json, strlen(json), 0);
+    ctl_write_compact_json(&text, yyjson_doc_get_root(doc));
+    assert_string_equal(text.ptr, json);
+    tt_buf_reset(&text);
+    ctl_write_json(&text, yyjson_doc_get_root(doc));
+    assert_non_null(strstr(text.ptr, "\"\\u0085\": \"\\u009b2J\\u007f"));
+    yyjson_doc_free(doc);
+}
+
 static void lines_become_a_block(void **state)
 {
     (void)state;
@@ -232,6 +249,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(yaml_is_written_in_block_style),
         cmocka_unit_test(ambiguous_strings_are_quoted),
+        cmocka_unit_test(control_characters_are_escaped),
         cmocka_unit_test(lines_become_a_block),
         cmocka_unit_test(yaml_round_trips),
         cmocka_unit_test(columns_align_and_control_characters_are_masked),
