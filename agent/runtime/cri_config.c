@@ -3,6 +3,7 @@
  * namespaces are used only if the pod specifies them. */
 #include "agent/runtime/cri_config.h"
 
+#include <glob.h>
 #include <stdio.h>
 
 #include "agent/pod/dns_config.h"
@@ -346,19 +347,28 @@ static Tutti__Cri__Int64Value *optional_id(struct tt_arena *arena, yyjson_val *f
     return wrapped;
 }
 
+/* Sets the kubelet's masked and read-only paths. The runtime does not expand patterns, so each
+ * CPU's thermal_throttle directory is listed separately. */
 static void mask_paths(Tutti__Cri__LinuxContainerSecurityContext *security, struct tt_arena *arena)
 {
     static const char *const masked[] = {
-        "/proc/asound",        "/proc/acpi",       "/proc/kcore",       "/proc/keys",
-        "/proc/latency_stats", "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
-        "/proc/scsi",          "/sys/firmware"};
+        "/proc/asound",      "/proc/acpi",          "/proc/kcore",
+        "/proc/keys",        "/proc/latency_stats", "/proc/timer_list",
+        "/proc/timer_stats", "/proc/sched_debug",   "/proc/scsi",
+        "/proc/interrupts",  "/sys/firmware",       "/sys/devices/virtual/powercap"};
     static const char *const readonly[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
                                            "/proc/sysrq-trigger"};
-    security->n_masked_paths = sizeof masked / sizeof masked[0];
-    security->masked_paths = must_alloc(arena, sizeof masked);
+    size_t count = sizeof masked / sizeof masked[0];
+    glob_t cpus = {0};
+    (void)glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle", 0, NULL, &cpus); /* or none */
+    security->n_masked_paths = count + cpus.gl_pathc;
+    security->masked_paths = must_alloc(arena, security->n_masked_paths * sizeof(char *));
     for (size_t i = 0; i < security->n_masked_paths; i++) {
-        security->masked_paths[i] = cri_text(masked[i]);
+        const char *path = i < count ? masked[i] : cpus.gl_pathv[i - count];
+        size_t size = strlen(path) + 1;
+        security->masked_paths[i] = memcpy(must_alloc(arena, size), path, size);
     }
+    globfree(&cpus);
     security->n_readonly_paths = sizeof readonly / sizeof readonly[0];
     security->readonly_paths = must_alloc(arena, sizeof readonly);
     for (size_t i = 0; i < security->n_readonly_paths; i++) {
