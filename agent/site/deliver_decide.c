@@ -5,8 +5,8 @@
  * Site-owned fields are included only on creation. They are stripped from both the desired and the
  * last-applied state, so later merges leave them unchanged.
  *
- * The hub owns the data of ConfigMaps and Secrets as a whole. That avoids a last-applied
- * annotation, which would duplicate all of the data. */
+ * The hub owns the data of ConfigMaps and Secrets as a whole, so their last-applied annotation
+ * lists only the keys of labels and annotations, and does not duplicate the data. */
 #include "agent/site/deliver_decide.h"
 
 #include <stdio.h>
@@ -93,6 +93,38 @@ static struct tt_str owner_of(yyjson_mut_val *object)
         owner != NULL ? owner : tt_json_member(annotations, TT_STR(TT_PLACED_BY_FORMER)));
 }
 
+static struct tt_str last_applied_of(yyjson_mut_val *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
+    return tt_json_mut_str_of(tt_json_member(annotations, TT_STR(TT_LAST_APPLIED)));
+}
+
+/* Sets a last-applied annotation that has the keys of the object's labels and annotations. Omits
+ * the values, which the merge does not need and which would count twice toward the size limit. */
+static int record_metadata_keys(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err)
+{
+    static const char *const fields[] = {"metadata.labels", "metadata.annotations"};
+    yyjson_mut_val *record = yyjson_mut_obj(doc), *key, *value;
+    size_t index, count;
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *keys = tt_json_copy(doc, tt_json_mut_get(object, fields[i]));
+        if (record == NULL || keys == NULL || !tt_json_set(doc, record, fields[i], keys)) {
+            return TT_TOO_LARGE(err, "the object");
+        }
+        yyjson_mut_obj_foreach(keys, index, count, key, value)
+        {
+            (void)yyjson_mut_set_str(value, ""); /* fails only for NULL */
+        }
+    }
+    int r = tt_applied_set(doc, record, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return mark(doc, object, "metadata.annotations", TT_LAST_APPLIED, last_applied_of(record))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the object");
+}
+
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     if (yyjson_arr_size(input->local_fields) > LOCAL_FIELDS_MAX) {
@@ -112,7 +144,8 @@ static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, 
     }
     remove_former_owner(object);
     strip_local_fields(input, object);
-    return is_data(input->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
+    return is_data(input->kind) ? record_metadata_keys(*ret_doc, object, err)
+                                : tt_applied_set(*ret_doc, object, err);
 }
 
 static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc,
@@ -136,12 +169,6 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                                             doc, merged)
                ? r
                : TT_TOO_LARGE(err, "the object");
-}
-
-static struct tt_str last_applied_of(yyjson_mut_val *object)
-{
-    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
-    return tt_json_mut_str_of(tt_json_member(annotations, TT_STR(TT_LAST_APPLIED)));
 }
 
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,

@@ -89,6 +89,38 @@ static void each_state_has_expected_action(void **state)
     tt_kinds_unref(kinds);
 }
 
+static void metadata_that_the_hub_removes_from_data_is_removed(void **state)
+{
+    static const char before[] =
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"c\",\"labels\":"
+        "{\"old\":\"value\"},\"annotations\":{\"old\":\"value\"}},\"data\":{\"private\":\"1\"}}";
+    TT_AUTO(tt_registry) registry = NULL;
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    yyjson_mut_val *body = NULL;
+    enum deliver_action action;
+    (void)state;
+    tt_buf_init(&text, 4096);
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
+    assert_int_equal(tt_json_read(arena, tt_str_c(before), &doc, NULL), TT_OK);
+    const struct deliver_input input = {.arena = arena,
+                                        .kind =
+                                            tt_kinds_kind(kinds, TT_STR("v1"), TT_STR("ConfigMap")),
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_doc_get_root(doc)};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    assert_true(tt_json_set_str(tt_json_new(arena), body, "metadata.labels.site", TT_STR("own")));
+    tt_json_mut_write(&text, body);
+    assert_null(strstr(strstr(text.ptr, "private") + 1, "private")); /* the data is not copied */
+    decide(arena, input.kind, tt_buf_view(&text), false, &action, &body);
+    assert_int_equal(action, DELIVER_REPLACE);
+    assert_null(tt_json_mut_get(body, "metadata.labels.old"));
+    assert_null(tt_json_mut_get(body, "metadata.annotations.old"));
+    assert_non_null(tt_json_mut_get(body, "metadata.labels.site"));
+}
+
 static const char deployment[] =
     "{\"object\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w\","
     "\"namespace\":\"n\"},\"spec\":{\"replicas\":3,\"paused\":true}},\"local\":[\"spec.replicas\"]"
@@ -201,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_state_has_expected_action),
+        cmocka_unit_test(metadata_that_the_hub_removes_from_data_is_removed),
         cmocka_unit_test(local_fields_are_owned_by_the_site),
         cmocka_unit_test(local_fields_remove_nothing_from_a_new_object),
         cmocka_unit_test(local_fields_are_limited),
