@@ -312,16 +312,27 @@ static int reconcile_key(struct tt_controller *controller, struct tt_pass *pass,
     return r == TT_OK ? reconcile_view(controller, pass, &view, err) : r;
 }
 
-/* Records an Event about the primary object of a pass that has exceeded a size or memory limit.
- * Retries fail in the same way, and the pass cannot write a status. */
+/* Records an Event about the primary object of a pass that has exceeded a size or memory limit, or
+ * about the Namespace if the key is "<ns>/". Retries fail in the same way, and the pass cannot
+ * write a status. */
 static void report_limit(const struct tt_controller *controller, struct tt_pass *pass,
                          struct tt_str key, const struct tt_err *err)
 {
     struct tt_object_ref ref;
     struct tt_view view;
     tt_pass_discard(pass);
-    if (find_primary(controller, key, &ref) && tt_pass_get(pass, &ref, &view, NULL) == TT_OK &&
-        view.item != NULL) {
+    if (tt_str_ends(key, TT_STR("/"))) {
+        ref = (struct tt_object_ref){.resource = TT_STR("namespaces"),
+                                     .name = tt_str_head(key, key.len - 1)};
+        if (tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL) {
+            view.ref.ns = ref.name; /* stores the Event where the tenant can read it */
+            tt_pass_event(pass, &view, TT_EVENT_WARNING, "ReconcileLimitExceeded",
+                          "The %s controller cannot reconcile the namespace: %s. Reduce the number "
+                          "or size of its objects",
+                          controller->name, tt_err_cause(err));
+        }
+    } else if (find_primary(controller, key, &ref) &&
+               tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL) {
         tt_pass_event(pass, &view, TT_EVENT_WARNING, "ReconcileLimitExceeded",
                       "The %s controller cannot reconcile the object: %s. Reduce the size of the "
                       "object, or the number or size of the objects that it uses",

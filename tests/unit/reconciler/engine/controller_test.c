@@ -144,6 +144,30 @@ static void exceeded_limit_is_reported_in_an_event(void **state)
     world_free(world);
 }
 
+static int exhaust_memory_for_key(struct tt_controller *self, struct tt_pass *pass,
+                                  struct tt_str key, struct tt_err *err)
+{
+    (void)key;
+    return exhaust_memory(self, pass, NULL, err);
+}
+
+static void exceeded_limit_of_a_namespace_is_reported_in_it(void **state)
+{
+    (void)state;
+    struct world *world = start((struct tt_controller){.name = NULL});
+    struct tt_controller controller = {.name = "test", .reconcile = exhaust_memory_for_key};
+    struct tt_pass *pass = world_pass(world);
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(tt_controller_reconcile(&controller, pass, TT_STR("default/"), &err),
+                     TT_ETOOLARGE);
+    assert_int_equal(pass->event_count, 1);
+    assert_true(tt_str_eq_c(pass->events[0].ns, "default"));
+    world_commit(world, pass);
+    assert_true(world_has_event(world, "Namespace/default Warning ReconcileLimitExceeded"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +175,7 @@ int main(void)
         cmocka_unit_test(missing_object_is_reconciled_only_on_request),
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
         cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
+        cmocka_unit_test(exceeded_limit_of_a_namespace_is_reported_in_it),
         cmocka_unit_test(watch_enqueues_its_namespace_after_the_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
