@@ -620,8 +620,11 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
         tt_clock_filter_update(&self_of(self)->clock, pass->now_ms, pass->monotonic_ms);
     r = r == TT_OK ? sync_execution(&step, now.earliest_ms, err) : r;
     if (r == TT_EBUSY && !pass->is_pending) { /* a partial step must never commit */
-        r = TT_FAIL(err, TT_ETOOLARGE,
-                    "a step of the execution exceeds the transaction size limit");
+        const struct tt_err cause = *err;
+        tt_pass_event(pass, view, TT_EVENT_WARNING, "StepDelayed",
+                      "The next step cannot be committed and will be retried: %s",
+                      tt_err_cause(&cause));
+        r = TT_FAIL(err, TT_EUNAVAILABLE, "commit a step: %s", tt_err_cause(&cause));
     }
     tt_journal_close(&step.journal);
     tt_asl_machine_free(step.machine);

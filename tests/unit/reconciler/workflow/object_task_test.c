@@ -1,0 +1,80 @@
+/* Tests tasks that write objects of the cluster. */
+#include "tests/unit/reconciler/workflow/executions.h"
+
+#include <inttypes.h>
+
+#define RBAC "rbac.authorization.k8s.io/v1"
+
+/* Sets what admission would reject for a write without a user. */
+static void define(struct tt_object *machine)
+{
+    static const char definition[] =
+        "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Task\",\"End\":true,"
+        "\"Resource\":\"object:apply\",\"Parameters\":{\"apiVersion\":\"v1\",\"kind\":\"Service\","
+        "\"metadata\":{\"name\":\"s\"},\"spec\":{\"ports\":[{\"port\":80}]}}}}}";
+    yyjson_mut_val *spec = yyjson_mut_obj_get(machine->root, "spec");
+    assert_true(tt_json_set_str(machine->doc, spec, "definition", tt_str_c(definition)));
+    assert_true(tt_json_set_str(machine->doc, spec, "serviceAccountName", TT_STR("flow")));
+}
+
+/* Creates an execution that applies a Service as a ServiceAccount. */
+static void create_execution(struct world *world)
+{
+    world_create(world, "v1", "ServiceAccount", "shop", "{\"metadata\":{\"name\":\"flow\"}}");
+    world_create(world, RBAC, "Role", "shop",
+                 "{\"metadata\":{\"name\":\"flow\"},\"rules\":[{\"apiGroups\":[\"\"],"
+                 "\"resources\":[\"services\"],\"verbs\":[\"*\"]}]}");
+    world_create(world, RBAC, "RoleBinding", "shop",
+                 "{\"metadata\":{\"name\":\"flow\"},\"roleRef\":{\"kind\":\"Role\",\"name\":"
+                 "\"flow\"},\"subjects\":[{\"kind\":\"ServiceAccount\",\"name\":\"flow\"}]}");
+    world_create(
+        world, GROUP "/v1", "StateMachine", "shop",
+        "{\"metadata\":{\"name\":\"m\"},\"spec\":{\"definition\":\"{\\\"StartAt\\\":\\\"A\\\","
+        "\\\"States\\\":{\\\"A\\\":{\\\"Type\\\":\\\"Succeed\\\"}}}\"}}");
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), define);
+    world_create(world, GROUP "/v1", "Execution", "shop",
+                 "{\"metadata\":{\"name\":\"e\"},\"spec\":{\"stateMachine\":\"m\"}}");
+}
+
+/* Records that the namespace has allocated for so long that it must pause. */
+static void exhaust_turn(struct world *world)
+{
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 64);
+    tt_buf_printf(&row, "shop %" PRIu64 " %" PRIu64 "\n", world->now_ms - 10000, world->now_ms);
+    assert_int_equal(tt_pass_put_row(pass, TT_STR("network"), TT_STR("services"), &row, NULL),
+                     TT_OK);
+    world_commit(world, pass);
+}
+
+static void wait_for_an_allocation_is_reported_with_its_cause(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    int r = TT_OK;
+    tt_err_init(&err);
+    create_execution(world);
+    exhaust_turn(world);
+    for (int i = 0; r == TT_OK && i < 5; i++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/e"));
+        r = tt_controller_reconcile(world->controllers[0], pass, pass->key, &err);
+        pass->write_count = r == TT_OK ? pass->write_count : 0; /* as in the engine */
+        world_commit(world, pass);
+    }
+    assert_int_equal(r, TT_EUNAVAILABLE);
+    assert_true(world_has_event(world, "Execution/e Warning StepDelayed"));
+    assert_true(world_has_event(world, "has allocated Service addresses"));
+    world->now_ms += 1000;
+    world_settle(world);
+    assert_status(world, "status.phase", "\"Succeeded\"");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(wait_for_an_allocation_is_reported_with_its_cause, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
