@@ -177,6 +177,27 @@ class Audit(unittest.TestCase):
         self.assertEqual(changed[0]["changes"], [{"path": "data.q", "op": "replace"}])
         self.assert_no_value()
 
+    def test_plan_policy_reads_on_behalf_of_the_author(self):
+        stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        source = {"apiVersion": "v1", "kind": "Secret", "stringData": {"q": VALUE}}
+        spec = {"resources": [{"name": "source", "object": source}]}
+
+        def has_reason(reason):
+            conditions = self.call("GET", f"{stacks}/s").json.get("status", {}).get("conditions")
+            return reason in [each.get("reason") for each in conditions or []]
+
+        self.call("POST", stacks, named("s", spec=spec), "ann")
+        wait_for("the Secret", lambda: self.records("secret/source", "--verb", "create"))
+        selector = {"matchLabels": {"kubernetes.io/metadata.name": self.ns}}
+        self.call("POST", "/apis/policy.tutti.dev/v1/planpolicies", named(self.ns, spec={
+            "namespaceSelector": selector, "validations": [{"expression": "false"}]}))
+        source["stringData"]["q"] += "-new"
+        self.grant("bob", "admin")
+        self.call("PATCH", f"{stacks}/s", {"spec": spec}, "bob")
+        wait_for("the denial", lambda: has_reason("PlanDenied"))
+        wait_for("the read", lambda: "bob" in [
+            r.get("onBehalfOf") for r in self.records("secret/source", "--verb", "get")])
+
     def test_history_names_fields_without_secret_values(self):
         path = f"/apis/apps/v1/namespaces/{self.ns}/deployments"
         self.call("POST", path, deployment("web:1"))

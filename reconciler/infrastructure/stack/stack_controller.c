@@ -441,7 +441,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         }
         return stack_write_status(stack, message, err);
     }
-    r = stack_check_plan(stack, identity.is_restricted ? &identity.admission : NULL, err);
+    r = stack_check_plan(stack, &identity, err);
     if (r != TT_OK || stack->plan_reason != NULL) {
         return r;
     }

@@ -32,7 +32,8 @@ enum { DIGEST_SIZE = 12, DIGEST_TEXT_SIZE = 2 * DIGEST_SIZE + 1 };
 
 struct gate {
     struct stack_pass *stack;
-    struct tt_admission *reader; /* authorizes the reads of the plan; may be NULL */
+    struct tt_admission *reader;    /* authorizes the reads of the plan; may be NULL */
+    const struct tt_deputy *deputy; /* the audit log attributes those reads to it; may be NULL */
     struct tt_plan_subject subject;
     struct tt_plan_policy *policies;
     yyjson_mut_doc *doc;       /* in the subject's arena */
@@ -61,11 +62,17 @@ static void stop(struct gate *gate, const char *reason, struct tt_str message)
 
 /* ---- planning ---- */
 
+/* Reads an object on behalf of the Stack's identity. The check's writes, such as Approvals, remain
+ * the controller's own. */
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
 {
-    const struct tt_stack_world *world = &((const struct gate *)ctx)->stack->world;
-    return world->text(world->ctx, item, arena, ret_text);
+    const struct gate *gate = ctx;
+    const struct tt_stack_world *world = &gate->stack->world;
+    gate->stack->pass->deputy = gate->deputy;
+    bool ok = world->text(world->ctx, item, arena, ret_text);
+    gate->stack->pass->deputy = NULL;
+    return ok;
 }
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -682,11 +689,13 @@ static int finish(struct gate *gate, struct tt_err *err)
     return stack_write_status(stack, gate->message, err);
 }
 
-int stack_check_plan(struct stack_pass *stack, struct tt_admission *reader, struct tt_err *err)
+int stack_check_plan(struct stack_pass *stack, struct tt_identity *identity, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     struct gate gate = {.stack = stack,
-                        .reader = reader,
+                        .reader = identity != NULL && identity->is_restricted ? &identity->admission
+                                                                              : NULL,
+                        .deputy = identity != NULL ? identity->deputy : NULL,
                         .subject = {.version = stack->pass->version,
                                     .arena = arena,
                                     .stack = stack->id,

@@ -15,9 +15,9 @@
  * changes before. If the Stack must not change anything, sets stack->plan_reason and writes the
  * status; the caller then ends the pass. A failure to plan or evaluate also stops the Stack; only
  * TT_EBUSY and TT_EPENDING are returned instead. Skips the check if no policy selects the Stack or
- * its namespace is being deleted. The plan reads only the objects that `reader` may get, because
- * the status can quote them; NULL allows all objects. */
-int stack_check_plan(struct stack_pass *stack, struct tt_admission *reader,
+ * its namespace is being deleted. The plan reads only the objects that `identity` may get, because
+ * the status can quote them, and is audited as that identity. NULL allows all objects. */
+int stack_check_plan(struct stack_pass *stack, struct tt_identity *identity,
                      struct tt_err *err) TT_MUST_USE;
 
 #endif
