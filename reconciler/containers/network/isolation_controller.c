@@ -13,6 +13,7 @@
 #include "reconciler/containers/network/network_policy.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     POLICIES_MAX = 1 << 20,
@@ -204,19 +205,21 @@ static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct 
     return r;
 }
 
-static void report_truncation(struct isolation_pass *rec, struct tt_err *err)
+/* Records the Event even if the pass writes nothing, because a rule that is added and omitted
+ * leaves the object unchanged. */
+static void report_truncation(struct tt_pass *pass, const struct tt_item *first_policy)
 {
     struct tt_view policy;
-    if (rec->pass->write_count > 0 &&
-        tt_pass_view(rec->pass, rec->first->item, &policy, err) == TT_OK) {
-        tt_pass_event(rec->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
+    if (tt_pass_view(pass, first_policy, &policy, NULL) == TT_OK) {
+        tt_pass_event(pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
                       "The NetworkPolicies of this namespace exceed the size limit for nodes: some "
                       "connections that they allow are refused");
     }
 }
 
+/* Writes the NetworkIsolation. With `isolates_all`, it lists no pods, so nodes deny all traffic. */
 static int write_isolation(struct isolation_pass *rec, const struct tt_object_ref *ref,
-                           struct tt_err *err)
+                           bool isolates_all, struct tt_err *err)
 {
     static const char *const members[2] = {"pods", "policies"};
     yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
@@ -227,21 +230,30 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
     if (rec->pods == NULL || policies == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
     }
-    bool is_too_large = rec->text_size > TEXT_MAX; /* then no pod is listed, so all are denied */
-    int r = is_too_large ? TT_OK : resolve(rec, policies, err);
-    if (r == TT_EBADREQUEST) { /* an oversized selector: fail closed */
-        is_too_large = yyjson_mut_arr_clear(rec->pods) && yyjson_mut_arr_clear(policies);
-        tt_err_init(err);
-        r = TT_OK;
-    }
+    int r = isolates_all ? TT_OK : resolve(rec, policies, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}, pods: %, policies: %}",
                                          TT_IN(ref->name), TT_IN(rec->pods), TT_IN(policies));
-    r = write_derived(rec->pass, ref, root, members, err);
+    return write_derived(rec->pass, ref, root, members, err);
+}
+
+/* Writes the NetworkIsolation of a namespace that has policies. Isolates all pods if the policies
+ * cannot be resolved, because a failed pass would leave the previous rules, or none, in effect. */
+static int enforce_policies(struct isolation_pass *rec, const struct tt_object_ref *ref,
+                            struct tt_err *err)
+{
+    const struct tt_item *first_policy = rec->first->item; /* outlives the arena's contents */
+    int r = rec->text_size > TEXT_MAX ? TT_ETOOLARGE : write_isolation(rec, ref, false, err);
+    bool is_too_large = r == TT_ETOOLARGE || r == TT_EBADREQUEST; /* the latter: a selector */
+    if (is_too_large) {
+        tt_pass_discard(rec->pass);
+        tt_err_init(err);
+        r = write_isolation(rec, ref, true, err);
+    }
     if (r == TT_OK && (is_too_large || rec->pool.is_truncated || rec->writer.is_truncated)) {
-        report_truncation(rec, err);
+        report_truncation(rec->pass, first_policy);
     }
     return r;
 }
@@ -264,7 +276,7 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
     rec.end = &rec.first;
     int r = tt_pass_each(pass, &policies, collect_policy, &rec, err);
     if (r != TT_OK || rec.first != NULL) {
-        return r != TT_OK ? r : write_isolation(&rec, &ref, err);
+        return r != TT_OK ? r : enforce_policies(&rec, &ref, err);
     }
     r = tt_pass_get(pass, &ref, &old, err);
     return r != TT_OK || old.item == NULL ? r : tt_pass_delete(pass, &old, -1, err);

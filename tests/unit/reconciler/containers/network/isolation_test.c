@@ -315,6 +315,64 @@ static void rule_that_expands_too_much_fails_closed(void **state)
     assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
 }
 
+/* Creates a policy with `count` rules that allow all ingress traffic. */
+static void create_open_policy(struct world *world, const char *name, int count)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_printf(
+        &json, "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"podSelector\":{},\"ingress\":[", name);
+    for (int i = 0; i < count; i++) {
+        tt_buf_c(&json, i > 0 ? ",{}" : "{}");
+    }
+    tt_buf_c(&json, "]}}");
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", json.ptr);
+}
+
+static void policies_that_exhaust_memory_fail_closed(void **state)
+{
+    struct world *world = *state;
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    for (char name[] = "a"; name[0] < 'e'; name[0]++) {
+        create_open_policy(world, name, 50000);
+    }
+    world_run(world);
+    assert_isolation(world, "");
+    assert_true(world_has_event(world, "NetworkPolicy/a Warning TooManyAddresses"));
+}
+
+static void policies_whose_names_exceed_the_object_fail_closed(void **state)
+{
+    struct world *world = *state;
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    for (int i = 0; i < 3500; i++) {
+        char name[254];
+        (void)snprintf(name, sizeof name, "%0253d", i);
+        create_open_policy(world, name, 1);
+    }
+    world_run(world);
+    assert_isolation(world, "");
+    assert_true(world_has_event(world, "Warning TooManyAddresses"));
+}
+
+static void add_open_rule(struct tt_object *policy)
+{
+    assert_true(yyjson_mut_arr_append(tt_json_mut_get(policy->root, "spec.ingress"),
+                                      yyjson_mut_obj(policy->doc)));
+}
+
+static void omitted_rule_is_reported_although_nothing_is_written(void **state)
+{
+    struct world *world = *state;
+    create_open_policy(world, "p", 2100);
+    world_run(world);
+    tt_buf_reset(&world->events);
+    world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "default", "p"),
+               add_open_rule);
+    world_run(world);
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+}
+
 static void add_many_ports(struct tt_object *pod)
 {
     yyjson_mut_val *container =
@@ -352,6 +410,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rule_that_expands_too_much_fails_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_that_costs_too_much_fails_closed, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_that_exhaust_memory_fail_closed, setup, teardown),
+        cmocka_unit_test_setup_teardown(omitted_rule_is_reported_although_nothing_is_written, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(policies_whose_names_exceed_the_object_fail_closed, setup,
+                                        teardown),
         cmocka_unit_test(policies_resolve_to_addresses),
         cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),
