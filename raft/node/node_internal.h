@@ -13,8 +13,7 @@
  *   node_election.c early election when the leader's process has exited
  *   node_recv.c     incoming frames (rule 1)
  *   node_apply.c    applies committed entries; state hashes (rules 5, 7)
- *   node_snapshot.c takes and installs snapshots (rules 5, 7, 9)
- *   node_stream.c   snapshot transfer between two servers (rule 5)
+ *   node_snapshot.c, node_stream.c   takes, transfers and installs snapshots (rules 5, 7, 9)
  *   proposals.c, read_index.c, membership_op.c   client requests
  *
  * Ownership: as in node.h.
@@ -34,6 +33,7 @@
 #include "raft/node/membership_op.h"
 #include "raft/node/node.h"
 #include "raft/node/node_faults.h"
+#include "raft/node/node_window.h"
 #include "raft/node/proposals.h"
 #include "raft/node/read_index.h"
 #include "raft/transport/peer_codec.h"
@@ -73,12 +73,12 @@ struct node_stream {
 };
 
 struct node_peer {
-    uint64_t id;              /* 0: free slot */
-    bool disk_low;            /* as reported by the peer */
-    uint64_t matched;         /* match index, from its responses in matched_term */
-    uint64_t matched_term;    /* the term in which matched and commit_sent are valid */
-    uint64_t commit_sent;     /* highest commit index sent in matched_term */
-    uint64_t sent_first;      /* first index of the entries that it was last sent */
+    uint64_t id;           /* 0: free slot */
+    bool disk_low;         /* as reported by the peer */
+    uint64_t matched;      /* match index, from its responses in matched_term */
+    uint64_t matched_term; /* the term in which matched and commit_sent are valid */
+    uint64_t commit_sent;  /* highest commit index sent in matched_term */
+    struct node_window window;
     bool reading;             /* a log read for this peer is in flight */
     uint64_t last_contact_ms; /* time of its last frame; 0 = never */
     uint64_t info_ms;         /* time of its last MemberInfo; 0 = never */

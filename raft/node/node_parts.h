@@ -157,6 +157,9 @@ void node_announce_turn(struct tt_node *node);
 /* Returns how many of the `count` log entries that start at the index `first` the leader may send
  * to `peer` now, and records them as sent. `peer` is NULL if the peer is unknown. */
 size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t first, size_t count);
+/* Records the sizes of the entries that were sent to `peer`, which may be NULL. */
+void node_window_sent(struct node_peer *peer, const struct tt_wal_entry *const *entries,
+                      size_t count);
 /* Sets the core's limit on the unacknowledged entries per follower. Call it before each step. Does
  * nothing unless this server is the leader. */
 void node_window_update(struct tt_node *node);

@@ -150,6 +150,7 @@ void node_send_entries(struct tt_node *node, uint64_t peer_id, uint64_t first, u
     head.term = raft_current_term(&node->raft);
     head.leader_commit = raft_commit_index(&node->raft);
     node_announce_sent(node, peer_id, head.leader_commit);
+    node_window_sent(node_peer_find(node, peer_id), entries, count);
     head.prev_log_index = first - 1;
     head.prev_log_term = prev_term;
     size_t from = 0;

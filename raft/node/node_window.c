@@ -7,9 +7,11 @@
 #include "raft/node/node_parts.h"
 
 enum {
-    WINDOW_SIZE = 4 << 20, /* bytes in flight to a follower at which the window ends */
-    WINDOW_MIN = 32,       /* entries that may be in flight regardless of their size */
-    WINDOW_MAX = 2048,     /* entries in flight to a follower */
+    WINDOW_SIZE = 4 << 20,     /* bytes in flight to a follower at which the window ends */
+    WINDOW_SIZE_MAX = 8 << 20, /* the same below WINDOW_MIN entries; half the transport's queue */
+    WINDOW_MIN = 32,           /* entries in flight below which WINDOW_SIZE does not apply */
+    WINDOW_MAX = 2048,         /* entries in flight to a follower */
+    PROBE_SIZE = 64 << 10,     /* bytes that may be repeated with every heartbeat */
 };
 
 /* Reports whether the peer has acknowledged entries in this term and still responds. */
@@ -20,23 +22,49 @@ static bool is_replicating(const struct tt_node *node, const struct node_peer *p
 }
 
 /* Returns the size of a window that starts at the index `first`, in entries. */
-static size_t window_at(const struct tt_node *node, uint64_t first)
+static size_t window_at(const struct tt_node *node, const struct node_peer *peer, uint64_t first)
 {
     if (first < tt_wal_cache_first(node->cache)) {
-        return TT_WAL_READ_COUNT_MAX; /* one read from the log, which has its own limit in bytes */
+        /* The sizes on disk are unknown, so assume those of the previous message. */
+        return tt_size_min(TT_WAL_READ_COUNT_MAX, 1 + WINDOW_SIZE / (peer->window.entry_size + 1));
     }
     if (tt_wal_cache_bytes(node->cache) < WINDOW_SIZE) {
         return WINDOW_MAX;
     }
     size_t count = 0;
-    for (size_t size = 0; size < WINDOW_SIZE && count < WINDOW_MAX; count++) {
+    for (size_t size = 0;
+         size < (count < WINDOW_MIN ? WINDOW_SIZE_MAX : WINDOW_SIZE) && count < WINDOW_MAX;
+         count++) {
         const struct tt_wal_entry *entry = tt_wal_cache_get(node->cache, first + count);
         if (!entry) {
             return WINDOW_MAX; /* the end of the log */
         }
         size += entry->payload ? entry->payload->size : 0;
     }
-    return tt_size_max(count, WINDOW_MIN);
+    return count;
+}
+
+/* Returns the number of entries in a probe that starts at the index `first`. An entry that is
+ * large, or on disk and so of unknown size, is sent alone and once per election timeout. The probes
+ * in between are empty. They still reset the follower's timer and get a response. */
+static size_t take_probe(struct tt_node *node, struct node_peer *peer, uint64_t first)
+{
+    size_t count = 0;
+    for (size_t size = 0; count < WINDOW_MIN; count++) {
+        const struct tt_wal_entry *entry = tt_wal_cache_get(node->cache, first + count);
+        size += entry && entry->payload ? entry->payload->size : 0;
+        if (!entry || size > PROBE_SIZE) {
+            break;
+        }
+    }
+    bool is_repeated = first == peer->window.probe_first &&
+                       node->now_ms - peer->window.probe_ms < node->config.election_timeout_ms;
+    if (count > 0 || is_repeated || peer->reading) {
+        return count;
+    }
+    peer->window.probe_first = first;
+    peer->window.probe_ms = node->now_ms;
+    return 1;
 }
 
 size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t first, size_t count)
@@ -46,10 +74,23 @@ size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t f
     }
     /* While the core probes a follower, it repeats the same entries with every heartbeat. Whole
      * windows would overflow the transport's queue before a connection is even established. */
-    bool is_probe = !is_replicating(node, peer) || first <= peer->sent_first;
-    count = tt_size_min(count, is_probe ? WINDOW_MIN : window_at(node, first));
-    peer->sent_first = first;
+    bool is_probe = !is_replicating(node, peer) || first <= peer->window.sent_first;
+    count =
+        tt_size_min(count, is_probe ? take_probe(node, peer, first) : window_at(node, peer, first));
+    peer->window.sent_first = first;
     return count;
+}
+
+void node_window_sent(struct node_peer *peer, const struct tt_wal_entry *const *entries,
+                      size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += entries[i]->payload ? entries[i]->payload->size : 0;
+    }
+    if (peer && count > 0) {
+        peer->window.entry_size = size / count;
+    }
 }
 
 void node_window_update(struct tt_node *node)
@@ -61,7 +102,7 @@ void node_window_update(struct tt_node *node)
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &node->peers[i];
         if (is_replicating(node, peer)) {
-            window = tt_size_min(window, window_at(node, peer->matched + 1));
+            window = tt_size_min(window, window_at(node, peer, peer->matched + 1));
         }
     }
     raft_set_max_inflight_entries(&node->raft, (unsigned)window);

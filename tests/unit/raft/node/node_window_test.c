@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-enum { LATENCY_MS = 300, LARGE_SIZE = 64 << 10 };
+enum { LATENCY_MS = 300, LARGE_SIZE = 64 << 10, HUGE_SIZE = 1000000 };
+enum { QUEUE_SIZE = 16 << 20 }; /* the transport closes a connection beyond this */
 
 /* Returns a follower of an idle three-member cluster. */
 static struct server *idle_follower(struct cluster *cluster)
@@ -106,6 +107,44 @@ static void repeated_probes_of_a_responding_follower_stay_small(void **state)
     cluster_free(cluster);
 }
 
+static void huge_entries_in_flight_fit_the_transport_queue(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = idle_follower(cluster);
+    follower->latency_ms = LATENCY_MS;
+    commit(cluster, 24, HUGE_SIZE);
+    assert_in_range(bytes_in_flight(cluster, follower), 4 << 20, QUEUE_SIZE * 3 / 4);
+    cluster_run(cluster, 20 * LATENCY_MS);
+    assert_int_equal(follower->applied_count, 24);
+    cluster_free(cluster);
+}
+
+/* Reconnects a follower that has missed `count` huge entries. */
+static void check_huge_probes(size_t count)
+{
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = idle_follower(cluster);
+    follower->cut = true;
+    commit(cluster, count, HUGE_SIZE);
+    cluster_run(cluster, 2000);
+    follower->cut = false;
+    follower->latency_ms = LATENCY_MS;
+    for (int i = 0; i < 40 * LATENCY_MS; i++) {
+        cluster_run(cluster, 1);
+        assert_in_range(bytes_in_flight(cluster, follower), 0, QUEUE_SIZE * 3 / 4);
+    }
+    assert_int_equal(follower->applied_count, count);
+    cluster_free(cluster);
+}
+
+static void probes_with_huge_entries_fit_the_transport_queue(void **state)
+{
+    (void)state;
+    check_huge_probes(8);  /* from the cache */
+    check_huge_probes(24); /* from the log */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -114,6 +153,8 @@ int main(void)
         cmocka_unit_test(large_entries_in_flight_are_limited_in_bytes),
         cmocka_unit_test(probes_of_a_silent_follower_stay_small),
         cmocka_unit_test(repeated_probes_of_a_responding_follower_stay_small),
+        cmocka_unit_test(huge_entries_in_flight_fit_the_transport_queue),
+        cmocka_unit_test(probes_with_huge_entries_fit_the_transport_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
