@@ -199,6 +199,13 @@ static int check_not_paused(const struct api_request *rq, struct tt_err *err)
                : TT_OK;
 }
 
+/* Runs the checks that follow each authorization of a resource request. */
+static int check_resource(struct api_request *rq, struct tt_err *err)
+{
+    int r = resource_verb(rq, err);
+    return r == TT_OK ? check_not_paused(rq, err) : r;
+}
+
 /* Authorizes before looking up the kind, so that an unauthorized user cannot learn which kinds
  * exist. */
 static int prepare(struct api_request *rq, struct tt_err *err)
@@ -226,10 +233,7 @@ static int prepare(struct api_request *rq, struct tt_err *err)
         return r;
     }
     r = authorize_initial(rq, err);
-    if (r == TT_OK && resource) {
-        r = resource_verb(rq, err);
-    }
-    return r == TT_OK && resource ? check_not_paused(rq, err) : r;
+    return r == TT_OK && resource ? check_resource(rq, err) : r;
 }
 
 /* Passes the request to the feature that serves it. */
@@ -267,7 +271,7 @@ static int dispatch_confirmed(struct api_request *rq, struct tt_version *version
 {
     int r = api_authorize(rq, version, err);
     if (r == TT_OK && api_path_is_resource(&rq->path)) {
-        r = resource_verb(rq, err);
+        r = check_resource(rq, err);
     }
     return r ? r : dispatch(rq, err);
 }

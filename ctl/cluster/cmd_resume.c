@@ -43,11 +43,13 @@ static const struct {
     [OTHERS] = {"Other objects that act again", "other objects"},
 };
 
-/* The kinds in the section OTHERS. Their controllers are paused (tt_controller.is_pausable). */
+/* The kinds in the section OTHERS. The pause suspends their controllers or their external calls. */
 static const struct {
     const char *group, *kind, *action;
 } others[] = {
+    {"batch", "CronJob", "starts the latest Job that was due since the backup"},
     {"cost.tutti.dev", "IdlePolicy", "stops or deletes idle resources, if configured to"},
+    {"cost.tutti.dev", "Schedule", "stops and starts its external targets, if it has any"},
     {"delivery.tutti.dev", "GitRepository", "applies the newest commit"},
     {"events.tutti.dev", "Subscription", "delivers events"},
     {"events.tutti.dev", "WorkflowSchedule", "starts the ticks that are due or missed"},
@@ -83,6 +85,20 @@ static bool is_execution(const struct ctl_resource *resource)
 static bool is_delivery(const struct ctl_resource *resource)
 {
     return is_kind(resource, "site.tutti.dev", "Delivery");
+}
+
+static bool is_storage(const struct ctl_resource *resource)
+{
+    return is_kind(resource, "", "PersistentVolume") ||
+           is_kind(resource, "", "PersistentVolumeClaim");
+}
+
+/* Reports whether the object is a released volume whose deletion waits for the resume. */
+static bool awaits_reclaim(yyjson_val *object)
+{
+    return tt_str_eq_c(tt_json_get_str(object, "status.phase"), "Pending") &&
+           tt_str_eq_c(tt_json_get_str(object, "spec.persistentVolumeReclaimPolicy"), "Delete") &&
+           tt_json_get_str(object, "spec.claimRef.uid").len > 0;
 }
 
 /* Returns what objects of a kind in `others` do after the resume, or NULL for any other kind. */
@@ -122,6 +138,12 @@ static void add_object(struct plan *plan, yyjson_val *object)
     enum section section = DELETIONS;
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
         detail = tt_json_get_str(object, "spec.deletionPolicy");
+    } else if (is_storage(resource)) {
+        section = awaits_reclaim(object) ? DELETIONS : SECTION_COUNT;
+        whole = tt_xasprintf("the data of the claim %.*s/%.*s",
+                             TT_STR_ARG(tt_json_get_str(object, "spec.claimRef.namespace")),
+                             TT_STR_ARG(tt_json_get_str(object, "spec.claimRef.name")));
+        detail = tt_str_c(whole);
     } else if (is_execution(resource)) {
         section = phase.len == 0 || tt_str_eq_c(phase, "Running") ? EXECUTIONS : SECTION_COUNT;
         detail = tt_json_get_str(object, "spec.stateMachine");
@@ -167,7 +189,7 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
         if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource) &&
-            other_action(resource) == NULL) {
+            !is_storage(resource) && other_action(resource) == NULL) {
             continue;
         }
         TT_AUTO_BUF struct tt_buf path;

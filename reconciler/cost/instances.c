@@ -20,6 +20,7 @@
 #include "reconciler/cost/bounds.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
+#include "store/pause.h"
 
 enum {
     POLL_MS = 30000,
@@ -431,7 +432,8 @@ static int sync_aws(struct fleet *fleet, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    if (last.state == TT_EFFECT_OPEN) {
+    /* A request recorded during the pause would be sent even after the Schedule is corrected. */
+    if (last.state == TT_EFFECT_OPEN || tt_version_is_paused(fleet->pass->version)) {
         fleet->is_waiting = true;
         return keep_entries(fleet, err);
     }

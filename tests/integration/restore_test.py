@@ -174,6 +174,107 @@ class Restore(unittest.TestCase):
         self.assertFalse(is_paused(cluster))
         self.assertIn("not paused", cluster.ctl("cluster", "plan"))
 
+    def test_controllers_of_the_cluster_do_not_act_on_outdated_state(self):
+        cluster = self.enterContext(Cluster(count=1))
+        core, batch = "/api/v1/namespaces/default", "/apis/batch/v1/namespaces/default"
+        schedules = "/apis/cost.tutti.dev/v1/namespaces/default/schedules"
+        pools = "/apis/infra.tutti.dev/v1/namespaces/default/serverpools"
+        volumes = "/api/v1/persistentvolumes"
+
+        def status(path):
+            return cluster.call("GET", path).get("status", {})
+
+        def post(path, metadata, spec):
+            body = {"metadata": metadata, "spec": spec}
+            return cluster.call("POST", path, body, codes=(201,))
+
+        create(cluster, "/api/v1/nodes", "n1", {})
+        modes, size = {"accessModes": ["ReadWriteOnce"]}, {"storage": "1Gi"}
+        selected = {"volume.kubernetes.io/selected-node": "n1"}
+        wait_for("the default class", lambda: cluster.call(
+            "GET", "/apis/storage.k8s.io/v1/storageclasses")["items"])  # fmt: skip
+        claim = post(f"{core}/persistentvolumeclaims", {"name": "data", "annotations": selected},
+                     {**modes, "resources": {"requests": size}})  # fmt: skip
+        local = f"{volumes}/pvc-{claim['metadata']['uid']}"
+        wait_for("the claim is bound", lambda: cluster.call("GET", volumes)["items"])
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        restore(cluster)
+
+        create(cluster, pools, "nodes",
+               {"replicas": 0, "server": {"provider": "absent"}, "healthCheck": {"agent": True},
+                "nodeAutoscaling": {"maxReplicas": 1}})  # fmt: skip
+        pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}
+        create(cluster, f"{core}/pods", "waiting", pod)
+        create(cluster, f"{batch}/cronjobs", "bill",
+               {"schedule": "@yearly", "jobTemplate": {"spec": {"template": {"spec": pod}}}})
+        cluster.call("PATCH", f"{batch}/cronjobs/bill/status",
+                     {"status": {"lastScheduleTime": "2020-01-01T00:00:00Z"}}, MERGE)  # fmt: skip
+        aws = {"region": "eu-central-1", "credentialsSecretRef": {"name": "aws"},
+               "tags": {"env": "staging"}}  # fmt: skip
+        create(cluster, schedules, "office",
+               {"timeZone": "UTC", "targets": [{"aws": aws}],
+                "windows": [{"start": "08:00", "end": "18:00"}]})  # fmt: skip
+        post(volumes, {"name": "disk", "annotations": {"pv.kubernetes.io/provisioned-by": "x"}},
+             {**modes, "capacity": size, "persistentVolumeReclaimPolicy": "Delete",
+              "hostPath": {"path": "/disk"},
+              "claimRef": {"namespace": "default", "name": "gone", "uid": "1"}})  # fmt: skip
+        wait_for("the volume is bound", lambda: status(local).get("phase") == "Bound")
+        cluster.call("DELETE", f"{core}/persistentvolumeclaims/data", codes=(200, 202))
+        wait_for("the volume is unbound", lambda: status(local)["phase"] != "Bound")
+        wait_for("the Schedule is evaluated", lambda: "state" in status(f"{schedules}/office"))
+        plan = cluster.ctl("cluster", "plan", code=2)
+        with self.subTest("volumes"):
+            self.assertEqual(status(local)["phase"], "Pending")
+            self.assertEqual(status(f"{volumes}/disk")["phase"], "Pending")
+            self.assertRegex(plan, r"persistentvolume/pvc-\S+ +the data of the claim default/data")
+        with self.subTest("Schedule"):
+            self.assertEqual(cluster.call("GET", "/tutti/v1/cluster/effects")["items"], [])
+            self.assertRegex(plan, r"schedule\S*/office +stops and starts")
+        with self.subTest("CronJob"):
+            self.assertEqual(cluster.call("GET", f"{batch}/jobs")["items"], [])
+            self.assertRegex(plan, r"cronjob\S*/bill +starts the latest Job")
+        with self.subTest("node autoscaler"):
+            self.assertNotIn("nodeAutoscaling", status(f"{pools}/nodes"))
+
+        cluster.ctl("cluster", "resume", "--yes")
+        wait_for("the volume is deleted",
+                 lambda: "deletionTimestamp" in cluster.call("GET", local)["metadata"])  # fmt: skip
+        wait_for("the disk is released", lambda: status(f"{volumes}/disk")["phase"] == "Released")
+        wait_for("the Job starts", lambda: cluster.call("GET", f"{batch}/jobs")["items"])
+        wait_for("the pool is autoscaled", lambda: "nodeAutoscaling" in status(f"{pools}/nodes"))
+        wait_for("the Schedule calls AWS",
+                 lambda: "InstancesReady" in str(status(f"{schedules}/office")))  # fmt: skip
+
+    def test_new_permission_does_not_bypass_the_pause(self):
+        """A request that is denied at first is authorized again on a newer version."""
+        cluster = self.enterContext(Cluster(count=1))
+        rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+        rule = {"apiGroups": ["workflow.tutti.dev"], "resources": ["tasks/status"],
+                "verbs": ["patch"]}  # fmt: skip
+        binding = {"metadata": {"name": "worker"}, "roleRef": {"kind": "Role", "name": "worker"},
+                   "subjects": [{"kind": "User", "name": "bob"}]}  # fmt: skip
+        cluster.call("POST", f"{rbac}/roles", {"metadata": {"name": "worker"}, "rules": [rule]},
+                     codes=(201,))  # fmt: skip
+        cluster.issue("user", "bob")
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        restore(cluster)
+        codes, done = set(), threading.Event()
+
+        def claim():
+            with cluster.client(user="bob") as bob:
+                while not done.is_set():
+                    codes.add(bob.call("PATCH", f"{FLOW}/tasks/absent/status", {}, MERGE).code)
+
+        workers = [threading.Thread(target=claim) for _ in range(4)]
+        for worker in workers:
+            worker.start()
+            self.addCleanup(worker.join)
+            self.addCleanup(done.set)
+        for _ in range(20):
+            cluster.call("POST", f"{rbac}/rolebindings", binding, codes=(201, 409))
+            cluster.call("DELETE", f"{rbac}/rolebindings/worker", codes=(200, 404))
+        self.assertNotIn(404, codes)
+
     def test_site_is_not_rolled_back_until_the_hub_resumes(self):
         hub = self.enterContext(Cluster(count=1))
         shop = self.enterContext(Cluster(count=1))

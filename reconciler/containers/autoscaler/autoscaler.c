@@ -6,6 +6,7 @@
 #include "reconciler/containers/autoscaler/autoscaler.h"
 
 #include "reconciler/containers/autoscaler/node_pool.h"
+#include "store/pause.h"
 
 #define GROW_KEY    "grow"
 #define NODE_PREFIX "node:"
@@ -78,6 +79,11 @@ int autoscaler_reconcile(const struct autoscaler *scaler, struct tt_str key, str
 {
     struct tt_object_ref ref = {.group = TT_STR(NODE_POOL_GROUP),
                                 .resource = TT_STR("serverpools")};
+    /* A restored cluster lacks the newer pods, so their nodes appear unused. The scheduler shares
+     * this controller, which therefore cannot set is_pausable. */
+    if (tt_version_is_paused(scaler->pass->version)) {
+        return TT_OK;
+    }
     scaler->pass->component = "node-autoscaler";
     if (tt_str_starts(key, TT_STR(NODE_PREFIX))) {
         return drain_collect(scaler, tt_str_skip(key, sizeof NODE_PREFIX - 1), err);

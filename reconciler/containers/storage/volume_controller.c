@@ -4,7 +4,8 @@
  *                    class is tutti's, provision a directory on the selected node (claims.c)
  *   deleted claim    remove its finalizer when no pod uses it
  *   released volume  with reclaim policy Delete, mark it for deletion, and remove its finalizer
- *                    when its node reports that the directory is removed
+ *                    when its node reports that the directory is removed; while the cluster is
+ *                    paused after a restore, keep it Pending instead
  *
  * Each pass reads all volumes and claims and keeps a few fields of each. A claim counts as deleted
  * only if a complete scan did not find its uid; an unreadable object ends the pass before any
@@ -20,6 +21,7 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/storage/external.h"
 #include "reconciler/containers/storage/storage.h"
+#include "store/pause.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
 #define KEY          "*/all"
@@ -656,6 +658,16 @@ static int find_writer(struct volume_pass *rec, const struct volume *volume, boo
     return tt_str_cut(&query.name, '/', &query.ns) ? find_user(rec, query, ret_found, err) : TT_OK;
 }
 
+/* Reports whether the deletion of a released volume's data waits for the end of the pause after a
+ * restore. Nodes and external provisioners act on the phase Released, and nodes mount a Bound
+ * volume by its claim's name, so such a volume is Pending. */
+static bool is_deletion_paused(const struct volume_pass *rec, const struct volume *volume,
+                               bool is_released)
+{
+    return is_released && volume->deletes_data && (volume->is_provisioned || volume->is_external) &&
+           !volume->is_removed && tt_version_is_paused(rec->pass->version);
+}
+
 static int reconcile_volume(struct volume_pass *rec, const struct volume *volume,
                             struct tt_err *err)
 {
@@ -673,6 +685,9 @@ static int reconcile_volume(struct volume_pass *rec, const struct volume *volume
     int r = has_data ? find_writer(rec, volume, &is_used, err) : TT_OK;
     if (r != TT_OK || is_used) {
         return r;
+    }
+    if (is_deletion_paused(rec, volume, is_released)) {
+        return write_phase(rec, volume, TT_STR("Pending"), err);
     }
     return tt_str_eq(phase, volume->phase) ? reclaim_volume(rec, volume, has_data, err)
                                            : write_phase(rec, volume, phase, err);

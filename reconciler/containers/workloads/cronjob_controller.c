@@ -363,6 +363,7 @@ static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
 static const struct tt_controller declaration = {
     .name = "cronjob",
     .component = "cronjob-controller",
+    .is_pausable = true, /* the old cluster has run the Jobs that were due since the backup */
     .resource = {.group = "batch", .plural = "cronjobs", .kind = "CronJob"},
     .owns = {{.group = "batch", .plural = "jobs", .adopts = true}},
     .reconcile_object = reconcile_cron,
