@@ -29,4 +29,4 @@ set_target_properties(tuttictl-static PROPERTIES LINK_DEPENDS "${archives}")
 target_compile_definitions(tuttictl-static PRIVATE TT_PORTABLE)
 target_link_options(tuttictl-static PRIVATE -static-pie -Wl,--gc-sections)
 target_link_libraries(tuttictl-static PRIVATE tt_flags -Wl,--start-group ${archives} -Wl,--end-group
-  yyjson_static -lssl -lcrypto -lnghttp2 -lllhttp -lprotobuf-c -luv_a -lfyaml -lz -lm)
+  yyjson_static -lssl -lcrypto -lnghttp2 -lllhttp -lprotobuf-c -luv_a -lyaml -lz -lm)

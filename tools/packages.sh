@@ -8,7 +8,7 @@ packages_of() {
     case $1 in
     build)
         echo build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libnghttp2-dev \
-            zlib1g-dev libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
+            zlib1g-dev libllhttp-dev libyyjson-dev libyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
             libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev libpq-dev python3 \
             esbuild node-react-dom libjs-codemirror 'node-xterm>=5.3' 'python3-botocore>=1.37'

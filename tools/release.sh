@@ -203,7 +203,7 @@ release_make() {
     done
     # The licences of the libraries in the static tuttictl (cmake/TuttiStatic.cmake).
     tail -n +1 LICENSE \
-        /usr/share/doc/lib{c6,ssl,nghttp2,llhttp,protobuf-c,uv1,fyaml,yyjson}-dev/copyright \
+        /usr/share/doc/lib{c6,ssl,nghttp2,llhttp,protobuf-c,uv1,yaml,yyjson}-dev/copyright \
         /usr/share/doc/zlib1g-dev/copyright \
         /usr/share/common-licenses/LGPL-2.1 >"$out/tuttictl_$(release_version)_licenses.txt"
     (cd "$out" && LC_ALL=C && sha256sum tutti* >SHA256SUMS)

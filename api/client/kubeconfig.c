@@ -107,17 +107,17 @@ static int add_endpoint(struct tt_kubeconfig *config, struct tt_str url, struct 
     return 0;
 }
 
-static int read_endpoints(struct tt_kubeconfig *config, struct fy_node *cluster,
+static int read_endpoints(struct tt_kubeconfig *config, yyjson_mut_val *cluster,
                           const char *override, struct tt_err *err)
 {
     struct tt_str server = override ? tt_str_c(override) : kubeconfig_text(cluster, "server");
     const char *scheme = tt_str_find_str(server, TT_STR("://")) < 0 ? "https://" : "";
     TT_AUTO_FREE char *url = tt_xasprintf("%s%.*s", scheme, TT_STR_ARG(server));
-    struct fy_node *servers = kubeconfig_get(kubeconfig_extension(cluster, "tutti"), "servers");
-    struct fy_node *item;
-    void *cursor = NULL;
+    yyjson_mut_val *servers = kubeconfig_get(kubeconfig_extension(cluster, "tutti"), "servers");
+    yyjson_mut_val *item;
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(servers);
     int r = add_endpoint(config, tt_str_c(url), err);
-    while (r == TT_OK && !override && (item = kubeconfig_next(servers, &cursor))) {
+    while (r == TT_OK && !override && (item = yyjson_mut_arr_iter_next(&items))) {
         r = add_endpoint(config, kubeconfig_scalar(item), err);
     }
     return r;
@@ -213,7 +213,7 @@ static int read_chosen(const struct kubeconfig_files *files,
                        struct tt_err *err)
 {
     struct tt_str name = override_or(options->context, kubeconfig_current_context(files));
-    struct fy_node *context = kubeconfig_find(files, "context", name).node;
+    yyjson_mut_val *context = kubeconfig_find(files, "context", name).node;
     struct tt_str namespace = kubeconfig_text(context, "namespace");
     config->context = tt_str_xdup(name);
     config->cluster =

@@ -1,82 +1,54 @@
-/* libfyaml builds each document without expanding aliases, which prevents expansion attacks; a
- * lookup follows them one at a time. Failure: unreadable or oversized files, and YAML errors, which
- * are reported with their line. */
+/* Converts each file to JSON with lib/yaml, which expands aliases and merge keys. Failure:
+ * unreadable or oversized files, and YAML errors, which are reported with their line. */
 #include "api/client/kubeconfig_files.h"
 
 #include <stdlib.h>
 
 #include "base/file.h"
 #include "lib/tls/pki.h"
+#include "lib/yaml/yaml.h"
 
-enum { KUBECONFIG_MAX = 16 << 20, MERGES_MAX = 32 };
+enum { KUBECONFIG_MAX = 16 << 20, ARENA_CHUNK = 16 << 10, ARENA_MAX = 64 << 20 };
 
-static struct fy_node *follow(struct fy_node *node)
+yyjson_mut_val *kubeconfig_get(yyjson_mut_val *map, const char *key)
 {
-    return node && fy_node_is_alias(node) ? fy_node_resolve_alias(node) : node;
+    return tt_json_member(map, tt_str_c(key));
 }
 
-struct fy_node *kubeconfig_next(struct fy_node *list, void **cursor)
+struct tt_str kubeconfig_scalar(yyjson_mut_val *node)
 {
-    return list && fy_node_is_sequence(list) ? follow(fy_node_sequence_iterate(list, cursor))
-                                             : NULL;
-}
-
-struct fy_node *kubeconfig_get(struct fy_node *map, const char *key)
-{
-    struct fy_node *queue[MERGES_MAX] = {map};
-    size_t count = 1;
-    for (size_t i = 0; i < count; i++) {
-        if (!queue[i] || !fy_node_is_mapping(queue[i])) {
-            continue;
-        }
-        struct fy_node *found =
-            fy_node_mapping_lookup_value_by_simple_key(queue[i], key, strlen(key));
-        if (found) {
-            return follow(found);
-        }
-        struct fy_node *merged =
-            follow(fy_node_mapping_lookup_value_by_simple_key(queue[i], "<<", 2));
-        void *cursor = NULL;
-        for (struct fy_node *next = merged; next && count < MERGES_MAX;
-             next = kubeconfig_next(merged, &cursor)) {
-            queue[count++] = next;
-        }
+    if (yyjson_mut_is_bool(node)) {
+        return yyjson_mut_is_true(node) ? TT_STR("true") : TT_STR("false");
     }
-    return NULL;
+    if (yyjson_mut_is_raw(node)) {
+        return tt_str(yyjson_mut_get_raw(node), yyjson_mut_get_len(node));
+    }
+    return yyjson_mut_is_str(node) ? tt_json_mut_str_of(node) : TT_STR("");
 }
 
-struct tt_str kubeconfig_scalar(struct fy_node *node)
-{
-    size_t size = 0;
-    const char *ptr = node && fy_node_is_scalar(node) ? fy_node_get_scalar(node, &size) : NULL;
-    struct tt_str text = ptr ? tt_str(ptr, size) : TT_STR("");
-    bool is_null = tt_str_eq_c(text, "null") || tt_str_eq_c(text, "~");
-    return is_null && fy_node_get_style(node) == FYNS_PLAIN ? TT_STR("") : text;
-}
-
-struct tt_str kubeconfig_text(struct fy_node *map, const char *key)
+struct tt_str kubeconfig_text(yyjson_mut_val *map, const char *key)
 {
     return kubeconfig_scalar(kubeconfig_get(map, key));
 }
 
-bool kubeconfig_flag(struct fy_node *map, const char *key)
+bool kubeconfig_flag(yyjson_mut_val *map, const char *key)
 {
     struct tt_str text = kubeconfig_text(map, key); /* kubectl reads YAML 1.1 */
     return tt_str_eq_nocase(text, TT_STR("true")) || tt_str_eq_nocase(text, TT_STR("yes")) ||
            tt_str_eq_nocase(text, TT_STR("on"));
 }
 
-static struct fy_node *named(struct fy_node *list, struct tt_str name)
+static yyjson_mut_val *named(yyjson_mut_val *list, struct tt_str name)
 {
-    void *cursor = NULL;
-    struct fy_node *item = kubeconfig_next(list, &cursor);
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
+    yyjson_mut_val *item = yyjson_mut_arr_iter_next(&items);
     while (item && !tt_str_eq(kubeconfig_text(item, "name"), name)) {
-        item = kubeconfig_next(list, &cursor);
+        item = yyjson_mut_arr_iter_next(&items);
     }
     return item;
 }
 
-struct fy_node *kubeconfig_extension(struct fy_node *cluster, const char *name)
+yyjson_mut_val *kubeconfig_extension(yyjson_mut_val *cluster, const char *name)
 {
     return kubeconfig_get(named(kubeconfig_get(cluster, "extensions"), tt_str_c(name)),
                           "extension");
@@ -88,7 +60,7 @@ struct kubeconfig_entry kubeconfig_find(const struct kubeconfig_files *files, co
     TT_AUTO_FREE char *list = tt_xasprintf("%ss", kind);
     for (size_t i = 0; i < files->count; i++) {
         const struct kubeconfig_file *file = &files->items[i];
-        struct fy_node *item = named(kubeconfig_get(fy_document_root(file->document), list), name);
+        yyjson_mut_val *item = named(kubeconfig_get(file->root, list), name);
         if (item) {
             return (struct kubeconfig_entry){kubeconfig_get(item, kind), file->dir, true};
         }
@@ -100,7 +72,7 @@ struct tt_str kubeconfig_current_context(const struct kubeconfig_files *files)
 {
     struct tt_str name = TT_STR("");
     for (size_t i = 0; i < files->count && name.len == 0; i++) {
-        name = kubeconfig_text(fy_document_root(files->items[i].document), "current-context");
+        name = kubeconfig_text(files->items[i].root, "current-context");
     }
     return name;
 }
@@ -111,35 +83,20 @@ char *kubeconfig_path(const char *dir, struct tt_str path)
                                                     : tt_str_xdup(path);
 }
 
-/* Reports the first error that libfyaml collected. */
-static int fail_yaml(struct fy_diag *diag, struct tt_err *err)
+static int parse_document(struct kubeconfig_file *file, struct tt_str text, struct tt_err *err)
 {
-    void *cursor = NULL;
-    const struct fy_diag_error *first = fy_diag_errors_iterate(diag, &cursor);
-    if (!first) {
-        return TT_FAIL(err, TT_EBADREQUEST, "not a YAML document");
+    TT_AUTO(tt_yaml) yaml = tt_yaml_new(file->arena, text);
+    struct tt_yaml_document document;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_yaml_use_kubernetes_dialect(yaml, false);
+    tt_yaml_keep_spelling(yaml); /* a name or a password may look like a number */
+    int r = tt_yaml_next(yaml, &document, &cause);
+    if (r != TT_OK) {
+        return TT_FAIL(err, r, "line %s", tt_err_cause(&cause));
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "line %d: %s", first->line, first->msg);
-}
-
-static int parse_document(struct tt_str text, struct fy_document **ret_document, struct tt_err *err)
-{
-    struct fy_diag_cfg diag_config;
-    fy_diag_cfg_default(&diag_config);
-    diag_config.fp = NULL;
-    struct fy_diag *diag = fy_diag_create(&diag_config);
-    TT_ASSERT(diag);
-    fy_diag_set_collect_errors(diag, true);
-    struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG, .diag = diag};
-    struct fy_document *document = fy_document_build_from_string(&config, text.ptr, text.len);
-    int r = document && fy_document_root(document) ? 0 : fail_yaml(diag, err);
-    if (r < 0) {
-        fy_document_destroy(document);
-    } else {
-        *ret_document = document;
-    }
-    fy_diag_destroy(diag);
-    return r;
+    file->root = document.root;
+    return TT_OK;
 }
 
 /* Reports whether the text consists only of comments and white space. */
@@ -169,10 +126,10 @@ int kubeconfig_files_add(struct kubeconfig_files *files, struct tt_str text, con
         return TT_FAIL(err, TT_EBADREQUEST, "the kubeconfig is not UTF-8 text");
     }
     struct kubeconfig_file *file = &files->items[files->count++];
-    *file = (struct kubeconfig_file){.dir = dir ? tt_xstrdup(dir) : NULL};
-    tt_buf_init(&file->text, KUBECONFIG_MAX);
-    tt_buf_str(&file->text, text);
-    return parse_document(tt_buf_view(&file->text), &file->document, err);
+    *file = (struct kubeconfig_file){.arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX),
+                                     .dir = dir ? tt_xstrdup(dir) : NULL};
+    tt_arena_hold_secret(file->arena);
+    return parse_document(file, text, err);
 }
 
 static int add_file(struct kubeconfig_files *files, const char *path, struct tt_err *err)
@@ -214,8 +171,7 @@ int kubeconfig_files_load(struct kubeconfig_files *files, const char *path, stru
 void kubeconfig_files_fini(struct kubeconfig_files *files)
 {
     for (size_t i = 0; i < files->count; i++) {
-        fy_document_destroy(files->items[i].document);
-        tt_pki_buf_wipe(&files->items[i].text);
+        tt_arena_free(files->items[i].arena);
         tt_free(files->items[i].dir);
     }
     files->count = 0;

@@ -6,14 +6,13 @@
 #ifndef API_CLIENT_KUBECONFIG_FILES_H
 #define API_CLIENT_KUBECONFIG_FILES_H
 
-#include <libfyaml.h>
-
 #include "api/client/kubeconfig.h"
+#include "lib/json/json.h"
 
 enum { KUBECONFIG_FILES_MAX = 256 };
 struct kubeconfig_file {
-    struct tt_buf text; /* the document refers to it */
-    struct fy_document *document;
+    struct tt_arena *arena; /* owned; holds the document */
+    yyjson_mut_val *root;
     char *dir; /* base of relative paths; NULL: the working directory */
 };
 struct kubeconfig_files {
@@ -22,7 +21,7 @@ struct kubeconfig_files {
 };
 /* A cluster, user or context. All lookups accept a NULL node. */
 struct kubeconfig_entry {
-    struct fy_node *node;
+    yyjson_mut_val *node;
     const char *dir; /* of its file */
     bool exists;
 };
@@ -39,16 +38,14 @@ struct tt_str kubeconfig_current_context(const struct kubeconfig_files *files);
 struct kubeconfig_entry kubeconfig_find(const struct kubeconfig_files *files, const char *kind,
                                         struct tt_str name);
 
-/* Returns a member of a mapping, following aliases and merge keys, or NULL. */
-struct fy_node *kubeconfig_get(struct fy_node *map, const char *key);
+/* Returns a member of a mapping, or NULL. */
+yyjson_mut_val *kubeconfig_get(yyjson_mut_val *map, const char *key);
 /* Returns the text of a scalar, or an empty string for null and any other node. */
-struct tt_str kubeconfig_scalar(struct fy_node *node);
-struct tt_str kubeconfig_text(struct fy_node *map, const char *key);
-bool kubeconfig_flag(struct fy_node *map, const char *key);
-/* Returns the next item of a sequence, or NULL. *cursor starts as NULL. */
-struct fy_node *kubeconfig_next(struct fy_node *list, void **cursor);
+struct tt_str kubeconfig_scalar(yyjson_mut_val *node);
+struct tt_str kubeconfig_text(yyjson_mut_val *map, const char *key);
+bool kubeconfig_flag(yyjson_mut_val *map, const char *key);
 /* Returns the content of the cluster's extension called `name`, or NULL. */
-struct fy_node *kubeconfig_extension(struct fy_node *cluster, const char *name);
+yyjson_mut_val *kubeconfig_extension(yyjson_mut_val *cluster, const char *name);
 /* Returns `path` resolved against `dir`, which may be NULL. The caller frees it. */
 char *kubeconfig_path(const char *dir, struct tt_str path);
 

@@ -68,19 +68,18 @@ static void add_header(struct reader *reader, const char *name, struct tt_str va
         tt_str_c(keep(reader, tt_str_c(name))), tt_str_c(keep(reader, value))};
 }
 
-static void add_headers(struct reader *reader, const char *name, struct fy_node *values)
+static void add_headers(struct reader *reader, const char *name, yyjson_mut_val *values)
 {
-    void *cursor = NULL;
-    struct fy_node *item;
-    while ((item = kubeconfig_next(values, &cursor))) {
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(values);
+    yyjson_mut_val *item;
+    while ((item = yyjson_mut_arr_iter_next(&items))) {
         add_header(reader, name, kubeconfig_scalar(item));
     }
 }
 
 /* Adds the headers for one key of as-user-extra, which is percent-encoded in their name. */
-static void add_extra(struct reader *reader, struct fy_node_pair *pair)
+static void add_extra(struct reader *reader, struct tt_str key, yyjson_mut_val *values)
 {
-    struct tt_str key = kubeconfig_scalar(fy_node_pair_key(pair));
     TT_AUTO_BUF struct tt_buf name;
     tt_buf_init(&name, 1024);
     tt_buf_c(&name, "impersonate-extra-");
@@ -90,16 +89,15 @@ static void add_extra(struct reader *reader, struct fy_node_pair *pair)
         tt_buf_printf(&name, is_plain ? "%c" : "%%%02x", tolower(c));
     }
     reader->is_too_large |= !tt_buf_ok(&name);
-    add_headers(reader, name.ptr, fy_node_pair_value(pair));
+    add_headers(reader, name.ptr, values);
 }
 
 static void read_impersonation(struct reader *reader)
 {
     const struct tt_kubeconfig_options *options = reader->options;
-    struct fy_node *user = reader->user->node;
-    struct fy_node *extra = kubeconfig_get(user, "as-user-extra");
-    struct fy_node_pair *pair;
-    void *cursor = NULL;
+    yyjson_mut_val *user = reader->user->node;
+    yyjson_mut_obj_iter extra = yyjson_mut_obj_iter_with(kubeconfig_get(user, "as-user-extra"));
+    yyjson_mut_val *key;
     add_header(reader, "impersonate-user",
                options->as ? tt_str_c(options->as) : kubeconfig_text(user, "as"));
     add_header(reader, "impersonate-uid",
@@ -110,8 +108,8 @@ static void read_impersonation(struct reader *reader)
     if (options->as_groups.count == 0) {
         add_headers(reader, "impersonate-group", kubeconfig_get(user, "as-groups"));
     }
-    while (extra && fy_node_is_mapping(extra) && (pair = fy_node_mapping_iterate(extra, &cursor))) {
-        add_extra(reader, pair);
+    while ((key = yyjson_mut_obj_iter_next(&extra))) {
+        add_extra(reader, kubeconfig_scalar(key), yyjson_mut_obj_iter_get_val(key));
     }
 }
 
@@ -128,7 +126,7 @@ static void write_if_set(struct tt_json_writer *w, const char *key, const char *
 static const char *cluster_json(struct reader *reader, const struct tt_kubeconfig *config,
                                 const char *config_json)
 {
-    struct fy_node *cluster = reader->cluster->node;
+    yyjson_mut_val *cluster = reader->cluster->node;
     const char *server = reader->options->server;
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
@@ -149,23 +147,21 @@ static const char *cluster_json(struct reader *reader, const struct tt_kubeconfi
     return keep(reader, tt_buf_view(&text));
 }
 
-static void read_exec_lists(struct reader *reader, struct fy_node *exec,
+static void read_exec_lists(struct reader *reader, yyjson_mut_val *exec,
                             struct tt_exec_plugin *plugin)
 {
     struct tt_arena *arena = reader->out->arena;
-    struct fy_node *item;
-    void *cursor = NULL;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_iter args = yyjson_mut_arr_iter_with(kubeconfig_get(exec, "args"));
+    yyjson_mut_arr_iter env = yyjson_mut_arr_iter_with(kubeconfig_get(exec, "env"));
     size_t count = 0;
-    while ((item = kubeconfig_next(kubeconfig_get(exec, "args"), &cursor)) &&
-           count < TT_EXEC_ITEMS_MAX) {
+    while ((item = yyjson_mut_arr_iter_next(&args)) && count < TT_EXEC_ITEMS_MAX) {
         struct tt_str text = kubeconfig_scalar(item);
         plugin->argv[++count] = checked(reader, tt_arena_strndup(arena, text.ptr, text.len));
     }
     reader->is_too_large |= item != NULL;
-    cursor = NULL;
     count = 0;
-    while ((item = kubeconfig_next(kubeconfig_get(exec, "env"), &cursor)) &&
-           count < TT_EXEC_ITEMS_MAX) {
+    while ((item = yyjson_mut_arr_iter_next(&env)) && count < TT_EXEC_ITEMS_MAX) {
         struct tt_str name = kubeconfig_text(item, "name");
         struct tt_str value = kubeconfig_text(item, "value");
         plugin->env[count++] = checked(
@@ -175,7 +171,7 @@ static void read_exec_lists(struct reader *reader, struct fy_node *exec,
 }
 
 static int read_exec(struct reader *reader, const struct tt_kubeconfig *config,
-                     struct fy_node *exec, struct tt_err *err)
+                     yyjson_mut_val *exec, struct tt_err *err)
 {
     struct tt_str command = kubeconfig_text(exec, "command");
     struct tt_str version = kubeconfig_text(exec, "apiVersion");
@@ -203,10 +199,14 @@ static int read_exec(struct reader *reader, const struct tt_kubeconfig *config,
                        "exec.interactiveMode must be Never, IfAvailable or Always");
     }
     if (kubeconfig_flag(exec, "provideClusterInfo")) {
-        struct fy_node *extension = kubeconfig_extension(reader->cluster->node, EXEC_API "exec");
-        TT_AUTO_FREE char *json =
-            extension ? fy_emit_node_to_string(extension, FYECF_MODE_JSON_ONELINE) : NULL;
-        plugin->config_json = keep(reader, tt_str_c(json));
+        yyjson_mut_val *extension = kubeconfig_extension(reader->cluster->node, EXEC_API "exec");
+        TT_AUTO_BUF struct tt_buf json;
+        tt_buf_init(&json, CLUSTER_JSON_MAX);
+        if (extension) {
+            tt_json_mut_write(&json, extension);
+        }
+        reader->is_too_large |= !tt_buf_ok(&json);
+        plugin->config_json = keep(reader, tt_buf_view(&json));
         plugin->cluster_json = cluster_json(reader, config, plugin->config_json);
     }
     read_exec_lists(reader, exec, plugin);
@@ -219,9 +219,9 @@ static int read_exec(struct reader *reader, const struct tt_kubeconfig *config,
 static int read_user(struct reader *reader, const struct tt_kubeconfig *config, struct tt_err *err)
 {
     struct tt_credentials *out = reader->out;
-    struct fy_node *user = reader->user->node;
-    struct fy_node *exec = kubeconfig_get(user, "exec");
-    struct fy_node *provider = kubeconfig_get(user, "auth-provider");
+    yyjson_mut_val *user = reader->user->node;
+    yyjson_mut_val *exec = kubeconfig_get(user, "exec");
+    yyjson_mut_val *provider = kubeconfig_get(user, "auth-provider");
     struct tt_str name = kubeconfig_text(user, "username");
     struct tt_str password = kubeconfig_text(user, "password");
     out->token = keep(reader, kubeconfig_text(user, "token"));
@@ -241,7 +241,7 @@ static int read_user(struct reader *reader, const struct tt_kubeconfig *config, 
                           : TT_FAIL(err, TT_EBADREQUEST,
                                     "auth-provider has no id-token; use an exec plugin instead");
     }
-    bool has_exec = exec && fy_node_is_mapping(exec) && !config->cert_pem;
+    bool has_exec = yyjson_mut_is_obj(exec) && !config->cert_pem;
     return has_exec ? read_exec(reader, config, exec, err) : TT_OK;
 }
 

@@ -13,8 +13,6 @@ enum {
     CHUNK_SIZE = 64 << 10,
     SCRATCH_SIZE_MAX = 64 << 20,
     TEXT_SIZE_MAX = 1024, /* of a stored path or message */
-    /* Keeps the parser's memory below 200 MiB. It builds a tree before any other limit applies. */
-    PUNCTUATION_MAX = 250000,
     /* Lines and punctuation characters in all files. Bounds the time for parsing. */
     COST_MAX = 2000000,
     VALUES_MAX = 2000000, /* in all files, with aliases expanded */
@@ -147,29 +145,17 @@ static void add_document(struct file *file, const struct tt_yaml_document *docum
     }
 }
 
-static bool is_separator(struct tt_str line)
-{
-    return tt_str_starts(line, TT_STR("---")) &&
-           (line.len == 3 || line.ptr[3] == ' ' || line.ptr[3] == '\r');
-}
-
-/* Reports whether the parser can safely read `text`, and records a problem if not. Every value of a
- * collection needs a punctuation character, so their number bounds the size of a document's tree.
- */
+/* Reports whether `text` may be parsed, and records a problem if not. Every value of a collection
+ * needs a punctuation character, so their number bounds the time for parsing. */
 static bool check_text(const struct file *file, struct tt_str text)
 {
-    size_t count = 0;
-    unsigned number = 1, first = 1;
+    unsigned number = 1;
     if (tt_str_starts(text, TT_STR("version https://git-lfs"))) {
         tt_git_manifests_add_problem(file->manifests, file->name, 1,
                                      "Git LFS is not supported; commit the file's content");
         return false;
     }
     for (struct tt_str line; tt_str_cut(&text, '\n', &line); number++) {
-        if (is_separator(line)) {
-            count = 0;
-            first = number;
-        }
         if (tt_str_find(line, '\0') >= 0) {
             tt_git_manifests_add_problem(file->manifests, file->name, number,
                                          "the file contains a NUL byte; save it as UTF-8");
@@ -179,13 +165,7 @@ static bool check_text(const struct file *file, struct tt_str text)
         for (size_t i = 0; i < line.len; i++) {
             punctuation_count += strchr(",:-?[{", line.ptr[i]) != NULL;
         }
-        count += punctuation_count;
         file->manifests->cost += punctuation_count + 1;
-        if (count > PUNCTUATION_MAX) {
-            tt_git_manifests_add_problem(file->manifests, file->name, first,
-                                         "the document is too large; split it");
-            return false;
-        }
     }
     if (file->manifests->cost > COST_MAX) {
         tt_git_manifests_add_problem(file->manifests, file->name, 0,

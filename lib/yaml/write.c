@@ -1,12 +1,13 @@
 /* Writes JSON values as block-style YAML. A string is a plain scalar only if no parser could read
  * it as another type. Multi-line text becomes a literal block, and any other string is quoted as in
- * JSON, which is also valid YAML. A server stores at most 64 levels of nesting; values deeper than
- * DEPTH_MAX are written as JSON. */
+ * JSON, with the further escapes that YAML needs. A server stores at most 64 levels of nesting;
+ * values deeper than DEPTH_MAX are written as JSON. */
 #include "lib/yaml/write.h"
 
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/printable.h"
+#include "lib/yaml/input.h"
 
 enum { DEPTH_MAX = 80, PLAIN_SIZE_MAX = 1024, INDENT_MAX = DEPTH_MAX * 2 };
 
@@ -108,19 +109,35 @@ static void write_block(struct tt_buf *buf, struct tt_str s, unsigned indent)
     }
 }
 
-/* Writes a double-quoted scalar. Unlike JSON, YAML requires escapes for DEL and C1 controls. */
+/* Writes a double-quoted scalar. YAML requires more escapes than JSON. */
 static void write_quoted(struct tt_buf *buf, struct tt_str s)
 {
     TT_AUTO_BUF struct tt_buf json;
-    tt_buf_init(&json, 6 * s.len + 3); /* an escape has at most 6 bytes */
+    tt_buf_init(&json, 6 * s.len + 3); /* an escape has up to six bytes */
     tt_json_quote(&json, s);
-    tt_buf_printable_json(buf, tt_buf_view(&json));
+    yaml_input_from_json_string(buf, tt_buf_view(&json));
+}
+
+/* Writes a key and its colon. A key that could exceed 1,024 characters must be explicit. */
+static void write_key(struct tt_buf *buf, struct tt_str name, unsigned indent)
+{
+    if (is_plain(name)) {
+        tt_buf_str(buf, name);
+    } else if (6 * name.len + 2 <= PLAIN_SIZE_MAX) {
+        write_quoted(buf, name);
+    } else {
+        tt_buf_c(buf, "? ");
+        write_quoted(buf, name);
+        tt_buf_char(buf, '\n');
+        write_indent(buf, indent);
+    }
+    tt_buf_char(buf, ':');
 }
 
 /* Writes a string and the newline that ends it. */
 static void write_string(struct tt_buf *buf, struct tt_str s, unsigned indent)
 {
-    if (is_block(s)) {
+    if (indent > 0 && is_block(s)) { /* YAML 1.1 has no block without indentation */
         write_block(buf, s, indent);
         return;
     }
@@ -168,15 +185,9 @@ static void write_object(struct tt_buf *buf, yyjson_val *obj, unsigned depth, un
     bool first = true;
     while ((key = yyjson_obj_iter_next(&iter)) != NULL) {
         yyjson_val *val = yyjson_obj_iter_get_val(key);
-        struct tt_str name = text_of(key);
         write_indent(buf, first ? 0 : indent);
         first = false;
-        if (is_plain(name)) {
-            tt_buf_str(buf, name);
-        } else {
-            write_quoted(buf, name);
-        }
-        tt_buf_char(buf, ':');
+        write_key(buf, text_of(key), indent);
         if (!is_container(val) || depth >= DEPTH_MAX) {
             tt_buf_char(buf, ' ');
             if (is_container(val)) {

@@ -1,7 +1,7 @@
 /* Converts a YAML stream to JSON documents with line numbers.
- * The input is untrusted, so depth and the number of values are limited, with aliases counted as
- * expanded. Constructs that YAML parsers interpret differently (yes/no/on/off, merge keys, custom
- * tags) are rejected with a line number and a remedy.
+ * The input is untrusted, so depth, text and the number of values are limited, with aliases counted
+ * as expanded. Constructs that YAML parsers interpret differently (yes/no/on/off, merge keys,
+ * custom tags) are rejected with a line number and a remedy.
  *
  * Ownership: documents are allocated in the arena; the owner frees the stream.
  * Thread: one.
@@ -35,6 +35,9 @@ void tt_yaml_use_kubernetes_dialect(struct tt_yaml *yaml, bool keeps_duplicates)
 /* Reads y, n, yes, no, on and off as strings, as YAML 1.2 does, instead of rejecting them or, in
  * the Kubernetes dialect, reading them as booleans. */
 void tt_yaml_read_words_as_text(struct tt_yaml *yaml);
+/* Reads a number or boolean as a string unless JSON spells it the same way, so that the caller can
+ * recover the text of 0644, 1_000 or True. */
+void tt_yaml_keep_spelling(struct tt_yaml *yaml);
 void tt_yaml_free(struct tt_yaml *yaml);
 TT_DEFINE_AUTO(tt_yaml)
 /* Converts the next document into *ret. At the end of the stream, returns TT_OK with a NULL

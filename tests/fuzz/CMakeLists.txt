@@ -35,8 +35,4 @@ foreach(fuzzer ${fuzzers})
     add_test(NAME fuzz/${name} COMMAND ${name} ${seeds})
   endif()
   set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 600)
-  if(name MATCHES "^(git_tree|manifest|stack_import)_")
-    set_tests_properties(fuzz/${name} PROPERTIES ENVIRONMENT
-      "LSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/support/lsan.txt:print_suppressions=0")
-  endif()
 endforeach()

@@ -25,7 +25,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ctl_manifest manifest;
     size_t line_count = 1;
     for (size_t i = 0; i < size; i++) {
-        line_count += data[i] == '\n' || data[i] == '\r';
+        /* The last three bytes end the line breaks of YAML 1.1 beyond ASCII. */
+        line_count += data[i] != '\0' && strchr("\n\r\x85\xa8\xa9", data[i]) != NULL;
     }
     ctl_manifest_init(&manifest);
     if (ctl_manifest_parse(&manifest, tt_str((const char *)data, size), "fuzz", NULL) == TT_OK) {

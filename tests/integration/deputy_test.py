@@ -506,8 +506,8 @@ class Deputies(DeputyTest):
             self.assertEqual(response.code, code, response.text[:300])
             return response.text
 
-        for text in ("- &a a\n" * 1001, "".join(f"%TAG !a{i}! a\n" for i in range(17)) + "---\na"):
-            self.assertIn("1,000 anchors", check(400, "POST", self.maps, text, "application/yaml"))
+        for text, limit in (("- &a a\n" * 1001, "1,000 anchors"), ("%TAG ! a\n" * 101, "100 %TAG")):
+            self.assertIn(limit, check(400, "POST", self.maps, text, "application/yaml"))
         check(201, "POST", self.maps, "metadata: {name: text}\ndata: {a: '" + "& " * 2000 + "'}",
               "application/yaml")  # fmt: skip
         both = named("a", data=keys(70000, "a"), binaryData=keys(70000, "b"))

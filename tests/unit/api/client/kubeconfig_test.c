@@ -137,6 +137,20 @@ static void yaml_error_reports_its_line(void **state)
     assert_non_null(strstr(message, "line "));
 }
 
+static void merge_keys_apply_and_scalars_keep_their_spelling(void **state)
+{
+    (void)state;
+    TT_AUTO(tt_kubeconfig) c = NULL;
+    const struct tt_str text =
+        TT_STR("base: &base {cluster: no, namespace: 1.50}\ncurrent-context: 0123\n"
+               "contexts: [{name: '0123', context: {<<: *base, user: True}}]\n"
+               "clusters: [{name: 'no', cluster: {server: 'https://h'}}]\n");
+    assert_int_equal(tt_kubeconfig_parse(text, NULL, NULL, &c, NULL), TT_OK);
+    assert_string_equal(c->context, "0123");
+    assert_string_equal(c->namespace, "1.50");
+    assert_string_equal(c->user, "True");
+}
+
 static void malformed_files_are_rejected(void **state)
 {
     (void)state;
@@ -160,7 +174,8 @@ static void malformed_files_are_rejected(void **state)
          "clusters: [{name: c, cluster: {server: \"https://h\", "
          "certificate-authority-data: \"%%%\"}}]",
          TT_EBADREQUEST},
-        {"a: &x [*x, *x]\ncurrent-context: *x", TT_ENOTFOUND},
+        {"a: &x [*x, *x]\ncurrent-context: *x", TT_EBADREQUEST},
+        {"? a: \t: :", TT_EBADREQUEST},
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct tt_kubeconfig *c = NULL;
@@ -216,6 +231,7 @@ int main(void)
         cmocka_unit_test(json_is_read_too),
         cmocka_unit_test(relative_files_are_found_beside_the_kubeconfig),
         cmocka_unit_test(yaml_error_reports_its_line),
+        cmocka_unit_test(merge_keys_apply_and_scalars_keep_their_spelling),
         cmocka_unit_test(malformed_files_are_rejected),
         cmocka_unit_test(servers_may_share_a_path),
         cmocka_unit_test(endpoints_are_parsed_strictly),

@@ -146,7 +146,7 @@ static void problems_have_their_lines(void **state)
         {TT_STR(OBJECT "\0---\n" OBJECT), 4, "NUL"},
         {TT_STR(OBJECT "sops: {mac: x}\n"), 1, "SOPS"},
         {TT_STR("version https://git-lfs.github.com/spec/v1\n"), 1, "LFS"},
-        {TT_STR(OBJECT "a: */kind\n"), 4, "undefined anchor"},
+        {TT_STR(OBJECT "a: *kind\n"), 4, "undefined anchor"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
@@ -156,7 +156,6 @@ static void problems_have_their_lines(void **state)
     }
 }
 
-/* libfyaml 0.7 has no message for these errors. */
 static void an_error_never_passes_for_the_end_of_a_file(void **state)
 {
     const char *const texts[] = {OBJECT "---\na: |0\n b\n---\n" OBJECT,
@@ -177,98 +176,9 @@ static void costly_text_is_not_parsed(void **state)
     TT_AUTO(tt_git_manifests) tall = tt_git_manifests_new();
     (void)state;
     tt_git_manifests_add_file(dense, TT_STR("a.yaml"), tt_str(memset(text, '[', SIZE), SIZE));
-    assert_problem(dense, 1, "document is too large");
+    assert_problem(dense, 0, "too many lines and values");
     tt_git_manifests_add_file(tall, TT_STR("a.yaml"), tt_str(memset(text, '\n', SIZE), SIZE));
     assert_problem(tall, 0, "too many lines");
-    TT_AUTO(tt_git_manifests) blank = tt_git_manifests_new();
-    tt_git_manifests_add_file(blank, TT_STR("a.yaml"), tt_str(text, 5000));
-    assert_problem(blank, 4097, "blank lines");
-    TT_AUTO(tt_git_manifests) endless = tt_git_manifests_new();
-    TT_AUTO(tt_git_manifests) directive = tt_git_manifests_new();
-    memset(text, '&', 2000); /* enough for the scanner to count the anchors */
-    text[0] = '%';
-    tt_git_manifests_add_file(directive, TT_STR("a.yaml"), tt_str(text, 2000));
-    assert_problem(directive, 1, "start with %");
-    text[2] = '\xc2';
-    text[3] = '\n';
-    tt_git_manifests_add_file(endless, TT_STR("a.yaml"), tt_str(text, 2000));
-    assert_problem(endless, 1, "UTF-8");
-}
-
-static void long_runs_within_a_line_are_not_parsed(void **state)
-{
-    static const struct {
-        const char *start, *unit;
-        size_t count;
-        bool is_accepted;
-    } cases[] = {{"a: &a ", " ", 4000, true},   {"a: &a ", " ", 5000, false},
-                 {"a: &a ", "\t", 5000, false}, {"a: !", "%61", 5000, false},
-                 {"a: !<", "a", 5000, false},   {"a: x", "f(!a,{b})", 5000, true}};
-    (void)state;
-    for (size_t i = 0; i < COUNT(cases); i++) {
-        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
-        TT_AUTO_BUF struct tt_buf text;
-        tt_buf_init(&text, TT_GIT_FILE_SIZE_MAX);
-        tt_buf_printf(&text, OBJECT "%s", cases[i].start);
-        for (size_t n = 0; n < cases[i].count; n++) {
-            tt_buf_c(&text, cases[i].unit);
-        }
-        tt_buf_c(&text, " b\n");
-        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_buf_view(&text));
-        assert_int_equal(manifests->object_count, cases[i].is_accepted);
-        if (!cases[i].is_accepted) {
-            assert_problem(manifests, 4, "consecutive spaces");
-        }
-    }
-}
-
-/* libfyaml would corrupt the heap while it reports these errors. */
-static void a_tab_after_an_explicit_key_is_not_parsed(void **state)
-{
-    const struct tt_str texts[] = {TT_STR("? a: \t: :"), TT_STR("? a:\t|\n"),
-                                   TT_STR("- ?\ta:\t- b"), TT_STR("? a:\t ? b")};
-    (void)state;
-    for (size_t i = 0; i < COUNT(texts); i++) {
-        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
-        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), texts[i]);
-        assert_problem(manifests, 1, "use a space");
-    }
-    TT_AUTO(tt_git_manifests) valid = tt_git_manifests_new();
-    tt_git_manifests_add_file(valid, TT_STR("a.yaml"),
-                              TT_STR(OBJECT "a: why? b\nc:\t|\n d\n? e\n: f\ng:\t-1\n"));
-    assert_int_equal(valid->object_count, 1);
-}
-
-/* libfyaml would allocate hundreds of bytes for each token before it finds the syntax error. */
-static void a_document_with_too_many_tokens_is_not_parsed(void **state)
-{
-    const char *const units[] = {"\"\"", "! ", "*a ", "a #\n"};
-    (void)state;
-    for (size_t i = 0; i < COUNT(units); i++) {
-        TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
-        TT_AUTO_BUF struct tt_buf text;
-        tt_buf_init(&text, TT_GIT_FILE_SIZE_MAX);
-        tt_buf_c(&text, "[");
-        for (size_t n = 0; n < 500000; n++) {
-            tt_buf_c(&text, units[i]);
-        }
-        tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_buf_view(&text));
-        assert_problem(manifests, strchr(units[i], '\n') != NULL ? 500000 : 1,
-                       "500,000 indicators");
-    }
-}
-
-static void indicators_are_counted_per_document(void **state)
-{
-    TT_AUTO(tt_git_manifests) manifests = tt_git_manifests_new();
-    TT_AUTO_BUF struct tt_buf text;
-    (void)state;
-    tt_buf_init(&text, TT_GIT_FILE_SIZE_MAX);
-    for (size_t n = 0; n < 600000; n++) {
-        tt_buf_c(&text, n % 300000 == 0 ? "\n---\n" : "#");
-    }
-    tt_git_manifests_add_file(manifests, TT_STR("a.yaml"), tt_buf_view(&text));
-    assert_int_equal(manifests->problem_count, 0);
 }
 
 static void adjacent_escaped_quotes_are_decoded(void **state)
@@ -363,10 +273,6 @@ int main(void)
         cmocka_unit_test(problems_have_their_lines),
         cmocka_unit_test(an_error_never_passes_for_the_end_of_a_file),
         cmocka_unit_test(costly_text_is_not_parsed),
-        cmocka_unit_test(long_runs_within_a_line_are_not_parsed),
-        cmocka_unit_test(a_tab_after_an_explicit_key_is_not_parsed),
-        cmocka_unit_test(a_document_with_too_many_tokens_is_not_parsed),
-        cmocka_unit_test(indicators_are_counted_per_document),
         cmocka_unit_test(adjacent_escaped_quotes_are_decoded),
         cmocka_unit_test(aliases_and_time_are_limited_across_documents),
         cmocka_unit_test(an_aliased_scalar_is_decoded_once),
