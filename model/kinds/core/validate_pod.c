@@ -303,9 +303,6 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
         ok = ok &&
              (was == NULL || tt_json_put(doc, spec, tt_str_c(fields[i]), tt_json_copy(doc, was)));
     }
-    if (tt_json_mut_get_str(old, "nodeName").len == 0) { /* binding may set nodeName */
-        (void)tt_json_remove(spec, TT_STR("nodeName"));
-    }
     for (size_t l = 0; l < 2; l++) {
         size_t k, m;
         yyjson_mut_val *container;

@@ -710,10 +710,14 @@ static void only_some_pod_fields_are_mutable(void **state)
     yyjson_mut_val *container =
         yyjson_mut_arr_get_first(tt_json_mut_get(next.root, "spec.containers"));
     assert_true(tt_json_put_str(next.doc, container, TT_STR("image"), TT_STR("i:2")));
-    assert_true(tt_json_set_str(next.doc, next.root, "spec.nodeName", TT_STR("n1")));
     tt_issues_init(&f->issues, f->arena);
     assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
                      TT_OK);
+    assert_true(tt_json_set_str(next.doc, next.root, "spec.nodeName", TT_STR("n1")));
+    assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
+                     TT_EINVALID);
+    assert_true(tt_json_remove_path(next.root, "spec.nodeName"));
+    tt_issues_init(&f->issues, f->arena);
     assert_true(tt_json_put_str(next.doc, container, TT_STR("name"), TT_STR("d")));
     assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
                      TT_EINVALID);
