@@ -499,10 +499,18 @@ static bool check_type_meta(struct checker *ctx, yyjson_mut_val *val,
 }
 
 /* Rejects a top-level field such as "Kind". Go clients determine the type of an object with a
- * decoder that ignores case, and that also equates the Kelvin sign with k and the long s with s. */
-static bool check_root_name(struct checker *ctx, const struct tt_field_path *path)
+ * decoder that ignores case, and that also equates the Kelvin sign with k and the long s with s.
+ * Also rejects an undeclared "items", because they take any object with that field for a list. */
+static bool check_root_name(struct checker *ctx, yyjson_mut_val *schema,
+                            const struct tt_field_path *path)
 {
     static const char *const names[] = {"kind", "\u212aind", "apiVersion", "apiVer\u017fion"};
+    if (tt_str_eq_c(path->name, "items") && is_on(schema, "x-kubernetes-preserve-unknown-fields") &&
+        tt_json_member(keyword(schema, "properties"), path->name) == NULL) {
+        rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, "",
+                   "Forbidden: clients would decode the object as a list");
+        return false;
+    }
     if (tt_str_eq_c(path->name, "kind") || tt_str_eq_c(path->name, "apiVersion")) {
         return true;
     }
@@ -550,7 +558,7 @@ static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
             own = others; /* unlike for CEL rules, Kubernetes reports map.key, not map[key] */
         }
         yyjson_mut_val *before = schema_old_field(&at, here.name, &ctx->work);
-        ok = (path != NULL || before != NULL || check_root_name(ctx, &here)) && ok;
+        ok = (path != NULL || before != NULL || check_root_name(ctx, schema, &here)) && ok;
         ok = (own == NULL || check(ctx, own, item, before, &here)) && ok;
     }
     return ok;

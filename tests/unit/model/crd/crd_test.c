@@ -160,6 +160,8 @@ static void values_that_go_cannot_decode_are_rejected(void **state)
         {OBJECT("\"inner\":{\"kind\":\"A\"}"), "spec.inner.apiVersion"},
         {OBJECT("\"inner\":{\"kind\":5,\"apiVersion\":\"v1\"}"), "spec.inner.kind"},
         {"{\"metadata\":{\"name\":\"x\"},\"Kind\":5}", "Kind"},
+        {"{\"metadata\":{\"name\":\"x\"},\"items\":[]}", "items"},
+        {"{\"metadata\":{\"name\":\"x\"},\"items\":null}", "items"},
         {"{\"metadata\":{\"name\":\"x\"},\"apiver\u017fion\":5}", "apiver\u017fion"},
     };
     struct fixture *f = *state;
