@@ -8,6 +8,7 @@
 #define REVIEW_VERSION "apiextensions.k8s.io/v1"
 
 enum { BODY_MAX = TT_OBJECT_GROWN_MAX + 4096, TIMEOUT_S = 30 };
+_Static_assert(6 * BODY_MAX <= TT_CONVERSION_RESPONSE_SIZE_MAX, "must fit an escaped request");
 
 static void write_request(struct tt_buf *buf, const struct tt_object *object,
                           const struct tt_kind *target, size_t *ret_uid_end)
@@ -62,7 +63,9 @@ static int read_response(struct tt_admission *admission, const struct tt_object 
 {
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
-    if (call->code != TT_OK || tt_json_read(object->arena, call->response, &doc, NULL) != TT_OK) {
+    if (call->code != TT_OK ||
+        tt_json_read_large(object->arena, call->response, TT_CONVERSION_RESPONSE_SIZE_MAX, &doc,
+                           NULL) != TT_OK) {
         return failed(admission, object,
                       call->code ? call->message : "its response is not valid JSON", err);
     }
@@ -107,6 +110,7 @@ static int convert_to(struct tt_admission *admission, const struct tt_object *ob
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
                                     .ns_hash = tt_str_hash(tt_object_namespace(object)),
+                                    .is_conversion = true,
                                     .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);
     write_request(&body, object, target, &probe.uid_end);

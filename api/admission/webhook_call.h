@@ -16,6 +16,8 @@
 #include "base/str.h"
 
 enum { TT_WEBHOOK_RESPONSE_SIZE_MAX = 3 << 20, TT_WEBHOOK_MESSAGE_SIZE = 512 };
+/* Fits any stored object, although Go's encoder writes each <, > and & as six bytes. */
+enum { TT_CONVERSION_RESPONSE_SIZE_MAX = 7 << 20 };
 
 /* The address of a webhook, from the clientConfig of a configuration or definition. */
 struct tt_webhook_endpoint {
@@ -40,6 +42,7 @@ struct tt_webhook_call {
     struct tt_str body;                         /* JSON */
     uint32_t timeout_ms;                        /* for the entire call */
     bool is_shortened;                          /* timeout_ms is below the webhook's own timeout */
+    bool is_conversion;                         /* TT_CONVERSION_RESPONSE_SIZE_MAX applies */
     struct tt_webhook_caller *caller;           /* set by the webhook caller */
     struct tt_mailbox *reply;                   /* retained */
     void (*done)(struct tt_webhook_call *call); /* called once, on the thread that drains reply */

@@ -124,13 +124,19 @@ void webhook_exchange_cancel(struct webhook_exchange *exchange)
 
 /* ---- HTTP ---- */
 
+static size_t response_size_max(const struct tt_webhook_call *call)
+{
+    return call->is_conversion ? (size_t)TT_CONVERSION_RESPONSE_SIZE_MAX
+                               : (size_t)TT_WEBHOOK_RESPONSE_SIZE_MAX;
+}
+
 static void on_body(void *ctx, struct tt_str bytes)
 {
     struct webhook_exchange *exchange = ctx;
     if (exchange->is_ending) {
         return;
     }
-    if (bytes.len > TT_WEBHOOK_RESPONSE_SIZE_MAX - exchange->body.len) {
+    if (bytes.len > response_size_max(exchange->call) - exchange->body.len) {
         exchange->call->status = tt_http_response_status(exchange->response);
         end(exchange, TT_ETOOLARGE, "the response is too large");
     } else if (!exchange->config.reserve(exchange->config.ctx, bytes.len)) {
@@ -434,7 +440,7 @@ struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_co
     tt_buf_init(&exchange->request,
                 HEAD_MAX + call->endpoint.path.len + call->endpoint.headers.len + call->body.len);
     tt_buf_init(&exchange->out, OUT_MAX);
-    tt_buf_init(&exchange->body, TT_WEBHOOK_RESPONSE_SIZE_MAX);
+    tt_buf_init(&exchange->body, response_size_max(call));
     tt_timer_init(&exchange->timer, config->loop, timed_out);
     tt_timer_start(&exchange->timer, call->timeout_ms, 0);
     bool is_url = call->endpoint.url.len > 0;

@@ -55,7 +55,8 @@ class Webhook:
                 if path == "/stall":
                     hook.stall(self.wfile)
                     return
-                reply = json.dumps({**body, "response": hook.respond(path, body["request"])})
+                response = hook.respond(path, body.pop("request"))
+                reply = json.dumps({**body, "response": response}).replace("<", "\\u003c")  # as Go
                 self.send_response(200)
                 self.send_header("content-length", str(len(reply)))
                 self.end_headers()
@@ -460,6 +461,34 @@ class NewVersion(unittest.TestCase):
         event = self.watch("").next()
         self.assertEqual((event["type"], event["object"]["code"]), ("ERROR", 500))
         self.assertEqual(self.must("GET", f"{self.v1}/a")["hostPort"], "x:1")
+
+    def test_escaped_response(self):
+        self.create("a", "<" * 1_000_000 + ":1")
+        self.add_v2()
+        self.assertEqual(len(self.must("GET", self.v2)["items"][0]["host"]), 1_000_000)
+        self.assertEqual(len(self.watch("").next()["object"]["host"]), 1_000_000)
+
+    def calls(self):
+        """Returns the number of conversions of this test's kind."""
+        return sum(request["desiredAPIVersion"].startswith(f"{self.group}/")
+                   for request in self.webhook.requests_to("/convert"))  # fmt: skip
+
+    def test_list_converts_large_objects_singly(self):
+        for name in "abcdef":
+            self.create(name, "x" * 300_000 + ":1")
+        self.add_v2()
+        self.must("GET", f"{self.v2}?limit=1")
+        self.assertLessEqual(self.calls(), 2)  # the page and the object that ends it
+
+    def test_watch_retains_no_conversion(self):
+        self.create("a")
+        self.add_v2()
+        watch = self.watch("")
+        self.assertEqual(watch.next()["type"], "ADDED")
+        calls = self.calls()
+        self.must("DELETE", f"{self.v1}/a")
+        self.assertEqual(watch.next()["type"], "DELETED")
+        self.assertGreater(self.calls(), calls)
 
     def test_schema_change(self):
         self.add_v2(fields=["host"])

@@ -32,7 +32,8 @@
 
 enum {
     CHUNK_ITEMS = 64,
-    CONVERT_ITEMS = 32, /* objects per batch of conversions */
+    CONVERT_ITEMS = 32,       /* objects per batch of conversions */
+    CONVERT_SIZE = 256 << 10, /* a batch also ends when its requests reach this size */
     CHUNK_SIZE = 64 << 10,
     SLOW_MS = 5000,        /* a shorter list survives compaction, which any tenant can cause */
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
@@ -421,6 +422,9 @@ static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_e
         tt_err_init(err);
         r = api_convert(rq, rq->kind, TT_CONVERT_CACHED, rq->worker->scratch, &text, err);
         r = r == TT_EPENDING ? TT_OK : r;
+        if (rq->reviews->async.reviews.size >= CONVERT_SIZE) {
+            break;
+        }
     }
     tt_scan_free(scan);
     return r ? r : api_reviews_send(rq, resume_list, err);
@@ -437,7 +441,8 @@ static void pump(struct api_request *rq)
             struct tt_http_part part = {.bytes = tt_buf_view(&op->chunk)};
             int r = tt_http_stream_write(rq->ex, &part, 1);
             if (r == TT_EBUSY) {
-                return; /* on_drain retries this chunk */
+                api_reviews_clear(rq); /* the client is not charged for conversions */
+                return;                /* on_drain retries this chunk */
             }
             if (r) {
                 api_stream_abort(rq);

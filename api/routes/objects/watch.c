@@ -75,9 +75,10 @@ static int sink_convert(void *ctx, struct tt_arena *arena, struct tt_str texts[2
     }
     int r = convert_texts(rq, arena, texts, err);
     if (r != TT_EPENDING) {
+        api_reviews_clear(rq); /* the client is not charged for conversions */
         return r;
     }
-    api_convert_restart(rq); /* the responses for earlier events must not accumulate */
+    api_convert_restart(rq);
     r = convert_texts(rq, arena, stored, err);
     if (r == TT_EPENDING) {
         r = api_reviews_send(rq, on_converted, err);
