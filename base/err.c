@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/elide.h"
+#include "base/mem.h"
 #include "base/str.h"
 
 /* Happy path: the root cause writes frame 0, and each caller that adds context appends a frame. The
@@ -270,17 +271,58 @@ size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size)
     return tt_elide(tt_str_c(text), out, out_size);
 }
 
+/* The copies that tt_err_cause has returned to one thread. They are allocated on demand, because
+ * glibc writes to all thread-local storage when it starts a thread, which makes it resident. */
+struct cause_copies {
+    char *slots[CAUSE_SLOTS]; /* owned; NULL until used */
+    unsigned next;
+};
+
+static pthread_key_t copies_key;
+
+static void free_copies(void *arg)
+{
+    struct cause_copies *copies = arg;
+    for (size_t i = 0; i < CAUSE_SLOTS; i++) {
+        tt_free(copies->slots[i]);
+    }
+    tt_free(copies);
+}
+
+static void create_copies_key(void)
+{
+    int r = pthread_key_create(&copies_key, free_copies);
+    TT_ASSERT(r == 0);
+}
+
+/* Returns the calling thread's copies, which are freed when the thread exits. */
+static struct cause_copies *thread_copies(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    int r = pthread_once(&once, create_copies_key);
+    TT_ASSERT(r == 0);
+    struct cause_copies *copies = pthread_getspecific(copies_key);
+    if (copies == NULL) {
+        copies = TT_NEW(struct cause_copies);
+        r = pthread_setspecific(copies_key, copies);
+        TT_ASSERT(r == 0);
+    }
+    return copies;
+}
+
 const char *tt_err_cause(const struct tt_err *err)
 {
-    /* Another thread can overwrite the ring at any time, so the caller receives a copy. */
-    static _Thread_local char slots[CAUSE_SLOTS][TT_MESSAGE_SIZE];
-    static _Thread_local unsigned next;
     if (err->frame_count == 0 || span_of(&err->frame[0]).size == 0) {
         return err->frame_count > 0 ? err->frame[0].msg : "";
     }
-    char *slot = slots[next++ % CAUSE_SLOTS];
-    (void)read_frame(&err->frame[0], slot, TT_MESSAGE_SIZE);
-    return slot;
+    /* Another thread can overwrite the ring at any time, so the caller receives a copy. */
+    struct cause_copies *copies = thread_copies();
+    char **slot = &copies->slots[copies->next++ % CAUSE_SLOTS];
+    if (*slot == NULL) {
+        *slot = tt_xmalloc(TT_MESSAGE_SIZE);
+    }
+    (void)read_frame(&err->frame[0], *slot, TT_MESSAGE_SIZE);
+    return *slot;
 }
 
 const char *tt_err_name(int code)

@@ -2,6 +2,8 @@
 #include "base/err.h"
 
 #include <errno.h>
+#include <link.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -67,6 +69,58 @@ static void an_overwritten_message_keeps_its_start_and_end(void **state)
     assert_non_null(strstr(cause.ptr, "0 ... [4838 bytes omitted] ... 0"));
     cause = tt_str_c(tt_err_cause(&err));
     assert_true(cause.len > 32000 && tt_str_ends(cause, TT_STR("2 advice")));
+}
+
+static void *read_long_causes(void *arg)
+{
+    struct tt_err err;
+    for (int i = 0; i < 9; i++) {
+        TT_IGNORE(TT_FAIL(&err, TT_EBADREQUEST, "%0999d", i));
+        *(size_t *)arg += strlen(tt_err_cause(&err));
+    }
+    return NULL;
+}
+
+/* A sanitizer build also verifies that the other thread frees its copies when it exits. */
+static void four_long_causes_stay_valid_while_another_thread_reads_its_own(void **state)
+{
+    (void)state; /* no fixture */
+    struct tt_err errs[4];
+    const char *causes[4];
+    for (int i = 0; i < 4; i++) {
+        TT_IGNORE(TT_FAIL(&errs[i], TT_EBADREQUEST, "%0500d", i));
+        causes[i] = tt_err_cause(&errs[i]);
+    }
+    pthread_t thread;
+    size_t total = 0;
+    assert_int_equal(pthread_create(&thread, NULL, read_long_causes, &total), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(total, 9 * 999);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(strlen(causes[i]), 500);
+        assert_int_equal(causes[i][499], '0' + i);
+    }
+}
+
+/* Stores the size of the thread-local storage of the first object, which is the executable. */
+static int read_tls_size(struct dl_phdr_info *object, size_t size, void *ctx)
+{
+    (void)size;
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        if (object->dlpi_phdr[i].p_type == PT_TLS) {
+            *(size_t *)ctx = object->dlpi_phdr[i].p_memsz;
+        }
+    }
+    return 1;
+}
+
+/* Thread-local storage is resident in every thread, whether or not the thread uses it. */
+static void messages_take_no_thread_local_storage(void **state)
+{
+    (void)state; /* no fixture */
+    size_t size = 0;
+    assert_int_equal(dl_iterate_phdr(read_tls_size, &size), 1);
+    assert_in_range(size, 0, 4096);
 }
 
 static void elision_does_not_split_a_character(void **state)
@@ -165,6 +219,8 @@ int main(void)
         cmocka_unit_test(a_null_error_still_gives_the_code),
         cmocka_unit_test(a_message_of_any_size_up_to_the_limit_is_whole),
         cmocka_unit_test(an_overwritten_message_keeps_its_start_and_end),
+        cmocka_unit_test(four_long_causes_stay_valid_while_another_thread_reads_its_own),
+        cmocka_unit_test(messages_take_no_thread_local_storage),
         cmocka_unit_test(elision_does_not_split_a_character),
         cmocka_unit_test(long_message_is_formatted_whole),
         cmocka_unit_test(format_terminates_in_a_short_buffer),
