@@ -6,6 +6,10 @@
  * resources) stays, and so do the Secrets. When a pass can make no progress, the conditions
  * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains.
  *
+ * A user who keeps updating one object makes every transaction that deletes it fail. Once the
+ * deletion is overdue, each pass therefore deletes objects of only one random kind, which
+ * eventually removes that user's RoleBinding.
+ *
  * Admission rejects creates in a terminating namespace and compares the namespace's row, so no
  * object can be created between the last scan and the removal. */
 #include "model/object/strategy.h"
@@ -14,6 +18,7 @@
 #include "reconciler/engine/deputy.h"
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
+enum { OVERDUE_MS = 10000 };
 
 /* A finalizer and the number of objects that have it. */
 struct holder {
@@ -28,6 +33,7 @@ struct namespace_pass {
     const char *rejection;                 /* why a deletion was rejected; in the pass's arena */
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
+    bool is_overdue; /* the deletion began more than OVERDUE_MS ago */
 };
 
 static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
@@ -97,11 +103,20 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
 {
     int r = TT_OK;
     size_t count = tt_kinds_count(rec->pass->kinds);
+    TT_AUTO_FREE size_t *order = tt_xcalloc(count + 1, sizeof *order);
+    for (size_t i = 0; i < count; i++) { /* Fisher-Yates shuffle */
+        size_t at = rec->is_overdue ? (size_t)tt_rng_below(&rec->pass->rng, i + 1) : i;
+        order[i] = order[at];
+        order[at] = i;
+    }
     for (size_t i = 0; r == TT_OK && i < count; i++) {
-        const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, i);
+        const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, order[i]);
         if (kind->namespaced && !kind->is_other_version &&
             tt_kind_strategy(kind)->is_encrypted == are_encrypted) {
             r = empty_kind(rec, kind, err);
+        }
+        if (r == TT_OK && rec->is_overdue && rec->pass->write_count > 0) {
+            return TT_FAIL(err, TT_EBUSY, "other kinds will be deleted in the next pass");
         }
     }
     return r;
@@ -205,6 +220,9 @@ static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
     if (!tt_view_is_deleting(view)) {
         return TT_OK;
     }
+    uint64_t since_ms = 0;
+    rec.is_overdue = tt_time_parse(tt_view_str(view, "metadata.deletionTimestamp"), &since_ms) &&
+                     pass->now_ms > since_ms + OVERDUE_MS;
     tt_buf_init(&rec.kinds, TEXT_SIZE_MAX);
     int r = reconcile_deletion(&rec, view, err);
     tt_buf_fini(&rec.kinds);

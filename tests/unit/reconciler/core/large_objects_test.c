@@ -40,6 +40,37 @@ static void a_namespace_with_large_objects_is_deleted(void **state)
     world_free(world);
 }
 
+static void an_object_that_keeps_changing_does_not_block_other_kinds(void **state)
+{
+    const struct tt_object_ref pod = world_ref("", "pods", "shop", "web");
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_namespace_controller_new());
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"busy\"}}");
+    world_create(world, "v1", "Pod", "shop",
+                 "{\"metadata\":{\"name\":\"web\"},"
+                 "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"none\"}]}}");
+    world_delete(world, world_ref("", "namespaces", "", "shop"));
+    for (int i = 0; i < 100 && exists(world, pod); i++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop"));
+        int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        if (tt_pass_has_written(pass, TT_STR("o/core/configmaps/shop/busy"))) {
+            tt_pass_free(pass); /* the transaction conflicts */
+        } else {
+            world_commit(world, pass);
+        }
+        world->now_ms += 1000;
+    }
+    assert_false(exists(world, pod));
+    assert_true(exists(world, world_ref("", "configmaps", "shop", "busy")));
+    world_run(world);
+    world->now_ms += WORLD_SOON_MS;
+    world_run(world);
+    assert_false(exists(world, world_ref("", "namespaces", "", "shop")));
+    world_free(world);
+}
+
 /* Creates the ConfigMap "child" and its owners "0", "1", ..., which are too many for the index. */
 static struct world *world_with_owners(void)
 {
@@ -116,6 +147,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_with_large_objects_is_deleted),
+        cmocka_unit_test(an_object_that_keeps_changing_does_not_block_other_kinds),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
     };
