@@ -87,16 +87,29 @@ struct collector {
     struct tt_err *err;
 };
 
+/* Parses a bound into a temporary view. Leaves *ret_view unchanged if the bound does not exist. */
+static int peek_bound(struct tt_pass *pass, struct tt_str ns, struct tt_str name,
+                      struct tt_view *ret_view, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS), ns, name};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&key, &ref, err);
+    const struct tt_item *item =
+        r == TT_OK ? tt_version_get(pass->version, tt_buf_view(&key)) : NULL;
+    return item != NULL ? tt_pass_peek(pass, item, ret_view, err) : r;
+}
+
+/* Keeps the RECORDED_MAX strongest bounds, without their reasons and owners. Uses constant memory,
+ * so that a tenant's bounds cannot make the pass fail and thereby disable a Safety bound. */
 static void collect_bound(void *ctx, struct tt_str name)
 {
     struct collector *collector = ctx;
     struct arbitration *rec = collector->rec;
-    const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
-                                      collector->ns, name};
     struct tt_view view = {.item = NULL};
     uint64_t expires_ms;
     if (collector->r == TT_OK) {
-        collector->r = tt_pass_get(rec->pass, &ref, &view, collector->err);
+        collector->r = peek_bound(rec->pass, collector->ns, name, &view, collector->err);
     }
     if (view.root == NULL || tt_view_is_deleting(&view)) {
         return;
@@ -108,7 +121,28 @@ static void collect_bound(void *ctx, struct tt_str name)
         }
         bounds_requeue_at(rec->pass, expires_ms);
     }
-    rec->bounds[rec->count++] = bounds_read(rec->pass, &view);
+    struct tt_scaling_bound bound = tt_scaling_bound_read(yyjson_obj_get(view.root, "spec"));
+    bound.name = view.ref.name; /* borrows from the stored key */
+    bound.reason = bound.owner = TT_STR("");
+    rec->bounds[rec->count++] = bound;
+    if (rec->count > RECORDED_MAX) { /* drops the weakest */
+        (void)tt_scaling_resolve(rec->bounds, rec->count--);
+    }
+}
+
+/* Adds the reasons and owners of the collected bounds. */
+static int describe_bounds(struct arbitration *rec, struct tt_str ns, struct tt_err *err)
+{
+    for (struct tt_scaling_bound *bound = rec->bounds; bound < rec->bounds + rec->count; bound++) {
+        struct tt_view view = {.item = NULL};
+        int r = peek_bound(rec->pass, ns, bound->name, &view, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        *bound = bounds_read(rec->pass, &view);
+        bound->reason = bounds_text(rec->pass, "%.*s", TT_STR_ARG(bound->reason));
+    }
+    return TT_OK;
 }
 
 /* ---- phases ---- */
@@ -304,16 +338,21 @@ static int arbitrate(struct arbitration *rec, struct tt_err *err)
         return TT_OK;
     }
     rec->range = tt_scaling_resolve(rec->bounds, rec->count);
-    if (rec->count > RECORDED_MAX) { /* only the strongest count */
-        rec->count = RECORDED_MAX;
-        rec->range = tt_scaling_resolve(rec->bounds, rec->count);
-    }
+    int r = TT_OK;
     if (strcmp(rec->kind->kind, "Stack") != 0) {
         find_phase(rec);
-        return write_record(rec, err);
+    } else if ((r = arbiter_stack(rec, err)) != TT_OK) {
+        return r;
     }
-    int r = arbiter_stack(rec, err);
-    return r == TT_OK ? write_record(rec, err) : r;
+    r = write_record(rec, err);
+    if (r == TT_ETOOLARGE) { /* the bounds must apply even to an object of the maximum size */
+        for (size_t i = 0; i < rec->count; i++) {
+            rec->bounds[i].reason = rec->bounds[i].owner = TT_STR("");
+        }
+        tt_err_init(err);
+        r = write_record(rec, err);
+    }
+    return r;
 }
 
 static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
@@ -326,8 +365,7 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
     if (!tt_str_cut(&name, '/', &collector.ns) || !tt_str_cut(&name, '/', &kind)) {
         return TT_OK;
     }
-    rec.bounds =
-        tt_arena_alloc(pass->arena, (tt_index_count(self->bounds, key) + 1) * sizeof *rec.bounds);
+    rec.bounds = tt_arena_alloc(pass->arena, (RECORDED_MAX + 1) * sizeof *rec.bounds);
     if (rec.bounds == NULL) {
         return TT_TOO_LARGE(err, "the list of bounds");
     }
@@ -338,7 +376,8 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
     }
     const struct tt_object_ref ref = {tt_str_c(rec.kind->group), tt_str_c(rec.kind->plural),
                                       collector.ns, name};
-    int r = tt_pass_get(pass, &ref, &rec.target, err);
+    int r = describe_bounds(&rec, collector.ns, err);
+    r = r == TT_OK ? tt_pass_get(pass, &ref, &rec.target, err) : r;
     return r == TT_OK ? arbitrate(&rec, err) : r;
 }
 
