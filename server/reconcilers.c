@@ -107,6 +107,7 @@ static int check_selection(const struct server_reconcilers *reconcilers, struct 
         struct tt_str name = tt_str_skip(item, tt_str_starts(item, TT_STR("-")) ? 1 : 0);
         if (!tt_str_eq_c(item, "*") && !tt_str_eq_c(item, "none") &&
             !tt_str_eq_c(name, TT_COMPLIANCE_CONTROLLER) &&
+            !tt_str_eq_c(name, SERVER_STATE_METRICS_CONTROLLER) &&
             server_reconcilers_find(reconcilers, name) == NULL) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "--controllers: unknown controller \"%.*s\"; docs/ops/quarantine.md "
@@ -134,9 +135,9 @@ static bool is_enabled(const char *selection, const char *name)
     return has_star;
 }
 
-bool server_reconcilers_has_scan(const struct server_reconcilers *reconcilers)
+bool server_reconcilers_enables(const struct server_reconcilers *reconcilers, const char *name)
 {
-    return is_enabled(reconcilers->selection, TT_COMPLIANCE_CONTROLLER);
+    return is_enabled(reconcilers->selection, name);
 }
 
 /* Moves the enabled controllers to the front, keeping their order, and returns their number. */
@@ -184,7 +185,9 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
             return r;
         }
     }
-    reconcilers->disabled_count += !server_reconcilers_has_scan(reconcilers);
+    reconcilers->disabled_count += !is_enabled(reconcilers->selection, TT_COMPLIANCE_CONTROLLER);
+    reconcilers->disabled_count +=
+        !is_enabled(reconcilers->selection, SERVER_STATE_METRICS_CONTROLLER);
     if (reconcilers->disabled_count > 0) {
         TT_LOG(TT_LOG_WARN, "server", "--controllers disables controllers while this server leads",
                TT_F_C("controllers", reconcilers->selection),

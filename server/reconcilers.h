@@ -11,6 +11,8 @@
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine.h"
 
+#define SERVER_STATE_METRICS_CONTROLLER "state-metrics"
+
 struct server_engine {
     struct tt_engine *engine;
     struct tt_controller **controllers;
@@ -33,8 +35,9 @@ struct server_reconcilers {
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
-/* Reports whether `selection` enables the compliance scan, which runs outside the engines. */
-bool server_reconcilers_has_scan(const struct server_reconcilers *reconcilers);
+/* Reports whether `selection` enables `name`, which may also be work that runs outside the engines:
+ * TT_COMPLIANCE_CONTROLLER or SERVER_STATE_METRICS_CONTROLLER. */
+bool server_reconcilers_enables(const struct server_reconcilers *reconcilers, const char *name);
 /* Returns the controller with this name, even if it is disabled, or NULL. */
 const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
                                                     struct tt_str name);

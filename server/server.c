@@ -454,11 +454,12 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .egress_hosts = server->options.egress};
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};
-    server->state_metrics = server_state_metrics_new(&common);
+    server->reconcilers.selection = server->options.controllers;
+    server->state_metrics = server_state_metrics_new(
+        &common, server_reconcilers_enables(&server->reconcilers, SERVER_STATE_METRICS_CONTROLLER));
     server->crashes = server_crashes_new(&crashes);
     common.crash_guard = server_crashes_guard(server->crashes);
-    server->reconcilers.selection = server->options.controllers;
-    if (server_reconcilers_has_scan(&server->reconcilers)) {
+    if (server_reconcilers_enables(&server->reconcilers, TT_COMPLIANCE_CONTROLLER)) {
         server->scanner = server_crashes_new_scanner(server->crashes);
     }
     return server_reconcilers_start(&server->reconcilers, &common, server_keys_sealer(server->keys),

@@ -79,7 +79,7 @@ struct object_states {
 
 struct server_state_metrics {
     struct tt_engine_config config;
-    struct tt_pool *pool;             /* owned */
+    struct tt_pool *pool;             /* owned; NULL: no background counts */
     struct tt_cell *counts;           /* owned; struct counts */
     struct server_cost_metrics *cost; /* owned */
     atomic_bool is_counting, is_cancelled;
@@ -346,7 +346,7 @@ static uint64_t leading_term(const struct server_state_metrics *collector)
 void server_state_metrics_tick(struct server_state_metrics *collector)
 {
     uint64_t term = leading_term(collector);
-    if (term == 0 || atomic_load(&collector->is_counting)) {
+    if (collector->pool == NULL || term == 0 || atomic_load(&collector->is_counting)) {
         return;
     }
     TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
@@ -360,6 +360,13 @@ void server_state_metrics_tick(struct server_state_metrics *collector)
     if (tt_pool_submit(collector->pool, &collector->work) != TT_OK) {
         atomic_store(&collector->is_counting, false);
     }
+}
+
+void server_state_metrics_count(struct server_state_metrics *collector)
+{
+    TT_ASSERT(collector->pool == NULL);
+    collector->term = leading_term(collector);
+    count_all(&collector->work);
 }
 
 /* ---- metrics ---- */
@@ -441,11 +448,12 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
 
 /* ---- lifecycle ---- */
 
-struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config)
+struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config,
+                                                      bool has_thread)
 {
     struct server_state_metrics *collector = TT_NEW(struct server_state_metrics);
     collector->config = *config;
-    collector->pool = tt_pool_new(1, NICE, 2);
+    collector->pool = has_thread ? tt_pool_new(1, NICE, 2) : NULL;
     collector->counts = tt_cell_new(sizeof(struct counts));
     collector->cost = server_cost_metrics_new(config);
     return collector;

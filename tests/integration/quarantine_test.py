@@ -180,6 +180,10 @@ class Quarantine(unittest.TestCase):
             wait_for("the release", lambda: results() == {"healthy": "warn"}, step_s=0.2)
 
     def test_controllers_option_and_external_signals(self):
+        def metrics():
+            with server.client() as client:
+                return client.call("GET", "/metrics").text
+
         with Cluster(1, options=["--controllers", "none"]) as cluster:
             server = cluster.leader()
             cluster.call("POST", DEPLOYMENTS, deployment("web"), codes=(201,))
@@ -195,16 +199,19 @@ class Quarantine(unittest.TestCase):
             self.assertNotEqual(server.wait_exit(), 0)
             self.assertIn("deploymnet", server.tail())
 
-            cluster.options = ["--controllers", "*,-deployment,-compliance"]
+            cluster.options = ["--controllers", "*,-deployment,-compliance,-state-metrics"]
             server.start(wait=True)
             cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "n"}}, codes=(201,))
             wait_for("the account controller runs", lambda: cluster.call(
                 "GET", "/api/v1/namespaces/n/serviceaccounts")["items"])
             self.assertEqual(cluster.call("GET", REPLICASETS)["items"], [])
+            self.assertIn("tutti_controllers_disabled 3\n", metrics())
+            self.assertNotIn("tutti_objects{", metrics())
 
             server.kill()
             cluster.options = []
             server.start(wait=True)
+            wait_for("the state metrics", lambda: "tutti_objects{" in metrics())
             wait_for("web is reconciled", lambda: cluster.call("GET", REPLICASETS)["items"])
             self.assertEqual(cluster.call("GET", QUARANTINES)["items"], [])
 
