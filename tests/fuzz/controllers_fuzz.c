@@ -6,7 +6,8 @@
  * leader. New values follow the kind's schema and prefer extremes. Only writes that pass validation
  * are stored. A stored CustomResourceDefinition takes effect at once, so that later manifests and
  * steps can use its kinds. A GitRepository fetches commits that contain the input's manifests.
- * Controllers may return errors, but must not crash. */
+ * Some inputs also run the readers of readers.h, before a controller can correct a change.
+ * Controllers and readers may return errors, but must not crash. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -29,6 +30,7 @@
 #include "reconciler/terraform/terraform.h"
 #include "reconciler/workflow/workflow.h"
 #include "store/direct.h"
+#include "tests/fuzz/readers.h"
 #include "tests/unit/reconciler/settle.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -40,6 +42,8 @@ enum {
     WRITES_MAX = 16, /* per pass, so that a large `replicas` stays cheap */
     WORDS_MAX = 4096,
     DEPTH_MAX = 12,
+    READER_RUNS = 4,  /* one run in this many has readers, which double its cost */
+    REPORT_STEPS = 8, /* between reports */
 };
 
 struct fuzz {
@@ -48,7 +52,9 @@ struct fuzz {
     struct tt_arena *arena;         /* holds the words */
     struct tt_str words[WORDS_MAX]; /* strings of stored objects, which makes references resolve */
     size_t word_count;
-    yyjson_val *manifests; /* the input */
+    yyjson_val *manifests;                      /* the input */
+    struct server_state_metrics *state_metrics; /* NULL in a run without readers */
+    bool is_dense; /* generated objects have most of their optional fields */
 };
 
 #define PICK(fuzz, table) (table)[below((fuzz), sizeof(table) / sizeof((table)[0]))]
@@ -110,6 +116,20 @@ static int64_t any_integer(struct fuzz *fuzz, bool is_wide)
     return is_wide && below(fuzz, 2) == 0 ? PICK(fuzz, wide) : PICK(fuzz, narrow);
 }
 
+/* Returns a value that readers compare this field of a status with, or "". */
+static struct tt_str any_keyword(struct fuzz *fuzz, struct tt_str field)
+{
+    static const char *const types[] = {
+        "Ready",  "Ready",    "Ready",  "PodScheduled",  "Available",      "Progressing",
+        "Failed", "Complete", "Synced", "ScalingActive", "ScalingLimited", "ReplicaFailure"};
+    static const char *const statuses[] = {"True", "False", "False", "Unknown"};
+    static const char *const phases[] = {"Pending", "Running", "Succeeded", "Failed", "Bound"};
+    return tt_str_c(tt_str_eq_c(field, "type")     ? PICK(fuzz, types)
+                    : tt_str_eq_c(field, "status") ? PICK(fuzz, statuses)
+                    : tt_str_eq_c(field, "phase")  ? PICK(fuzz, phases)
+                                                   : "");
+}
+
 static struct tt_str any_formatted(struct fuzz *fuzz, enum tt_type_kind kind)
 {
     static const char *const amounts[] = {"0", "1n", "1", "-1", "7Ei", "9223372036854775807"};
@@ -156,6 +176,10 @@ static yyjson_mut_val *generate_field(struct fuzz *fuzz, yyjson_mut_doc *doc,
     if (field->enum_count > 0 && field->type->kind == TT_TYPE_STRING) {
         return string(doc, field->enums[below(fuzz, field->enum_count)]);
     }
+    struct tt_str keyword = fuzz->is_dense ? any_keyword(fuzz, field->name) : TT_STR("");
+    if (keyword.len > 0 && field->type->kind == TT_TYPE_STRING) {
+        return string(doc, keyword);
+    }
     if (field->has_max && below(fuzz, 2) == 0) {
         return yyjson_mut_sint(doc, field->max);
     }
@@ -179,7 +203,8 @@ static yyjson_mut_val *generate(struct fuzz *fuzz, yyjson_mut_doc *doc, const st
             yyjson_mut_val *item = generate(fuzz, doc, is_any ? NULL : type->item, depth + 1);
             TT_IGNORE(kind == TT_TYPE_LIST ? yyjson_mut_arr_append(val, item)
                                            : tt_json_put(doc, val, any_text(fuzz), item));
-        } else if (type->fields[i].required || below(fuzz, count + 1) < 2) {
+        } else if (type->fields[i].required || below(fuzz, count + 1) < 2 ||
+                   (fuzz->is_dense && below(fuzz, 4) > 0)) {
             TT_IGNORE(tt_json_put(doc, val, type->fields[i].name,
                                   generate_field(fuzz, doc, &type->fields[i], depth + 1)));
         }
@@ -396,6 +421,32 @@ static int change_any(struct fuzz *fuzz, struct tt_pass *pass)
     return update(pass, &view, &object, is_status);
 }
 
+/* Replaces most fields of a stored object's status, and reads the object if that is valid. */
+static void replace_status(struct fuzz *fuzz)
+{
+    struct tt_pass *pass = world_pass(fuzz->world);
+    const struct tt_item *item = pick_row(fuzz, pass, "o/", "o0");
+    const struct tt_str name = TT_STR("status");
+    const struct tt_field *status = NULL;
+    struct tt_view view;
+    struct tt_object object;
+    if (item == NULL || tt_pass_view(pass, item, &view, NULL) != TT_OK ||
+        tt_pass_edit(pass, &view, &object, NULL) != TT_OK ||
+        (status = find_field(fuzz, object.kind->type, &name)) == NULL) {
+        tt_pass_free(pass);
+        return;
+    }
+    const char *key = tt_arena_strndup(fuzz->arena, item->key.ptr, item->key.len);
+    collect_words(fuzz, yyjson_mut_obj_get(object.root, "status"));
+    fuzz->is_dense = true;
+    TT_IGNORE(
+        tt_json_put(object.doc, object.root, name, generate(fuzz, object.doc, status->type, 0)));
+    fuzz->is_dense = false;
+    if (commit(fuzz, pass, update(pass, &view, &object, object.kind->has_status)) && key != NULL) {
+        read_objects(fuzz->world, tt_str_c(key));
+    }
+}
+
 /* Completes an open effect, with a result that has none of the expected fields. */
 static int complete_effect(struct fuzz *fuzz, struct tt_pass *pass)
 {
@@ -500,12 +551,24 @@ static bool run_pass(struct fuzz *fuzz, size_t i)
     return true;
 }
 
+static void poll_controllers(struct world *world)
+{
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    for (size_t i = 0; i < world->controller_count; i++) {
+        struct tt_observer observer = {.queue = world->queues[i], .now_ms = world->now_ms};
+        if (world->controllers[i]->poll != NULL) {
+            world->controllers[i]->poll(world->controllers[i], version, &observer);
+        }
+    }
+}
+
 static void run_controllers(struct fuzz *fuzz)
 {
     bool is_busy = true;
     world_observe(fuzz->world);
     for (size_t round = 0; is_busy && round < ROUNDS_MAX; round++) {
         is_busy = false;
+        poll_controllers(fuzz->world);
         for (size_t i = 0; i < fuzz->world->controller_count; i++) {
             is_busy |= run_pass(fuzz, i);
         }
@@ -526,7 +589,20 @@ static void add_controllers(struct world *world, const struct tt_domain_env *env
     }
 }
 
-static void take_step(struct fuzz *fuzz)
+static void run_readers(struct fuzz *fuzz, size_t step)
+{
+    if (below(fuzz, 2) == 0) {
+        replace_status(fuzz);
+    }
+    if (step % REPORT_STEPS == REPORT_STEPS - 1) {
+        read_reports(fuzz->world, fuzz->state_metrics);
+    }
+    if (step == STEPS / 2) {
+        read_objects(fuzz->world, TT_STR("o/"));
+    }
+}
+
+static void take_step(struct fuzz *fuzz, size_t step)
 {
     static const uint64_t delays_ms[] = {1, 1, 1000, 1000, 60000, 7200000};
     struct world *world = fuzz->world;
@@ -541,6 +617,9 @@ static void take_step(struct fuzz *fuzz)
         }
     }
     world->now_ms += PICK(fuzz, delays_ms);
+    if (fuzz->state_metrics != NULL) {
+        run_readers(fuzz, step);
+    }
     if (below(fuzz, STEPS) == 0) { /* a new leader */
         world_observe(world);
         for (size_t i = 0; i < world->controller_count; i++) {
@@ -567,6 +646,12 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
                                       .data_dir = "/nonexistent",
                                       .metrics = tt_metric_store_new(&world->clock)};
     fuzz->manifests = manifests;
+    const struct tt_engine_config config = {.store = world->store,
+                                            .cluster = env.cluster,
+                                            .registry = registry,
+                                            .clock = &world->clock};
+    fuzz->state_metrics =
+        below(fuzz, READER_RUNS) == 0 ? server_state_metrics_new(&config, false) : NULL;
     add_controllers(world, &env);
     world_create_in(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
     run_controllers(fuzz);
@@ -578,8 +663,9 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
     }
     run_controllers(fuzz);
     for (i = 0; i < STEPS; i++) {
-        take_step(fuzz);
+        take_step(fuzz, i);
     }
+    server_state_metrics_free(fuzz->state_metrics);
     tt_direct_free(direct);
     world->registry = NULL;
     world_free(world);
