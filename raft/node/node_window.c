@@ -12,6 +12,7 @@ enum {
     WINDOW_MIN = 32,           /* entries in flight below which WINDOW_SIZE does not apply */
     WINDOW_MAX = 2048,         /* entries in flight to a follower */
     PROBE_SIZE = 64 << 10,     /* bytes that may be repeated with every heartbeat */
+    STALL_TIMEOUTS = 3,        /* election timeouts without progress; more than any round trip */
 };
 
 /* Reports whether the peer has acknowledged entries in this term and still responds. */
@@ -19,6 +20,14 @@ static bool is_replicating(const struct tt_node *node, const struct node_peer *p
 {
     return peer->id != 0 && peer->matched_term == raft_current_term(&node->raft) &&
            node_peer_recent(node, peer->id);
+}
+
+/* Reports whether the peer responds but has stored none of its missing entries for several election
+ * timeouts, for example because its disk is full or it is receiving a snapshot. */
+static bool is_stalled(const struct tt_node *node, const struct node_peer *peer)
+{
+    return is_replicating(node, peer) && node->now_ms - peer->window.progress_ms >=
+                                             STALL_TIMEOUTS * node->config.election_timeout_ms;
 }
 
 /* Returns the size of a window that starts at the index `first`, in entries. */
@@ -57,13 +66,17 @@ static size_t take_probe(struct tt_node *node, struct node_peer *peer, uint64_t 
             break;
         }
     }
-    bool is_repeated = first == peer->window.probe_first &&
+    /* A probe to a silent peer was probably dropped, so it is repeated once the peer responds. */
+    bool is_silent = !node_peer_recent(node, peer->id);
+    bool is_repeated = (first == peer->window.probe_first || is_stalled(node, peer)) &&
+                       (is_silent || !peer->window.was_silent) &&
                        node->now_ms - peer->window.probe_ms < node->config.election_timeout_ms;
     if (count > 0 || is_repeated || peer->reading) {
         return count;
     }
     peer->window.probe_first = first;
     peer->window.probe_ms = node->now_ms;
+    peer->window.was_silent = is_silent;
     return 1;
 }
 
@@ -74,7 +87,8 @@ size_t node_window_take(struct tt_node *node, struct node_peer *peer, uint64_t f
     }
     /* While the core probes a follower, it repeats the same entries with every heartbeat. Whole
      * windows would overflow the transport's queue before a connection is even established. */
-    bool is_probe = !is_replicating(node, peer) || first <= peer->window.sent_first;
+    bool is_probe =
+        !is_replicating(node, peer) || is_stalled(node, peer) || first <= peer->window.sent_first;
     count =
         tt_size_min(count, is_probe ? take_probe(node, peer, first) : window_at(node, peer, first));
     peer->window.sent_first = first;
@@ -100,8 +114,13 @@ void node_window_update(struct tt_node *node)
     }
     size_t window = WINDOW_MAX;
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
-        const struct node_peer *peer = &node->peers[i];
-        if (is_replicating(node, peer)) {
+        struct node_peer *peer = &node->peers[i];
+        if (!is_replicating(node, peer) || peer->matched != peer->window.matched ||
+            peer->matched >= node->last_index) {
+            peer->window.matched = peer->matched;
+            peer->window.progress_ms = node->now_ms;
+        }
+        if (is_replicating(node, peer) && !is_stalled(node, peer)) {
             window = tt_size_min(window, window_at(node, peer, peer->matched + 1));
         }
     }

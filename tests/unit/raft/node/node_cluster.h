@@ -21,7 +21,7 @@
 #include "raft/node/node.h"
 #include "raft/transport/peer_codec.h"
 
-enum { CLUSTER_MAX = 4, APPLIED_MAX = 8192, TRAILING_SIZE = 64 << 10 };
+enum { CLUSTER_MAX = 5, APPLIED_MAX = 8192, TRAILING_SIZE = 64 << 10 };
 
 struct frame {
     struct tt_list link;

@@ -145,6 +145,61 @@ static void probes_with_huge_entries_fit_the_transport_queue(void **state)
     check_huge_probes(24); /* from the log */
 }
 
+static void stalled_follower_does_not_limit_the_others(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(5, 5);
+    struct server *stalled = &cluster->servers[cluster_elect(cluster)->id % 5];
+    struct server *distant = &cluster->servers[stalled->id % 5];
+    cluster_run(cluster, 100);
+    stalled->log_held = true;
+    commit(cluster, 24, HUGE_SIZE);
+    cluster_run(cluster, 2000);
+    distant->latency_ms = LATENCY_MS;
+    commit(cluster, 1000, 8);
+    assert_in_range(distant->applied_count, 1024 - LATENCY_MS - 10, 1024);
+    stalled->log_held = false;
+    cluster_run(cluster, 3000);
+    assert_int_equal(stalled->applied_count, 1024);
+    cluster_free(cluster);
+}
+
+static void stalled_follower_is_only_probed(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = idle_follower(cluster);
+    follower->log_held = true;
+    commit(cluster, 1, 8);
+    cluster_run(cluster, 2000);
+    follower->latency_ms = LATENCY_MS;
+    commit(cluster, 24, HUGE_SIZE);
+    assert_in_range(bytes_in_flight(cluster, follower), 0, 2 * HUGE_SIZE);
+    follower->log_held = false;
+    for (int i = 0; i < 40 * LATENCY_MS; i++) {
+        cluster_run(cluster, 1);
+        assert_in_range(bytes_in_flight(cluster, follower), 0, QUEUE_SIZE * 3 / 4);
+    }
+    assert_int_equal(follower->applied_count, 25);
+    cluster_free(cluster);
+}
+
+static void large_probe_is_repeated_after_a_reconnection(void **state)
+{
+    (void)state;
+    for (uint64_t down_ms = 3000; down_ms < 3500; down_ms += 100) {
+        struct cluster *cluster = cluster_new(3, 3);
+        struct server *follower = idle_follower(cluster);
+        follower->cut = true;
+        commit(cluster, 1, HUGE_SIZE);
+        cluster_run(cluster, down_ms);
+        follower->cut = false;
+        cluster_run(cluster, 250);
+        assert_int_equal(follower->applied_count, 1);
+        cluster_free(cluster);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -155,6 +210,9 @@ int main(void)
         cmocka_unit_test(repeated_probes_of_a_responding_follower_stay_small),
         cmocka_unit_test(huge_entries_in_flight_fit_the_transport_queue),
         cmocka_unit_test(probes_with_huge_entries_fit_the_transport_queue),
+        cmocka_unit_test(stalled_follower_does_not_limit_the_others),
+        cmocka_unit_test(stalled_follower_is_only_probed),
+        cmocka_unit_test(large_probe_is_repeated_after_a_reconnection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
