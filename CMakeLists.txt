@@ -34,6 +34,9 @@ tt_third_party(agent/network        PkgConfig::nftables PkgConfig::ldns)
 tt_third_party(reconciler/secrets   OpenSSL::Crypto)
 # libcurl and libpq are not linked: they are loaded on first use (ADR 0190).
 target_include_directories(tt_reconciler_provider SYSTEM PRIVATE ${pq_INCLUDE_DIRS})
+if(NOT TT_FUZZ)
+  target_include_directories(reconciler_provider_credentials_pq_test SYSTEM PRIVATE ${pq_INCLUDE_DIRS})
+endif()
 target_include_directories(tt_lib_curl SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
 
 tt_program(tuttid     server/main.c     DEPS server ALLOCATOR ${TT_MIMALLOC_LIBRARY})

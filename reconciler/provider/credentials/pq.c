@@ -24,6 +24,8 @@
 enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64, CONNECT_TIMEOUT_MS = 5000 };
 enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
 
+static const char timed_out[] = "the connection timed out";
+
 static void fail(struct pq *pq, int code, const char *message)
 {
     yyjson_val *source = yyjson_obj_get(pq->job->source, "postgres");
@@ -143,10 +145,12 @@ static const char *connect_once(struct pq *pq, const char *const *keys, const ch
     uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + CONNECT_TIMEOUT_MS;
     const int buffer_size = RECEIVE_BUFFER_SIZE;
     pq_close(pq);
+    pq->received_size = 0;
     pq->conn = pq->connectStartParams(keys, values, 0);
     if (pq->status(pq->conn) == CONNECTION_BAD) {
         return pq->errorMessage(pq->conn);
     }
+    pq->setErrorVerbosity(pq->conn, PQERRORS_VERBOSE); /* the only way to get the SQLSTATE */
     pq->setNoticeProcessor(pq->conn, ignore_notice, NULL);
     /* One call of libpq reads a large message until the socket is empty. */
     (void)setsockopt(pq->socket(pq->conn), SOL_SOCKET, SO_RCVBUF, &buffer_size, sizeof buffer_size);
@@ -157,12 +161,19 @@ static const char *connect_once(struct pq *pq, const char *const *keys, const ch
         }
         if (pq->code != TT_OK ||
             (state != PGRES_POLLING_OK && tt_clock_ms(tt_clock_real()) >= deadline_ms)) {
-            return "the connection timed out";
+            return timed_out;
         }
     }
     return state == PGRES_POLLING_OK && pq->setnonblocking(pq->conn, 1) == 0
                ? NULL
                : pq->errorMessage(pq->conn);
+}
+
+/* Reports whether libpq would try the next address after `failure`: the server has not responded,
+ * has not completed the handshake in time, or is starting or stopping (cannot_connect_now). */
+static bool should_try_next(const struct pq *pq, const char *failure)
+{
+    return pq->received_size == 0 || failure == timed_out || strstr(failure, " 57P03: ") != NULL;
 }
 
 void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err)
@@ -194,12 +205,12 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
                                 "application_name",
                                 "options",
                                 NULL};
-    /* The next address is tried only if the previous one has not responded. */
-    for (size_t i = 0; i < count && pq->code == TT_OK && pq->received_size == 0; i++) {
+    for (size_t i = 0; i < count && pq->code == TT_OK; i++) {
         const char *const values[] = {host,      addresses[i],     port,    database,  user,
                                       password,  pq_ssl_mode(job), ca_path, NO_FILE,   NO_FILE,
                                       "disable", "UTF8",           "tutti", (OPTIONS), NULL};
-        if ((failure = connect_once(pq, keys, values)) == NULL) {
+        failure = connect_once(pq, keys, values);
+        if (failure == NULL || !should_try_next(pq, failure)) {
             break;
         }
     }

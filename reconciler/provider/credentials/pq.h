@@ -16,7 +16,7 @@
     X(clear) X(connectPoll) X(connectStartParams) X(consumeInput) X(encryptPasswordConn)           \
     X(errorMessage) X(escapeIdentifier) X(escapeLiteral) X(finish) X(freemem) X(getResult)         \
     X(getvalue) X(isBusy) X(ntuples) X(resultErrorField) X(resultStatus) X(sendQuery)              \
-    X(setNoticeProcessor) X(setnonblocking) X(socket) X(status)
+    X(setErrorVerbosity) X(setNoticeProcessor) X(setnonblocking) X(socket) X(status)
 /* clang-format on */
 
 struct pq {
