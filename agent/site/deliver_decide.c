@@ -5,8 +5,9 @@
  * Site-owned fields are included only on creation. They are stripped from both the desired and the
  * last-applied state, so later merges leave them unchanged.
  *
- * The hub owns the data of ConfigMaps and Secrets as a whole, so their last-applied annotation
- * lists only the keys of labels and annotations, and does not duplicate the data. */
+ * The hub owns the data of ConfigMaps and Secrets as a whole, so they have no last-applied
+ * annotation, which would duplicate the data and expose them to `kubectl apply --prune`. Two other
+ * annotations list the keys of the hub's labels and annotations. */
 #include "agent/site/deliver_decide.h"
 
 #include <stdio.h>
@@ -20,6 +21,14 @@
 
 static const char *const data_fields[] = {"data", "binaryData"};
 enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };
+/* The annotations that list the hub's keys in a field, separated by commas. */
+static const struct {
+    const char *field, *annotation;
+} managed_keys[] = {
+    {"metadata.annotations", "site.tutti.dev/managed-annotations"},
+    {"metadata.labels", "site.tutti.dev/managed-labels"},
+};
+enum { MANAGED_KEYS = sizeof managed_keys / sizeof managed_keys[0], KEY_LIST_SIZE_MAX = 256 << 10 };
 /* Each field costs a search of the object. A Placement's spec.local and a resource's ignoreChanges
  * have at most 64 each. */
 enum { LOCAL_FIELDS_MAX = 256 };
@@ -99,30 +108,39 @@ static struct tt_str last_applied_of(yyjson_mut_val *object)
     return tt_json_mut_str_of(tt_json_member(annotations, TT_STR(TT_LAST_APPLIED)));
 }
 
-/* Sets a last-applied annotation that has the keys of the object's labels and annotations. Omits
- * the values, which the merge does not need and which would count twice toward the size limit. */
-static int record_metadata_keys(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err)
+/* Lists the keys of the object's labels and annotations in the managed_keys annotations. */
+static int record_managed_keys(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err)
 {
-    static const char *const fields[] = {"metadata.labels", "metadata.annotations"};
-    yyjson_mut_val *record = yyjson_mut_obj(doc), *key, *value;
-    size_t index, count;
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        yyjson_mut_val *keys = tt_json_copy(doc, tt_json_mut_get(object, fields[i]));
-        if (record == NULL || keys == NULL || !tt_json_set(doc, record, fields[i], keys)) {
+    for (size_t i = 0; i < MANAGED_KEYS; i++) {
+        yyjson_mut_val *members = tt_json_mut_get(object, managed_keys[i].field), *key, *value;
+        size_t index, count;
+        TT_AUTO_BUF struct tt_buf list;
+        tt_buf_init(&list, KEY_LIST_SIZE_MAX);
+        yyjson_mut_obj_foreach(members, index, count, key, value)
+        {
+            tt_buf_c(&list, index > 0 ? "," : "");
+            tt_buf_str(&list, tt_json_mut_str_of(key));
+        }
+        if (!tt_buf_ok(&list) || !mark(doc, object, "metadata.annotations",
+                                       managed_keys[i].annotation, tt_buf_view(&list))) {
             return TT_TOO_LARGE(err, "the object");
         }
-        yyjson_mut_obj_foreach(keys, index, count, key, value)
-        {
-            (void)yyjson_mut_set_str(value, ""); /* fails only for NULL */
+    }
+    return TT_OK;
+}
+
+/* Removes the labels and annotations that the managed_keys annotations of `live` list. */
+static void remove_managed_keys(yyjson_mut_val *live, yyjson_mut_val *merged)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(live, "metadata.annotations");
+    for (size_t i = 0; i < MANAGED_KEYS; i++) {
+        yyjson_mut_val *members = tt_json_mut_get(merged, managed_keys[i].field);
+        struct tt_str key, list = tt_json_mut_str_of(
+                               tt_json_member(annotations, tt_str_c(managed_keys[i].annotation)));
+        while (tt_str_cut(&list, ',', &key)) {
+            (void)tt_json_remove(members, key); /* may be absent */
         }
     }
-    int r = tt_applied_set(doc, record, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    return mark(doc, object, "metadata.annotations", TT_LAST_APPLIED, last_applied_of(record))
-               ? TT_OK
-               : TT_TOO_LARGE(err, "the object");
 }
 
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
@@ -144,7 +162,7 @@ static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, 
     }
     remove_former_owner(object);
     strip_local_fields(input, object);
-    return is_data(input->kind) ? record_metadata_keys(*ret_doc, object, err)
+    return is_data(input->kind) ? record_managed_keys(*ret_doc, object, err)
                                 : tt_applied_set(*ret_doc, object, err);
 }
 
@@ -194,6 +212,9 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     }
     for (size_t i = 0; i < DATA_FIELDS && is_data(input->kind); i++) {
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
+    }
+    if (is_data(input->kind)) {
+        remove_managed_keys(live, merged); /* the merge restores those that are still desired */
     }
     remove_former_owner(merged);
     *ret_merged = merged;

@@ -1,6 +1,6 @@
 /* Lists each type in each namespace by label, page by page, and collects the applied objects that
- * no manifest names and no Stack manages. Each is then deleted with its UID as a precondition, so
- * that an object recreated in the meantime is kept.
+ * no manifest names and no Stack or hub manages. Each is then deleted with its UID as a
+ * precondition, so that an object recreated in the meantime is kept.
  *
  * An object that is already deleted is not an error. Any other failure ends the run, and the next
  * apply prunes the rest. */
@@ -11,6 +11,7 @@
 #include "ctl/common/listing.h"
 #include "ctl/common/targets.h"
 #include "lib/http/uri.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/selector.h"
 #include "model/patch/three_way.h"
 
@@ -119,6 +120,8 @@ static int collect(struct ctl_prune *prune, const struct ctl_resource *resource,
     if (tt_map_get(prune->kept, tt_buf_view(&key)) != NULL ||
         tt_json_get(item, "metadata.deletionTimestamp") != NULL ||
         yyjson_obj_get(annotations, TT_LAST_APPLIED) == NULL ||
+        yyjson_obj_get(annotations, TT_PLACED_BY) != NULL ||
+        yyjson_obj_get(annotations, TT_PLACED_BY_FORMER) != NULL ||
         yyjson_obj_get(annotations, TT_STACK_ANNOTATION) != NULL) { /* Stacks write both */
         return TT_OK;
     }

@@ -297,6 +297,15 @@ class Prune(CtlTest):
         self.assertEqual(out, "configmap/own created\n")
         self.assertIn("managed", self.names())
 
+    def test_placed_objects_are_not_pruned(self):
+        labels = {"set": "h"}
+        for name in ("hub", "home"):
+            self.ok("apply", "-f", self.manifest(name, labels=labels))
+            mark = {f"site.tutti.dev/{name}": "spiffe://hq/site/shop"}
+            merge(f"{self.CONFIGMAPS}/{name}", {"metadata": {"annotations": mark}})
+        out = self.ok("apply", "--prune", "-l", "set=h", "-f", self.manifest("mine", labels=labels))
+        self.assertEqual(out, "configmap/mine created\n")
+
     def test_a_failure_prunes_nothing(self):
         apply = ("apply", "--prune", "-l", "set=r", "-f")
         labels = {"set": "r"}

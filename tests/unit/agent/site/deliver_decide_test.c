@@ -114,11 +114,16 @@ static void metadata_that_the_hub_removes_from_data_is_removed(void **state)
     assert_true(tt_json_set_str(tt_json_new(arena), body, "metadata.labels.site", TT_STR("own")));
     tt_json_mut_write(&text, body);
     assert_null(strstr(strstr(text.ptr, "private") + 1, "private")); /* the data is not copied */
+    assert_null(strstr(text.ptr, "last-applied")); /* kubectl would prune the object */
     decide(arena, input.kind, tt_buf_view(&text), false, &action, &body);
     assert_int_equal(action, DELIVER_REPLACE);
     assert_null(tt_json_mut_get(body, "metadata.labels.old"));
     assert_null(tt_json_mut_get(body, "metadata.annotations.old"));
     assert_non_null(tt_json_mut_get(body, "metadata.labels.site"));
+    tt_buf_reset(&text);
+    tt_json_mut_write(&text, body);
+    decide(arena, input.kind, tt_buf_view(&text), false, &action, &body);
+    assert_int_equal(action, DELIVER_NOTHING);
 }
 
 static const char deployment[] =
