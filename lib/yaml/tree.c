@@ -95,6 +95,16 @@ static size_t line_at(struct tt_str text, size_t offset)
     return line;
 }
 
+/* Reports whether the syntax error is a colon at either end of a plain scalar in a flow collection,
+ * as in [::1] or [done:]. */
+static bool is_unquoted_colon(const yaml_parser_t *parser)
+{
+    return strcmp(parser->problem, "found unexpected ':'") == 0 ||
+           (tt_str_eq_c(tt_str_c(parser->context), "while parsing a flow node") &&
+            parser->tokens.head != parser->tokens.tail &&
+            parser->tokens.head->type == YAML_VALUE_TOKEN);
+}
+
 static int fail_syntax(struct yaml_tree *tree)
 {
     const yaml_parser_t *parser = &tree->parser;
@@ -105,6 +115,12 @@ static int fail_syntax(struct yaml_tree *tree)
     size_t line = parser->error == YAML_READER_ERROR
                       ? line_at(tree->source, parser->problem_offset)
                       : tt_size_min(parser->problem_mark.line + 1, line_at(tree->source, SIZE_MAX));
+    if (is_unquoted_colon(parser)) {
+        return TT_FAIL(&tree->error, TT_EBADREQUEST,
+                       "%zu: found unexpected ':' inside [] or {}: quote the value, as in "
+                       "[\"::/0\", \"done:\"], or add a space after the colon of a key",
+                       line);
+    }
     if (parser->context != NULL && parser->context_mark.line + 1 < line) {
         return TT_FAIL(&tree->error, TT_EBADREQUEST, "%zu: %s %s that starts on line %zu", line,
                        parser->problem, parser->context, parser->context_mark.line + 1);

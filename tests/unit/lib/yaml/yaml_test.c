@@ -54,6 +54,21 @@ static void syntax_errors_have_their_lines(void **state)
     }
 }
 
+static void a_colon_at_either_end_of_a_flow_scalar_needs_quotes(void **state)
+{
+    static const char *const cases[] = {
+        "[::/0]", "cidrs: [0.0.0.0/0, ::/0]", "[:8080]", "{a: ::1}", "[echo, done:]", "[fd00::]",
+        "{a:, b}"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        assert_read(tt_str_c(cases[i]), "1: found unexpected ':' inside [] or {}: quote the value");
+    }
+    assert_read(TT_STR("[a, , b]"), "1: did not find expected node content");
+    assert_read(TT_STR("[http://a:80, b:c, fd00::/8]"), "[\"http://a:80\",\"b:c\",\"fd00::/8\"]$");
+    assert_read(TT_STR("- ::/0\n- done:x"), "[\"::/0\",\"done:x\"]$");
+    assert_read(TT_STR("[?x]"), "[{\"x\":null}]$"); /* as in kubectl */
+}
+
 static void an_alias_refers_to_the_latest_anchor(void **state)
 {
     (void)state;
@@ -167,6 +182,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(syntax_errors_have_their_lines),
+        cmocka_unit_test(a_colon_at_either_end_of_a_flow_scalar_needs_quotes),
         cmocka_unit_test(an_alias_refers_to_the_latest_anchor),
         cmocka_unit_test(the_last_line_is_ended_as_in_kubectl),
         cmocka_unit_test(costly_text_ends_at_a_limit),
