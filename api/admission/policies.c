@@ -236,8 +236,8 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
     struct tt_cel_value *ret_value = &evaluation->values[TT_EXPRESSION_PARAMS];
     yyjson_val *kind = binding->policy->param_kind;
     yyjson_val *param_ref = kind != NULL ? yyjson_obj_get(binding->spec, "paramRef") : NULL;
-    if (ret_value->type != TT_CEL_NULL && yyjson_equals(param_ref, evaluation->param_ref) &&
-        yyjson_equals(kind, evaluation->param_kind)) {
+    if (ret_value->type != TT_CEL_NULL && tt_json_iequal(param_ref, evaluation->param_ref) &&
+        tt_json_iequal(kind, evaluation->param_kind)) {
         return TT_OK; /* the policies of a library often share one object */
     }
     *ret_value = (struct tt_cel_value){.type = TT_CEL_NULL};

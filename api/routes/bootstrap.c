@@ -151,8 +151,8 @@ static bool has_same_data(struct bootstrap *b, struct tt_str stored, const char 
     yyjson_doc *have = NULL, *want = NULL;
     return tt_json_read(b->arena, stored, &have, NULL) == TT_OK &&
            tt_json_read(b->arena, tt_str_c(json), &want, NULL) == TT_OK &&
-           yyjson_equals(yyjson_obj_get(yyjson_doc_get_root(have), "data"),
-                         yyjson_obj_get(yyjson_doc_get_root(want), "data"));
+           tt_json_iequal(yyjson_obj_get(yyjson_doc_get_root(have), "data"),
+                          yyjson_obj_get(yyjson_doc_get_root(want), "data"));
 }
 
 /* Publishes the front-proxy CA, and restores the ConfigMap if it was changed. Deleting the
@@ -231,7 +231,7 @@ static bool has_equal(yyjson_mut_val *array, yyjson_mut_val *desired)
     yyjson_mut_val *each;
     yyjson_mut_arr_foreach(array, i, count, each)
     {
-        if (yyjson_mut_equals(each, desired)) {
+        if (tt_json_equal(each, desired)) {
             return true;
         }
     }

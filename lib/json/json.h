@@ -135,6 +135,9 @@ void tt_json_remove_item(yyjson_mut_arr_iter *items);
  * have the same text or the same integer value, so 3 equals 3.0 but 0.5 differs from 0.50, and a
  * number created as a real equals nothing. A NULL pointer equals only another NULL pointer. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
+/* Reports whether two parsed values are deeply equal, ignoring member order. Numbers must have the
+ * same text. Returns false if either pointer is NULL. */
+bool tt_json_iequal(yyjson_val *a, yyjson_val *b);
 /* Reports whether `part` is a recursive subset of `whole`: objects in `whole` may have extra
  * members, even inside lists, but lists must match item by item. Returns false if `part` contains a
  * null, which means deletion in a merge. May return a false negative for large objects with very

@@ -441,6 +441,69 @@ bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b)
                                 : a->tag == b->tag;
 }
 
+/* ---- comparison of parsed values ---- */
+
+static int cmp_parsed_key(const void *a, const void *b)
+{
+    yyjson_val *const *x = a, *const *y = b;
+    return tt_str_cmp(tt_json_str_of(*x), tt_json_str_of(*y));
+}
+
+static yyjson_val **sort_remaining_keys(yyjson_obj_iter members, size_t count)
+{
+    yyjson_val **keys = tt_xcalloc(count, sizeof(yyjson_val *));
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = yyjson_obj_iter_next(&members);
+    }
+    qsort(keys, count, sizeof(yyjson_val *), cmp_parsed_key);
+    return keys;
+}
+
+static bool remaining_members_equal(yyjson_obj_iter a, yyjson_obj_iter b)
+{
+    size_t count = a.max - a.idx;
+    TT_AUTO_FREE yyjson_val **x = sort_remaining_keys(a, count);
+    TT_AUTO_FREE yyjson_val **y = sort_remaining_keys(b, count);
+    bool equal = true;
+    for (size_t i = 0; equal && i < count; i++) {
+        equal = cmp_parsed_key(&x[i], &y[i]) == 0 &&
+                tt_json_iequal(yyjson_obj_iter_get_val(x[i]), yyjson_obj_iter_get_val(y[i]));
+    }
+    return equal;
+}
+
+/* Compares two objects of the same size in step, and sorts their members from the first name that
+ * differs. A search for each name would take quadratic time. */
+static bool parsed_objects_equal(yyjson_val *a, yyjson_val *b)
+{
+    yyjson_obj_iter x = yyjson_obj_iter_with(a), y = yyjson_obj_iter_with(b);
+    bool equal = true;
+    while (equal && yyjson_obj_iter_has_next(&x)) {
+        if (!yyjson_equals(x.cur, y.cur)) {
+            return remaining_members_equal(x, y);
+        }
+        equal = tt_json_iequal(yyjson_obj_iter_get_val(yyjson_obj_iter_next(&x)),
+                               yyjson_obj_iter_get_val(yyjson_obj_iter_next(&y)));
+    }
+    return equal;
+}
+
+bool tt_json_iequal(yyjson_val *a, yyjson_val *b)
+{
+    if (!yyjson_is_ctn(a) || yyjson_get_type(a) != yyjson_get_type(b)) {
+        return yyjson_equals(a, b);
+    }
+    bool equal = yyjson_get_len(a) == yyjson_get_len(b);
+    if (yyjson_is_obj(a)) {
+        return equal && parsed_objects_equal(a, b);
+    }
+    yyjson_arr_iter x = yyjson_arr_iter_with(a), y = yyjson_arr_iter_with(b);
+    while (equal && yyjson_arr_iter_has_next(&x)) {
+        equal = tt_json_iequal(yyjson_arr_iter_next(&x), yyjson_arr_iter_next(&y));
+    }
+    return equal;
+}
+
 /* ---- comparison with a parsed value ---- */
 
 static bool matches(yyjson_mut_val *val, yyjson_val *read, bool is_exact);

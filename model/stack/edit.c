@@ -35,7 +35,7 @@ static bool is_same(const struct tt_type *type, yyjson_mut_val *desired, yyjson_
         yyjson_mut_val *given = tt_json_member(desired, tt_json_str_of(key));
         const struct tt_field *field = tt_type_field(type, tt_json_str_of(key));
         if (field == NULL || !(given != NULL ? tt_json_same(given, val)
-                                             : yyjson_equals(field->default_value, val))) {
+                                             : tt_json_iequal(field->default_value, val))) {
             return false;
         }
         given_count += given != NULL;

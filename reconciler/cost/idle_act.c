@@ -68,7 +68,7 @@ int idle_approval(struct idle_pass *idle, yyjson_val *finding, struct tt_view *r
     if (ret_view->item != NULL &&
         (!is_current_approval(idle, ret_view) ||
          (yyjson_arr_size(approvers) > 0 &&
-          !yyjson_equals(approvers, tt_json_get(ret_view->root, "spec.assignees"))))) {
+          !tt_json_iequal(approvers, tt_json_get(ret_view->root, "spec.assignees"))))) {
         *ret_view = (struct tt_view){.item = NULL};
     }
     return r;

@@ -437,7 +437,8 @@ static int sync_aws(struct fleet *fleet, struct tt_err *err)
         fleet->is_waiting = true;
         return keep_entries(fleet, err);
     }
-    if (!yyjson_equals(yyjson_obj_get(last.request, "target"), tt_json_get(fleet->target, "aws"))) {
+    if (!tt_json_iequal(yyjson_obj_get(last.request, "target"),
+                        tt_json_get(fleet->target, "aws"))) {
         last = (struct tt_effect_row){.state = TT_EFFECT_NONE};
         fleet->is_waiting = true;
     }
@@ -464,7 +465,7 @@ static const char *field_state(const struct fleet *fleet, const struct tt_view *
     yyjson_val *field = yyjson_obj_get(fleet->target, "providerField");
     const char *path = yyjson_get_str(yyjson_obj_get(field, "path"));
     yyjson_val *actual = tt_json_get(tt_json_get(resource->root, "status.attributes"), path);
-    bool is_off = yyjson_equals(actual, yyjson_obj_get(field, "stopped"));
+    bool is_off = tt_json_iequal(actual, yyjson_obj_get(field, "stopped"));
     return should_run ? (is_off ? TT_SCALING_STARTING : RUNNING)
                       : (is_off ? STOPPED : TT_SCALING_STOPPING);
 }

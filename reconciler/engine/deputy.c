@@ -140,7 +140,7 @@ static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match)
                                     : is_rendered_value(text, value, match);
     }
     if (!yyjson_is_ctn(pattern)) {
-        return yyjson_equals(pattern, value);
+        return tt_json_iequal(pattern, value);
     }
     if (!is_unset(value) && yyjson_get_type(value) != yyjson_get_type(pattern)) {
         return false;

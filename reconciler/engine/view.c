@@ -15,7 +15,7 @@ bool tt_view_has_same(const struct tt_view *a, const struct tt_view *b, const ch
 {
     yyjson_val *left = tt_json_get(a->root, dotted);
     yyjson_val *right = tt_json_get(b->root, dotted);
-    return left == right || (left != NULL && right != NULL && yyjson_equals(left, right));
+    return left == right || (left != NULL && right != NULL && tt_json_iequal(left, right));
 }
 
 bool tt_view_is_deleting(const struct tt_view *view)

@@ -27,7 +27,7 @@ static void compare_metadata(yyjson_val *desired, yyjson_val *stored, struct tt_
             struct tt_str name = tt_json_str_of(key);
             yyjson_val *found = yyjson_obj_getn(actual, name.ptr, name.len);
             /* Apply rewrites the last-applied annotation, so an exported one would never match. */
-            if (yyjson_equals(val, found) || tt_str_eq_c(name, TT_LAST_APPLIED)) {
+            if (tt_json_iequal(val, found) || tt_str_eq_c(name, TT_LAST_APPLIED)) {
                 continue;
             }
             if (count == DIFFERENCES_MAX) {

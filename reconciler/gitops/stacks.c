@@ -233,7 +233,7 @@ static bool is_same_spec(yyjson_val *desired, yyjson_val *stored)
     bool is_same = count == yyjson_obj_size(stored);
     yyjson_obj_foreach(desired, i, n, key, val)
     {
-        is_same = is_same && yyjson_equals(val, yyjson_obj_get(stored, yyjson_get_str(key)));
+        is_same = is_same && tt_json_iequal(val, yyjson_obj_get(stored, yyjson_get_str(key)));
     }
     return is_same;
 }

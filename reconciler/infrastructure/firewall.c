@@ -135,7 +135,7 @@ bool firewall_is_applied(const struct firewall *fw)
 static bool is_field_same(yyjson_val *rule, yyjson_val *found, const char *field)
 {
     yyjson_val *a = yyjson_obj_get(rule, field), *b = yyjson_obj_get(found, field);
-    return a == b || (a != NULL && b != NULL && yyjson_equals(a, b));
+    return a == b || (a != NULL && b != NULL && tt_json_iequal(a, b));
 }
 
 static bool is_rule_same(yyjson_val *rule, yyjson_val *found)

@@ -72,7 +72,7 @@ static bool is_in_list(yyjson_val *value, yyjson_val *list)
     yyjson_val *item;
     yyjson_arr_foreach(list, i, count, item)
     {
-        if (yyjson_equals(item, value)) {
+        if (tt_json_iequal(item, value)) {
             return true;
         }
     }
@@ -116,7 +116,7 @@ static void load_ownership(struct record_pass *record)
             tt_view_i64(&record->view, "status.appliedGeneration", 0)) {
             record->applied = requested(record, "wanted");
         }
-    } else if (yyjson_equals(values, values_in_doubt(record)) ||
+    } else if (tt_json_iequal(values, values_in_doubt(record)) ||
                is_in_list(values, requested(record, "unanswered"))) {
         record->state.is_owned = true;
         record->applied = values;
@@ -135,7 +135,7 @@ static yyjson_mut_val *writes_in_doubt(const struct record_pass *record)
     bool ok = newest == NULL || yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, newest));
     yyjson_arr_foreach(earlier, i, count, item)
     {
-        if (yyjson_mut_arr_size(list) < IN_DOUBT_MAX && !yyjson_equals(item, newest)) {
+        if (yyjson_mut_arr_size(list) < IN_DOUBT_MAX && !tt_json_iequal(item, newest)) {
             ok = ok && yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, item));
         }
     }
@@ -286,7 +286,7 @@ static int write(struct record_pass *record, const char *verb, struct tt_err *er
     yyjson_mut_val *expected =
         rdata != NULL ? yyjson_val_mut_copy(doc, rdata) : yyjson_mut_arr(doc);
     bool was_there =
-        !may_replace && yyjson_equals(desired_values(record), observed(record, "values"));
+        !may_replace && tt_json_iequal(desired_values(record), observed(record, "values"));
     if (request == NULL || !tt_json_set(doc, request, "expected", expected) ||
         !tt_json_set(doc, request, "wasThere", yyjson_mut_bool(doc, was_there)) ||
         !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, desired_values(record))) ||
@@ -330,7 +330,7 @@ static uint64_t left_ms(const struct record_pass *record, const struct tt_effect
 static bool is_wildcard(const struct record_pass *record)
 {
     return conflict_count(record) > 0 &&
-           yyjson_equals(requested(record, "expected"), observed(record, "rdata"));
+           tt_json_iequal(requested(record, "expected"), observed(record, "rdata"));
 }
 
 static void evaluate(struct record_pass *record)
@@ -349,7 +349,7 @@ static void evaluate(struct record_pass *record)
         .keeps_records = field_equals(record, "spec.deletionPolicy", "Retain"),
         .drift = tt_drift_policy_of(record->view.root)};
     yyjson_val *ours = record->applied != NULL ? record->applied : desired_values(record);
-    record->state.is_intact = yyjson_equals(values, ours);
+    record->state.is_intact = tt_json_iequal(values, ours);
     yyjson_arr_foreach(values, i, count, value)
     {
         record->state.has_applied = record->state.has_applied || is_in_list(value, ours);
@@ -432,7 +432,7 @@ static bool write_drift(struct record_pass *record)
     yyjson_val *spec = yyjson_obj_get(record->view.root, "spec");
     bool is_drift = record->state.is_owned && !record->state.is_changed && !record->state.matches &&
                     !record->state.is_deleting;
-    bool has_values = yyjson_equals(yyjson_obj_get(spec, "values"), observed(record, "values"));
+    bool has_values = tt_json_iequal(yyjson_obj_get(spec, "values"), observed(record, "values"));
     bool has_ttl =
         tt_json_get_i64(spec, "ttl", 0) == tt_json_get_i64(record->refresh.result, "ttl", 0);
     bool ok = true;

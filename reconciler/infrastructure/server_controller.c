@@ -231,7 +231,7 @@ static bool compare_tags(struct server_pass *server)
     {
         struct tt_str name = tt_json_str_of(key);
         yyjson_val *actual = yyjson_obj_getn(observed, name.ptr, name.len);
-        if (ok && !yyjson_equals(value, actual)) {
+        if (ok && !tt_json_iequal(value, actual)) {
             const char *field = tt_arena_printf(server->pass->arena, "tags.%.*s", TT_STR_ARG(name));
             ok = field != NULL &&
                  tt_drift_add(&server->drift, tt_str_c(field), tt_json_str_of(value),
@@ -245,7 +245,7 @@ static bool are_tags_applied(const struct server_pass *server)
 {
     yyjson_val *desired = tt_json_get(server->view.root, "spec.tags");
     return yyjson_obj_size(desired) + yyjson_obj_size(applied_tags(server)) == 0 ||
-           yyjson_equals(desired, applied_tags(server));
+           tt_json_iequal(desired, applied_tags(server));
 }
 
 /* Computes the drift. Returns false if the size limit is exceeded. */

@@ -95,7 +95,7 @@ static bool is_unchanged(const struct work *work)
     yyjson_val *seen = yyjson_obj_get(work->call->request, "seen");
     yyjson_doc *now = NULL;
     return tt_json_read(arena, tt_buf_view(&work->result), &now, NULL) == TT_OK &&
-           yyjson_equals(yyjson_doc_get_root(now), seen);
+           tt_json_iequal(yyjson_doc_get_root(now), seen);
 }
 
 /* Processes the response after the connection is closed. */

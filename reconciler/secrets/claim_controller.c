@@ -425,7 +425,7 @@ static int sync_claim(struct claim_pass *rec, struct tt_err *err)
     tt_pass_requeue_after(rec->pass, rotate_ms(&rec->newest) - rec->pass->now_ms);
     yyjson_val *data = yyjson_obj_get(issued.root, "data");
     if (rec->newest.item != rec->current.item || rec->secret.item == NULL ||
-        !yyjson_equals(data, yyjson_obj_get(rec->secret.root, "data"))) {
+        !tt_json_iequal(data, yyjson_obj_get(rec->secret.root, "data"))) {
         return publish(rec, data, err);
     }
     r = complete_rotation(rec, err);

@@ -103,10 +103,10 @@ uint64_t credential_retry_ms(const struct tt_pass *pass, const struct tt_effect_
                              const struct tt_view *source)
 {
     uint64_t due_ms = row->ended_ms + tt_effect_backoff_ms(row, RETRY_MS);
-    bool waits =
-        row->state == TT_EFFECT_DONE && row->code != TT_OK && pass->now_ms >= row->ended_ms &&
-        pass->now_ms < due_ms &&
-        yyjson_equals(yyjson_obj_get(row->request, "source"), yyjson_obj_get(source->root, "spec"));
+    bool waits = row->state == TT_EFFECT_DONE && row->code != TT_OK &&
+                 pass->now_ms >= row->ended_ms && pass->now_ms < due_ms &&
+                 tt_json_iequal(yyjson_obj_get(row->request, "source"),
+                                yyjson_obj_get(source->root, "spec"));
     return waits ? due_ms - pass->now_ms : 0;
 }
 

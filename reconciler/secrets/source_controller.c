@@ -78,7 +78,7 @@ static int reconcile_source(struct tt_controller *self, struct tt_pass *pass,
         return report(pass, view, &object, &ready, err);
     }
     if (row.state == TT_EFFECT_DONE && row.code == TT_OK &&
-        yyjson_equals(yyjson_obj_get(row.request, "source"), yyjson_obj_get(view->root, "spec"))) {
+        tt_json_iequal(yyjson_obj_get(row.request, "source"), yyjson_obj_get(view->root, "spec"))) {
         const struct tt_condition ready = {"Ready", "True", "Checked",
                                            TT_STR("the source passed its check")};
         return report(pass, view, &object, &ready, err);

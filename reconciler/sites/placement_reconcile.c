@@ -251,7 +251,7 @@ static bool is_delivered(const struct tt_view *view, const struct placement_bind
 {
     yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
-           (local == sent || yyjson_equals(local, sent)) &&
+           (local == sent || tt_json_iequal(local, sent)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
            placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
 }

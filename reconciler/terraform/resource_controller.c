@@ -184,7 +184,7 @@ static int64_t count_applies(const struct resource_pass *res)
                       res->taint.len == 0 && yyjson_obj_get(request, "proposal") == NULL;
     yyjson_val *scheduled = yyjson_obj_get(request, "scheduled");
     bool is_switched = /* a start or a stop is a new desired state, like a new spec */
-        scheduled != res->scheduled.value && !yyjson_equals(scheduled, res->scheduled.value);
+        scheduled != res->scheduled.value && !tt_json_iequal(scheduled, res->scheduled.value);
     if (is_in_sync || is_switched ||
         tt_json_get_i64(request, "generation", 0) !=
             tt_view_i64(&res->view, "metadata.generation", 0)) {

@@ -140,6 +140,7 @@ def check_cycles(tree):
 def check_calls(tree, path, tokens):
     in_base = path.startswith("base/")
     in_tests = path.startswith("tests/")
+    may_be_slow = path.startswith(("lib/json/", "ctl/", "tests/"))
     for before, token, after in zip(tokens, tokens[1:], tokens[2:]):
         if after.text != "(" or before.text in (".", "->"):
             continue
@@ -147,6 +148,8 @@ def check_calls(tree, path, tokens):
             tree.report(path, token.line, "banned-call", token.text)
         elif token.text == "yyjson_mut_arr_iter_remove" and not path.startswith("lib/json/"):
             tree.report(path, token.line, "banned-call", "skips items: use tt_json_remove_item")
+        elif token.text in ("yyjson_equals", "yyjson_mut_equals") and not may_be_slow:
+            tree.report(path, token.line, "banned-call", "quadratic: use tt_json_iequal or _equal")
         elif token.text in ALLOCATION and not in_base:
             tree.report(path, token.line, "banned-call", f"{token.text}: use base/mem.h")
         elif token.text in CLOCK and not in_base and not in_tests:

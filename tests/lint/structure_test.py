@@ -134,6 +134,9 @@ class StructureTest(unittest.TestCase):
         for call in ("strcpy(a, b)", "sprintf(a, b)", "system(a)", "atoi(a)", "malloc(a)"):
             self.expect("raft/x.c", function(f"    {call};\n"), "banned-call")
 
+    def test_servers_do_not_compare_json_with_yyjson(self):
+        self.expect("raft/x.c", function("    yyjson_equals(a, b);\n"), "banned-call")
+
     def test_allocation_is_for_base(self):
         self.expect("base/x.c", function("    free(a);\n"))
 

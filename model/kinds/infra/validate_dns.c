@@ -196,8 +196,8 @@ static void validate_record_set(struct rule_check *ctx, yyjson_mut_val *val,
                                 const struct tt_field_path *path)
 {
     struct tt_str zone = tt_json_mut_get_str(val, "zone"), name = tt_json_mut_get_str(val, "name");
-    if (yyjson_mut_equals(yyjson_mut_obj_get(ctx->old, "spec"),
-                          yyjson_mut_obj_get(ctx->root, "spec"))) {
+    if (ctx->old != NULL && tt_json_equal(yyjson_mut_obj_get(ctx->old, "spec"),
+                                          yyjson_mut_obj_get(ctx->root, "spec"))) {
         return; /* an object stored under laxer validation must be able to drop its finalizer */
     }
     check_provider(ctx, val, path);

@@ -106,7 +106,7 @@ static bool has_labels(yyjson_val *wanted, yyjson_val *labels)
     size_t i, n;
     yyjson_obj_foreach(wanted, i, n, key, value)
     {
-        if (!yyjson_equals(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
+        if (!tt_json_iequal(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
             return false;
         }
     }

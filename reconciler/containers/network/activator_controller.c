@@ -78,7 +78,7 @@ static bool selects(const struct tt_view *service, const struct tt_view *workloa
     }
     yyjson_obj_foreach(selector, i, count, key, value)
     {
-        if (!yyjson_equals(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
+        if (!tt_json_iequal(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
             return false;
         }
     }

@@ -276,7 +276,7 @@ bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_
     yyjson_val *labels = tt_json_get(root, "metadata.labels");
     struct tt_arena *old = space->arena;
     bool is_same = old != NULL && root != NULL &&
-                   (labels == space->labels || yyjson_equals(labels, space->labels));
+                   (labels == space->labels || tt_json_iequal(labels, space->labels));
     if (is_same) {
         return false;
     }

@@ -80,7 +80,7 @@ static int compare_template(const struct history *history, yyjson_val *template,
                             struct tt_err *err)
 {
     yyjson_val *desired = tt_json_get(history->desired, "spec.template");
-    *ret_same = yyjson_equals(template, desired);
+    *ret_same = tt_json_iequal(template, desired);
     if (*ret_same || !yyjson_is_obj(template)) {
         return TT_OK;
     }

@@ -32,7 +32,7 @@ static int visit(void *ctx, const struct tt_view *peeked, struct tt_err *err)
             yyjson_val *attributes = tt_json_get(search->resource->root, "status.attributes");
             *search->field = field;
             search->field->is_reached =
-                yyjson_equals(tt_json_get(attributes, field.path), field.value);
+                tt_json_iequal(tt_json_get(attributes, field.path), field.value);
         }
     }
     return r;

@@ -139,7 +139,7 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
         r = freeze(pass, effect->request, &row.request, err);
     }
     if (previous.state == TT_EFFECT_DONE && previous.code != TT_OK &&
-        yyjson_equals(previous.request, row.request)) {
+        tt_json_iequal(previous.request, row.request)) {
         row.failures = previous.failures < FAILURES_MAX ? previous.failures + 1 : FAILURES_MAX;
     }
     if (r == TT_OK) {

@@ -93,7 +93,7 @@ static int update_backend(struct pool *pool, const struct member *member, struct
 /* Reports whether both values are absent or equal. */
 static bool is_same(yyjson_val *a, yyjson_val *b)
 {
-    return a == b || yyjson_equals(a, b);
+    return a == b || tt_json_iequal(a, b);
 }
 
 /* Copies a field from the template, or removes it so that the default applies. */
@@ -119,8 +119,8 @@ static bool sync_tags(yyjson_val *template, yyjson_val *spec, struct tt_object *
     yyjson_obj_foreach(yyjson_obj_get(template, "tags"), i, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        if (yyjson_equals(value,
-                          yyjson_obj_getn(yyjson_obj_get(spec, "tags"), name.ptr, name.len))) {
+        if (tt_json_iequal(value,
+                           yyjson_obj_getn(yyjson_obj_get(spec, "tags"), name.ptr, name.len))) {
             continue;
         }
         ok = ok && object != NULL &&

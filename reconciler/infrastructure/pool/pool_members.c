@@ -71,8 +71,8 @@ static bool matches_template(yyjson_val *template, yyjson_val *spec, size_t more
     yyjson_obj_foreach(template, i, count, name, value)
     {
         if (!is_mutable(tt_json_str_of(name)) &&
-            !yyjson_equals(value,
-                           yyjson_obj_getn(spec, yyjson_get_str(name), yyjson_get_len(name)))) {
+            !tt_json_iequal(value,
+                            yyjson_obj_getn(spec, yyjson_get_str(name), yyjson_get_len(name)))) {
             return false;
         }
     }

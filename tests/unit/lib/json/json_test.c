@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -336,6 +337,59 @@ static void removal_during_iteration_skips_no_item(void **state)
     }
 }
 
+static yyjson_val *read_root(struct fixture *f, struct tt_str text)
+{
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(f->arena, text, &doc, NULL), TT_OK);
+    return yyjson_doc_get_root(doc);
+}
+
+static void parsed_values_compare_as_in_yyjson(void **state)
+{
+    static const char *const texts[] = {"1",
+                                        "1.0",
+                                        "\"1\"",
+                                        "null",
+                                        "true",
+                                        "[]",
+                                        "{}",
+                                        "[1,2]",
+                                        "[2,1]",
+                                        "[1]",
+                                        "{\"a\":1}",
+                                        "{\"a\":1,\"b\":[{}],\"c\":3}",
+                                        "{\"a\":1,\"c\":3,\"b\":[{}]}",
+                                        "{\"a\":2,\"c\":3,\"b\":[{}]}",
+                                        "{\"a\":1,\"c\":3,\"b\":[[]]}",
+                                        "{\"a\":1,\"d\":3,\"b\":[{}]}"};
+    enum { COUNT = sizeof texts / sizeof texts[0] };
+    for (size_t i = 0; i < (size_t)COUNT * COUNT; i++) {
+        yyjson_val *a = read_root(*state, tt_str_c(texts[i / COUNT]));
+        yyjson_val *b = read_root(*state, tt_str_c(texts[i % COUNT]));
+        assert_int_equal(tt_json_iequal(a, b), yyjson_equals(a, b));
+        assert_false(tt_json_iequal(a, NULL) || tt_json_iequal(NULL, b));
+    }
+    assert_false(tt_json_iequal(NULL, NULL));
+}
+
+static void parsed_objects_in_reverse_order_compare_quickly(void **state)
+{
+    enum { COUNT = 90000, CPU_S_MAX = 10 }; /* a quadratic comparison takes longer */
+    yyjson_val *objects[2];
+    for (int side = 0; side < 2; side++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 2 << 20);
+        for (int i = 0; i < COUNT; i++) {
+            tt_buf_printf(&text, "%c\"%05d\":0", i == 0 ? '{' : ',', side ? COUNT - 1 - i : i);
+        }
+        tt_buf_char(&text, '}');
+        objects[side] = read_root(*state, tt_buf_view(&text));
+    }
+    clock_t began = clock();
+    assert_true(tt_json_iequal(objects[0], objects[1]));
+    assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +420,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(subset_and_equality_are_distinguished, setup, teardown),
         cmocka_unit_test_setup_teardown(removal_during_iteration_skips_no_item, setup, teardown),
+        cmocka_unit_test_setup_teardown(parsed_values_compare_as_in_yyjson, setup, teardown),
+        cmocka_unit_test_setup_teardown(parsed_objects_in_reverse_order_compare_quickly, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
