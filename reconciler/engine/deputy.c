@@ -5,12 +5,17 @@
  * Also implements deletions by controllers, which respect deletion protection. */
 #include "reconciler/engine/deputy.h"
 
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
 #include "model/patch/three_way.h"
 #include "reconciler/engine/pass_convert.h"
 
-enum { NESTING_MAX = 32 };
+enum {
+    NESTING_MAX = 32,
+    MATCH_STEPS_MAX = 1 << 24, /* for all Stacks above one object */
+    STEP_SIZE = 16,            /* bytes of searched text */
+};
 #define ACCOUNT     "system:serviceaccount:"
 #define STACK_GROUP "infra.tutti.dev"
 
@@ -47,6 +52,14 @@ enum {
     MATCH_JSON = 1 << 2,    /* a reference must not add members to JSON text */
 };
 
+/* Deducts `steps` from *budget. Returns false if it is exhausted, so that nothing matches. Without
+ * a budget, each of a Stack's resources could cause a traversal of the whole object. */
+static bool spend(size_t *budget, size_t steps)
+{
+    *budget -= tt_size_min(*budget, steps);
+    return *budget > 0;
+}
+
 static bool may_stand_for(struct tt_str text, unsigned match)
 {
     return !(match & MATCH_JSON) || (tt_str_find(text, '"') < 0 && tt_str_find(text, '\\') < 0);
@@ -54,28 +67,30 @@ static bool may_stand_for(struct tt_str text, unsigned match)
 
 /* Applies may_stand_for to every string in `value`. The document depth limit bounds the
  * recursion. */
-static bool may_stand_for_value(yyjson_val *value, unsigned match)
+static bool may_stand_for_value(yyjson_val *value, unsigned match, size_t *budget)
 {
     yyjson_val *key, *item;
     size_t i, count;
-    bool is_allowed = !yyjson_is_str(value) || may_stand_for(tt_json_str_of(value), match);
+    bool is_allowed = spend(budget, 1 + tt_json_str_of(value).len / STEP_SIZE) &&
+                      (!yyjson_is_str(value) || may_stand_for(tt_json_str_of(value), match));
     yyjson_arr_foreach(value, i, count, item)
     {
-        is_allowed = is_allowed && may_stand_for_value(item, match);
+        is_allowed = is_allowed && may_stand_for_value(item, match, budget);
     }
     yyjson_obj_foreach(value, i, count, key, item)
     {
-        is_allowed =
-            is_allowed && may_stand_for_value(key, match) && may_stand_for_value(item, match);
+        is_allowed = is_allowed && may_stand_for_value(key, match, budget) &&
+                     may_stand_for_value(item, match, budget);
     }
     return is_allowed;
 }
 
 /* Reports whether `value`, which is not a string, can result from the string `pattern`. */
-static bool is_rendered_value(struct tt_str pattern, yyjson_val *value, unsigned match)
+static bool is_rendered_value(struct tt_str pattern, yyjson_val *value, unsigned match,
+                              size_t *budget)
 {
     return !(match & MATCH_LITERAL) && tt_str_starts(pattern, TT_STR("${")) &&
-           may_stand_for_value(value, match);
+           may_stand_for_value(value, match, budget);
 }
 
 /* Reports whether `text` can result from `pattern` by replacing its references. */
@@ -100,21 +115,25 @@ static bool is_rendered_text(struct tt_str pattern, struct tt_str text, unsigned
     }
 }
 
-static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match);
+static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match, size_t *budget);
 
-static bool is_rendered_object(yyjson_val *pattern, yyjson_val *value, unsigned match)
+static bool is_rendered_object(yyjson_val *pattern, yyjson_val *value, unsigned match,
+                               size_t *budget)
 {
     yyjson_obj_iter members = yyjson_obj_iter_with(value);
     yyjson_val *key, *part;
     size_t i, count;
     /* The only default of a Stack's resource. */
-    size_t known = yyjson_obj_get(pattern, "deletionPolicy") == NULL &&
+    size_t known = spend(budget, members.max) &&
+                   yyjson_obj_get(pattern, "deletionPolicy") == NULL &&
                    yyjson_equals_str(yyjson_obj_get(value, "deletionPolicy"), "Delete");
     yyjson_obj_foreach(pattern, i, count, key, part)
     {
+        size_t start = members.idx;
         yyjson_val *member =
             yyjson_obj_iter_getn(&members, yyjson_get_str(key), yyjson_get_len(key));
-        if (!is_rendered(part, member, match)) {
+        size_t searched = member != NULL && members.idx > start ? members.idx - start : members.max;
+        if (!spend(budget, searched) || !is_rendered(part, member, match, budget)) {
             return false;
         }
         known += member != NULL;
@@ -129,15 +148,18 @@ static bool is_unset(yyjson_val *value)
 
 /* Reports whether `value` can result from `pattern`, a part of a Stack's resource. Either may be
  * NULL. The document depth limit bounds the recursion. */
-static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match)
+static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match, size_t *budget)
 {
+    if (!spend(budget, 1 + tt_json_str_of(value).len / STEP_SIZE)) {
+        return false;
+    }
     if (is_unset(pattern)) {
         return !(match & MATCH_CLOSED) || is_unset(value);
     }
     if (yyjson_is_str(pattern)) {
         struct tt_str text = tt_json_str_of(pattern);
         return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value), match)
-                                    : is_rendered_value(text, value, match);
+                                    : is_rendered_value(text, value, match, budget);
     }
     if (!yyjson_is_ctn(pattern)) {
         return tt_json_iequal(pattern, value);
@@ -146,12 +168,12 @@ static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match)
         return false;
     }
     if (yyjson_is_obj(pattern)) {
-        return is_rendered_object(pattern, value, match);
+        return is_rendered_object(pattern, value, match, budget);
     }
     bool is_same = yyjson_arr_size(pattern) == yyjson_arr_size(value);
     yyjson_arr_iter items = yyjson_arr_iter_with(value), parts = yyjson_arr_iter_with(pattern);
     for (yyjson_val *part; is_same && (part = yyjson_arr_iter_next(&parts)) != NULL;) {
-        is_same = is_rendered(part, yyjson_arr_iter_next(&items), match);
+        is_same = is_rendered(part, yyjson_arr_iter_next(&items), match, budget);
     }
     return is_same;
 }
@@ -165,7 +187,7 @@ struct content {
 /* Reports whether a resource of this kind in the Stack specifies the content of `object`. It must
  * list the first field. */
 static bool has_resource(yyjson_val *stack, const char *kind, const struct content *content,
-                         yyjson_val *object)
+                         yyjson_val *object, size_t *budget)
 {
     yyjson_val *resource, *actual = yyjson_obj_get(object, "spec");
     size_t i, count;
@@ -176,7 +198,7 @@ static bool has_resource(yyjson_val *stack, const char *kind, const struct conte
                        !is_unset(yyjson_obj_get(spec, content->field));
         for (const struct content *at = content; is_same && at->field != NULL; at++) {
             is_same = is_rendered(yyjson_obj_get(spec, at->field),
-                                  yyjson_obj_get(actual, at->field), at->match);
+                                  yyjson_obj_get(actual, at->field), at->match, budget);
         }
         if (is_same) {
             return true;
@@ -188,7 +210,7 @@ static bool has_resource(yyjson_val *stack, const char *kind, const struct conte
 /* Reports whether the Stack's current spec lists what the object does, so that its identity has
  * accepted it. That excludes earlier versions, and objects that the Stack has not updated or
  * deleted yet (ADR 0341). */
-static bool is_specified_by(yyjson_val *stack, yyjson_val *object)
+static bool is_specified_by(yyjson_val *stack, yyjson_val *object, size_t *budget)
 {
     static const struct content of_machines[] = {{"definition", MATCH_JSON}, {NULL, 0}};
     static const struct content of_placements[] = {{"overrides", 0}, {NULL, 0}};
@@ -200,20 +222,20 @@ static bool is_specified_by(yyjson_val *stack, yyjson_val *object)
         {"parameters", MATCH_CLOSED | MATCH_JSON}, /* they can become part of a definition */
         {NULL, 0}};
     if (tt_json_get(object, "spec.definition") != NULL) {
-        return has_resource(stack, "StateMachine", of_machines, object);
+        return has_resource(stack, "StateMachine", of_machines, object, budget);
     }
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
         return true; /* it only deletes what it has created */
     }
     return tt_json_get(object, "spec.resources") != NULL
-               ? has_resource(stack, "Stack", of_stacks, object)
+               ? has_resource(stack, "Stack", of_stacks, object, budget)
                : tt_json_get(object, "spec.overrides") == NULL ||
-                     has_resource(stack, "Placement", of_placements, object);
+                     has_resource(stack, "Placement", of_placements, object, budget);
 }
 
 /* Finds the Stack whose identity the object inherits. ret_stack->root is NULL if there is none. */
-static int find_parent(struct tt_pass *pass, yyjson_val *object, struct tt_view *ret_stack,
-                       struct tt_err *err)
+static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
+                       struct tt_view *ret_stack, struct tt_err *err)
 {
     yyjson_val *stack = yyjson_obj_get(author_of(object), "stack");
     const struct tt_object_ref ref = {TT_STR(STACK_GROUP), TT_STR("stacks"),
@@ -226,7 +248,7 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, struct tt_view 
     }
     int r = tt_pass_get(pass, &ref, ret_stack, err);
     if (r == TT_OK && (!tt_str_eq(tt_view_uid(ret_stack), tt_json_get_str(stack, "uid")) ||
-                       !is_specified_by(ret_stack->root, object))) {
+                       !is_specified_by(ret_stack->root, object, budget))) {
         ret_stack->root = NULL;
     }
     return r;
@@ -293,9 +315,10 @@ static const struct tt_rbac *current_rbac(struct tt_version *version, struct tt_
 static int find_source(struct tt_pass *pass, yyjson_val **object, struct tt_str *ns,
                        struct tt_err *err)
 {
+    size_t budget = MATCH_STEPS_MAX;
     for (unsigned depth = 0; depth < NESTING_MAX; depth++) {
         struct tt_view parent;
-        int r = find_parent(pass, *object, &parent, err);
+        int r = find_parent(pass, *object, &budget, &parent, err);
         if (r != TT_OK || parent.root == NULL) {
             return r;
         }

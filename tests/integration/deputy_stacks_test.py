@@ -364,7 +364,11 @@ class Stacks(DeputyTest):
 
         computed, probe = ["${parameters.ip}"], f"{self.maps}/probe"
         definitions = {"parameterDefinitions": {"ip": {"type": "string", "default": "192.0.2.1"}}}
+        keys = [f"k{i}" for i in range(6000)]
+        forward, backward = (inner(["192.0.2.2"], parameters={"p": dict.fromkeys(order, 1)})
+                             for order in (keys, keys[::-1]))  # fmt: skip
         cases = {"field": (inner(["192.0.2.2"]), inner()),
+                 "too costly to compare": (forward, backward | {"dependsOn": []}),
                  "parameter": (inner(computed, parameters={"ip": "192.0.2.3"}, **definitions),
                                inner(computed, **definitions))}  # fmt: skip
         for name, (planted, reviewed) in cases.items():
