@@ -64,23 +64,46 @@ static bool contains(yyjson_mut_val *arr, yyjson_mut_val *val)
     return false;
 }
 
-static bool has_same_key(yyjson_mut_val *item, yyjson_mut_val *expected, struct tt_str key)
+/* A list item with its merge key, which is found and parsed only once. The last applied manifest is
+ * not validated, so its items can have any number of members, and keys of any type. */
+struct keyed_item {
+    yyjson_mut_val *val; /* borrowed */
+    struct tt_str text;  /* the key, if it is a string */
+    int64_t number;      /* the key, if is_number */
+    bool is_number;
+};
+struct keyed_list {
+    struct keyed_item *items; /* owned */
+    size_t count;
+};
+
+static struct keyed_list read_keys(yyjson_mut_val *arr, struct tt_str name)
 {
-    yyjson_mut_val *actual = expected != NULL ? tt_json_member(item, key) : NULL;
-    return actual != NULL && tt_json_equal(actual, expected);
+    struct keyed_list list = {tt_xcalloc(yyjson_mut_arr_size(arr) + 1, sizeof *list.items), 0};
+    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
+    for (yyjson_mut_val *val; (val = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
+        struct keyed_item *item = &list.items[list.count++];
+        yyjson_mut_val *key = tt_json_member(val, name);
+        *item = (struct keyed_item){.val = val, .text = tt_json_mut_str_of(key)};
+        item->is_number = tt_json_mut_to_i64(key, &item->number);
+    }
+    return list;
 }
 
-/* Returns the list item that has the same value for key as like, after skipping `skip` such items,
- * or NULL. */
-static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key,
+/* Reports whether two items have the same string or integer as their key. */
+static bool has_same_key(const struct keyed_item *a, const struct keyed_item *b)
+{
+    return a->is_number ? b->is_number && a->number == b->number
+                        : a->text.ptr != NULL && b->text.ptr != NULL && tt_str_eq(a->text, b->text);
+}
+
+/* Returns the list item that has the key of `like`, after skipping `skip` such items, or NULL. */
+static yyjson_mut_val *same_item(const struct keyed_list *list, const struct keyed_item *like,
                                  size_t skip)
 {
-    yyjson_mut_val *expected = tt_json_member(like, key);
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
-    yyjson_mut_val *item;
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (has_same_key(item, expected, key) && skip-- == 0) {
-            return item;
+    for (size_t i = 0; i < list->count; i++) {
+        if (has_same_key(&list->items[i], like) && skip-- == 0) {
+            return list->items[i].val;
         }
     }
     return NULL;
@@ -88,13 +111,11 @@ static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, stru
 
 /* Counts the items before `like` in its list that have its key. A key can repeat, as with the ports
  * of two protocols, and such items are matched in order. */
-static size_t count_earlier(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key)
+static size_t count_earlier(const struct keyed_list *list, const struct keyed_item *like)
 {
-    yyjson_mut_val *expected = tt_json_member(like, key);
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
     size_t count = 0;
-    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&iter)) != like;) {
-        count += has_same_key(item, expected, key);
+    for (const struct keyed_item *item = list->items; item != like; item++) {
+        count += has_same_key(item, like);
     }
     return count;
 }
@@ -152,27 +173,30 @@ static void merge_member(struct merge *m, const struct tt_field *field, const st
 static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field,
                                    yyjson_mut_val *live, yyjson_mut_val *last, yyjson_mut_val *next)
 {
-    struct tt_str key = field->merge_key;
-    const struct tt_type *type = field->type->item;
+    struct keyed_list stored = read_keys(live, field->merge_key);
+    struct keyed_list applied = read_keys(last, field->merge_key);
+    struct keyed_list desired = read_keys(next, field->merge_key);
     yyjson_mut_val *result = yyjson_mut_arr(m->doc);
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(next);
-    yyjson_mut_val *item;
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        size_t skip = count_earlier(next, item, key);
-        yyjson_mut_val *current = same_item(live, item, key, skip);
-        yyjson_mut_val *merged = copy(m, current != NULL ? current : item);
+    for (size_t i = 0; i < desired.count; i++) {
+        const struct keyed_item *item = &desired.items[i];
+        size_t skip = count_earlier(&desired, item);
+        yyjson_mut_val *current = same_item(&stored, item, skip);
+        yyjson_mut_val *merged = copy(m, current != NULL ? current : item->val);
         if (current != NULL && merged != NULL) {
-            yyjson_mut_val *const both[2] = {same_item(last, item, key, skip), item};
-            merge_member(m, field, type, merged, both);
+            yyjson_mut_val *const both[2] = {same_item(&applied, item, skip), item->val};
+            merge_member(m, field, field->type->item, merged, both);
         }
         append(m, result, merged);
     }
-    iter = yyjson_mut_arr_iter_with(live);
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (same_item(next, item, key, 0) == NULL && same_item(last, item, key, 0) == NULL) {
-            append(m, result, copy(m, item));
+    for (size_t i = 0; i < stored.count; i++) {
+        const struct keyed_item *item = &stored.items[i];
+        if (same_item(&desired, item, 0) == NULL && same_item(&applied, item, 0) == NULL) {
+            append(m, result, copy(m, item->val));
         }
     }
+    tt_free(stored.items);
+    tt_free(applied.items);
+    tt_free(desired.items);
     return result;
 }
 

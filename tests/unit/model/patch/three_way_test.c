@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -234,6 +235,41 @@ static void non_string_data_is_left_for_the_server_to_reject(void **state)
     assert_non_null(tt_json_mut_get(next, "stringData.a"));
 }
 
+/* Returns a pod template with one container that has `count` ports, whose numbers end with
+ * `suffix`. */
+static const char *with_ports(struct fixture *fixture, int count, const char *suffix)
+{
+    TT_AUTO_BUF struct tt_buf ports;
+    tt_buf_init(&ports, 1 << 20);
+    for (int i = 1; i <= count; i++) {
+        tt_buf_printf(&ports, "%s{\"containerPort\":%d%s}", i > 1 ? "," : "", i, suffix);
+    }
+    return tt_arena_printf(fixture->arena, POD("{\"name\":\"a\",\"ports\":[%s]}"), ports.ptr);
+}
+
+static void integer_keys_match_in_any_notation(void **state)
+{
+    const char *const in[3] = {with_ports(*state, 2, ""), with_ports(*state, 2, ".0"),
+                               with_ports(*state, 1, "")};
+    assert_merge(*state, in, in[2]);
+}
+
+static clock_t measure_merge(struct fixture *fixture, const char *applied_suffix)
+{
+    const char *ports = with_ports(fixture, 2000, "");
+    const char *const in[3] = {ports, with_ports(fixture, 4000, applied_suffix), ports};
+    clock_t began = clock();
+    assert_merge(fixture, in, ports);
+    return clock() - began;
+}
+
+static void costly_keys_are_parsed_once(void **state)
+{
+    clock_t cheap = measure_merge(*state, "");
+    clock_t costly = measure_merge(*state, ".1111111111111111111111111111111111111111e-320");
+    assert_true(costly < 2 * cheap + CLOCKS_PER_SEC);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -252,6 +288,8 @@ int main(void)
         TEST(null_removes),
         TEST(the_annotation_has_the_form_of_kubectl),
         TEST(a_large_manifest_is_kept_as_its_hash),
+        TEST(integer_keys_match_in_any_notation),
+        TEST(costly_keys_are_parsed_once),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);
