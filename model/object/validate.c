@@ -73,6 +73,12 @@ static void check_enum(struct rule_check *ctx, const struct tt_field *field, yyj
         struct tt_field_path here = {.parent = path};
         yyjson_mut_val *item;
         size_t n;
+        enum { ITEMS_MAX = 64 }; /* controllers search such lists once for each object */
+        if (yyjson_mut_arr_size(val) > ITEMS_MAX) {
+            rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "", "Too many: must have at most %d items",
+                       ITEMS_MAX);
+            return;
+        }
         yyjson_mut_arr_foreach(val, here.index, n, item)
         {
             check_enum(ctx, field, item, &here);

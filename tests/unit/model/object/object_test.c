@@ -408,6 +408,19 @@ static void resource_names_per_container_are_limited(void **state)
     assert_true(has_cause(f, "spec.containers[0].resources.limits", "Too many"));
 }
 
+static void lists_of_enumerated_values_are_limited(void **state)
+{
+#define EIGHT(text) text text text text text text text text
+    struct fixture *f = *state;
+    const char *text =
+        "{\"spec\":{\"targets\":[{\"kinds\":[" EIGHT(EIGHT("\"Stack\",")) "\"Stack\"]}]}}";
+#undef EIGHT
+    struct tt_object object = created(f, kind_of(f, "cost.tutti.dev/v1", "Budget"), text);
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate(&object, &f->issues, &f->err), TT_EINVALID);
+    assert_true(has_cause(f, "spec.targets[0].kinds", "Too many"));
+}
+
 static void a_namespace_is_active_and_labelled(void **state)
 {
     struct fixture *f = *state;
@@ -783,6 +796,7 @@ int main(void)
         T(failover_with_local_replicas_needs_count),
         T(qos_class_considers_cpu_and_memory_of_all_containers),
         T(only_some_pod_fields_are_mutable),
+        T(lists_of_enumerated_values_are_limited),
         T(status_is_spliced_into_stored_form),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
