@@ -3,17 +3,19 @@
  * size or term limits, return TT_EBADREQUEST. Matching does not allocate. */
 #include "model/object/selector.h"
 
+#include <stdlib.h>
+
 #include "base/intmath.h"
 #include "model/object/selector_terms.h"
 #include "model/schema/format.h"
 
-enum { LINEAR_TERMS_MAX = 16 };
+enum { LINEAR_TERMS_MAX = 16, LINEAR_VALUES_MAX = 4 };
 enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_NOT_EXISTS };
 
 struct requirement {
     struct tt_str key;           /* in the arena, or borrowed from the source value */
     enum op op;                  /* = and == are OP_IN; != is OP_NOT_IN */
-    const struct tt_str *values; /* OP_IN and OP_NOT_IN: at least one */
+    const struct tt_str *values; /* sorted if there are more than LINEAR_VALUES_MAX */
     size_t value_count;          /* 0 for OP_EXISTS and OP_NOT_EXISTS */
 };
 struct tt_label_selector {
@@ -72,6 +74,11 @@ static int syntax_error(struct parser *p, const char *expected)
                    (int)(p->text.len < 40 ? p->text.len : 40), p->text.ptr, expected);
 }
 
+static int compare_values(const void *a, const void *b)
+{
+    return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
+}
+
 static int add_requirement(struct parser *p, struct tt_str key, enum op op, size_t value_count)
 {
     const char *why = format_qualified_name(key);
@@ -98,6 +105,9 @@ static int add_requirement(struct parser *p, struct tt_str key, enum op op, size
             return no_memory(p->err);
         }
         memcpy(values, p->values, value_count * sizeof *values);
+        if (value_count > LINEAR_VALUES_MAX) {
+            qsort(values, value_count, sizeof *values, compare_values);
+        }
     }
     size_t at = p->out->count++;
     for (; at > 0 && tt_str_cmp(p->out->items[at - 1].key, key) > 0; at--) {
@@ -330,8 +340,13 @@ static bool is_satisfied(const struct requirement *requirement, struct tt_str va
     case OP_NOT_IN:
         break;
     }
-    for (size_t i = 0; value.ptr != NULL && !found && i < requirement->value_count; i++) {
-        found = tt_str_eq(requirement->values[i], value);
+    if (value.ptr != NULL && requirement->value_count > LINEAR_VALUES_MAX) {
+        found = bsearch(&value, requirement->values, requirement->value_count, sizeof value,
+                        compare_values) != NULL;
+    } else if (value.ptr != NULL) {
+        for (size_t i = 0; !found && i < requirement->value_count; i++) {
+            found = tt_str_eq(requirement->values[i], value);
+        }
     }
     return found == (requirement->op == OP_IN);
 }

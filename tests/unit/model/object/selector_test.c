@@ -43,6 +43,9 @@ static void label_selectors_match(void **state)
     assert_true(labels_match(f, "a.b/c=", labels));
     assert_false(labels_match(f, "!app", labels));
     assert_false(labels_match(f, "app", "{}"));
+    assert_true(labels_match(f, "tier in (front,z,y,,a,b),a.b/c in (z,y,x,w,)", labels));
+    assert_true(labels_match(f, "tier notin (fron,z,fronts,,a,b),gone notin (z,y,x,w,)", labels));
+    assert_false(labels_match(f, "tier notin (z,y,x,w,v,front)", labels));
 }
 
 static void bad_label_selectors_are_rejected(void **state)
