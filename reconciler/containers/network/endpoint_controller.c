@@ -65,21 +65,39 @@ static bool selects(yyjson_val *selector, yyjson_val *labels)
     return true;
 }
 
+/* Sets the number of each Service port for this pod. Traverses the pod's ports only once, because
+ * it can have tens of thousands. */
 static void resolve_ports(const struct endpoint_pass *rec, const struct tt_view *pod,
                           int64_t *numbers)
 {
-    size_t index;
-    size_t count;
-    yyjson_val *port;
-    yyjson_arr_foreach(rec->ports, index, count, port)
-    {
+    struct {
+        struct tt_str name, protocol;
+        int64_t *number;
+    } named[PORTS_MAX]; /* the Service ports whose target is a name */
+    size_t named_count = 0, i, j, n, m;
+    yyjson_val *port, *container;
+    yyjson_arr_iter ports = yyjson_arr_iter_with(rec->ports);
+    for (i = 0; i < PORTS_MAX && (port = yyjson_arr_iter_next(&ports)) != NULL; i++) {
         yyjson_val *target = yyjson_obj_get(port, "targetPort");
-        if (index == PORTS_MAX) {
-            return;
+        if (!tt_json_to_i64(target, &numbers[i])) {
+            named[named_count].name = tt_json_str_of(target);
+            named[named_count].protocol = tt_json_get_str(port, "protocol");
+            named[named_count++].number = &numbers[i];
         }
-        if (!tt_json_to_i64(target, &numbers[index])) {
-            numbers[index] =
-                pod_port(pod, tt_json_str_of(target), tt_json_get_str(port, "protocol"));
+    }
+    yyjson_val *containers = named_count > 0 ? tt_json_get(pod->root, "spec.containers") : NULL;
+    yyjson_arr_foreach(containers, i, n, container)
+    {
+        yyjson_arr_foreach(yyjson_obj_get(container, "ports"), j, m, port)
+        {
+            struct tt_str name = tt_json_get_str(port, "name");
+            struct tt_str protocol = tt_json_get_str(port, "protocol");
+            for (size_t k = 0; k < named_count; k++) {
+                if (*named[k].number == 0 && tt_str_eq(named[k].name, name) &&
+                    tt_str_eq(named[k].protocol, protocol)) {
+                    *named[k].number = tt_json_get_i64(port, "containerPort", 0);
+                }
+            }
         }
     }
 }
