@@ -1,5 +1,4 @@
-/* Tests the path from request body to stored object: decoding, defaulting, preparation and
- * validation. */
+/* Tests the decoding, defaulting, preparation and validation of a request body. */
 #include "tests/unit/model/fixture.h"
 
 #include <time.h>
@@ -408,13 +407,11 @@ static void resource_names_per_container_are_limited(void **state)
     assert_true(has_cause(f, "spec.containers[0].resources.limits", "Too many"));
 }
 
+#define X8(text) text text text text text text text text
 static void lists_of_enumerated_values_are_limited(void **state)
 {
-#define EIGHT(text) text text text text text text text text
     struct fixture *f = *state;
-    const char *text =
-        "{\"spec\":{\"targets\":[{\"kinds\":[" EIGHT(EIGHT("\"Stack\",")) "\"Stack\"]}]}}";
-#undef EIGHT
+    const char *text = "{\"spec\":{\"targets\":[{\"kinds\":[" X8(X8("\"Stack\",")) "\"Stack\"]}]}}";
     struct tt_object object = created(f, kind_of(f, "cost.tutti.dev/v1", "Budget"), text);
     tt_issues_init(&f->issues, f->arena);
     assert_int_equal(tt_object_validate(&object, &f->issues, &f->err), TT_EINVALID);
@@ -730,8 +727,8 @@ static void only_some_pod_fields_are_mutable(void **state)
     assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
                      TT_EINVALID);
     assert_true(tt_json_remove_path(next.root, "spec.nodeName"));
-    tt_issues_init(&f->issues, f->arena);
     assert_true(tt_json_put_str(next.doc, container, TT_STR("name"), TT_STR("d")));
+    tt_issues_init(&f->issues, f->arena);
     assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
                      TT_EINVALID);
     assert_true(has_cause(f, "spec", "Forbidden: pod updates may not change fields"));
