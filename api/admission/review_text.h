@@ -15,9 +15,10 @@ struct review_request {
     const struct tt_kind *as; /* version in which the object is presented */
 };
 /* Appends the AdmissionReview request for request->webhook to `buf` as JSON, with a new random uid
- * and admission->subject as the user (system:kube-controller-manager if NULL). admission->reviews
- * must not be NULL. Sets *ret_uid_end to the offset in `buf` after the uid; equivalent requests are
- * identical from there on. Returns the AdmissionReview's apiVersion, a static string. */
+ * and as the user admission->subject, else admission->deputy, else system:kube-controller-manager.
+ * admission->reviews must not be NULL. Sets *ret_uid_end to the offset in `buf` after the uid;
+ * equivalent requests are identical from there on. Returns the AdmissionReview's apiVersion, a
+ * static string. */
 const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 

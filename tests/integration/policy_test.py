@@ -11,6 +11,7 @@ import unittest
 
 from cluster import ROOT, Cluster, run_tests, wait_for
 from ctl_test import Ctl
+from deputy import a_map, machine
 from stack_test import config_map, deployment, stack
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
@@ -430,6 +431,40 @@ class Plans(Base):
         self.assertIn("no such key", self.await_stack("s", "PlanDenied")["message"])
         self.call("DELETE", f"{POLICY}/planpolicies/broken")
         self.await_stack("s")
+
+
+class Deputies(Base):
+    def setUp(self):
+        super().setUp()
+        self.create(f"{RBAC}/namespaces/{self.ns}/rolebindings", "edit",
+                    roleRef={"kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+
+    def run_task(self, name, resource, parameters, user="ann"):
+        """Runs a workflow with one task, and returns the Execution's final status."""
+        base = f"/apis/workflow.tutti.dev/v1/namespaces/{self.ns}"
+        self.call("POST", f"{base}/statemachines", machine(name, resource, parameters), user, 201)
+        execution = {"metadata": {"name": name}, "spec": {"stateMachine": name}}
+        self.call("POST", f"{base}/executions", execution, user, 201)
+
+        def status():
+            return self.call("GET", f"{base}/executions/{name}").get("status", {})
+
+        wait_for(f"{name} ends", lambda: "completionTime" in status())
+        return status()
+
+    def await_text(self, path, text):
+        wait_for(f"{text} in {path}", lambda: text in self.request("GET", path).text)
+
+    def test_policy_sees_the_identity_of_a_stack_or_workflow(self):
+        self.validating("user", rule("configmaps"), "request.userInfo.username != 'ann'")
+        self.assertEqual(self.run_task("a", "object:create", a_map("a"))["phase"], "Failed")
+        status = self.run_task("b", "object:create", a_map("b"), "admin")
+        self.assertEqual(status["phase"], "Succeeded")
+        manifest = {"metadata": {"name": "s"},
+                    "spec": {"resources": [{"name": "c", "object": a_map("c")}]}}  # fmt: skip
+        self.call("POST", self.stacks, manifest, "ann", 201)
+        self.assertIn("denied request", self.await_stack("s", "Failed")["message"])
 
 
 class Lockout(Base):
