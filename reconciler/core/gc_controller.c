@@ -188,9 +188,14 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
 {
     struct tt_err why;
     tt_err_init(&why);
-    if (tt_pass_check_protection(rec->pass, dependent, &why) == TT_OK &&
-        authorize_deputy(rec, dependent, &why) == TT_OK) {
+    int r = tt_pass_check_protection(rec->pass, dependent, &why);
+    r = r == TT_OK ? authorize_deputy(rec, dependent, &why) : r;
+    r = r == TT_OK ? tt_pass_review_delete(rec->pass, dependent, NULL, &why) : r;
+    if (r == TT_OK) {
         return tt_pass_delete(rec->pass, dependent, -1, err);
+    }
+    if (r == TT_EBUSY) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }
     tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING, "DeletionBlocked",
                   "its owners are deleted, but it is not collected: %s", tt_err_cause(&why));

@@ -5,6 +5,8 @@
  * Also implements deletions by controllers, which respect deletion protection. */
 #include "reconciler/engine/deputy.h"
 
+#include "api/admission/policies.h"
+#include "api/admission/review.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
@@ -434,6 +436,65 @@ int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, s
         .stack = managing_stack(view->root),
         .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
     return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
+}
+
+static bool is_in_deleted_namespace(struct tt_pass *pass, const struct tt_view *view)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), view->ref.ns};
+    struct tt_view ns;
+    return ref.name.len > 0 && tt_pass_get(pass, &ref, &ns, NULL) == TT_OK &&
+           tt_view_is_deleting(&ns);
+}
+
+static int review_delete(struct tt_pass *pass, const struct tt_view *view,
+                         const struct tt_deputy *deputy, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
+    const struct tt_kind *kind = pass_stored_kind(pass, view, scratch);
+    struct tt_object object;
+    struct tt_str text;
+    tt_arena_hold_secret(scratch);
+    if (kind == NULL || !tt_item_json(pass->seal, view->item, scratch, &text)) {
+        return TT_OK; /* an unreadable object must remain deletable */
+    }
+    int r = tt_object_stored(kind, scratch, text, view->item->mod_revision, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_admission admission = no_identity(pass).admission;
+    admission.arena = scratch;
+    admission.reviews = pass->reviews;
+    admission.deputy = deputy;
+    struct tt_review review = {.operation = TT_REVIEW_DELETE,
+                               .kind = kind,
+                               .ns = view->ref.ns,
+                               .name = view->ref.name,
+                               .doc = object.doc,
+                               .old = object.root};
+    r = deputy != NULL ? tt_review_readonly(&admission, &review, err)
+                       : admission_policies(&admission, &review, err);
+    pass->reviews->rejection = TT_STR(""); /* it was in the scratch arena */
+    return r;
+}
+
+int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
+                          const struct tt_deputy *deputy, struct tt_err *err)
+{
+    const struct tt_webhooks *webhooks = pass->reviews != NULL ? pass->reviews->webhooks : NULL;
+    if (webhooks == NULL || (webhooks->count == 0 && webhooks->policies.bindings == NULL) ||
+        tt_view_is_deleting(view)) {
+        return TT_OK;
+    }
+    if (pass->write_count > 0 && tt_reviews_is_depleted(pass->reviews)) {
+        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for admission policies");
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = review_delete(pass, view, deputy, &why);
+    pass->is_pending |= r == TT_EPENDING;
+    return r == TT_OK || r == TT_EPENDING || is_in_deleted_namespace(pass, view)
+               ? TT_OK
+               : TT_FAIL(err, TT_ECONFLICT, "%s", tt_err_cause(&why));
 }
 
 /* Deletes an object unless it is protected. */

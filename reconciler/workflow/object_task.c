@@ -116,6 +116,7 @@ static int delete_object(const struct execution_step *step, const struct tt_view
 {
     int r = tt_pass_check_protection(step->pass, view, err);
     r = r == TT_OK ? tt_pass_check_delete(step->pass, &view->ref, err) : r;
+    r = r == TT_OK ? tt_pass_review_delete(step->pass, view, step->pass->deputy, err) : r;
     return r == TT_OK ? tt_pass_delete(step->pass, view, -1, err) : r;
 }
 

@@ -11,7 +11,7 @@ import unittest
 
 from cluster import ROOT, Cluster, run_tests, wait_for
 from ctl_test import Ctl
-from deputy import a_map, machine
+from deputy import MISSING_OWNER, a_map, machine
 from stack_test import config_map, deployment, stack
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
@@ -465,6 +465,31 @@ class Deputies(Base):
                     "spec": {"resources": [{"name": "c", "object": a_map("c")}]}}  # fmt: skip
         self.call("POST", self.stacks, manifest, "ann", 201)
         self.assertIn("denied request", self.await_stack("s", "Failed")["message"])
+
+    def test_policy_applies_to_deletions_by_controllers(self):
+        for name in ("task", "pruned", "destroyed", "owned"):
+            self.create(self.maps, name)
+        only_admin = "request.userInfo.username == 'admin'"
+        self.validating("keep", rule("configmaps", "DELETE"), only_admin)
+        self.assertEqual(self.run_task("a", "object:delete", a_map("task"))["phase"], "Failed")
+        for name in ("pruned", "destroyed"):
+            resources = [{"name": "m", "adopt": True, "object": a_map(name)}]
+            manifest = {"metadata": {"name": name}, "spec": {"resources": resources}}
+            self.call("POST", self.stacks, manifest, "ann", 201)
+            self.await_stack(name)
+        self.call("PATCH", f"{self.stacks}/pruned", {"spec": {"resources": []}}, "ann")
+        self.call("DELETE", f"{self.stacks}/destroyed", user="ann")
+        self.call("PATCH", f"{self.maps}/owned", MISSING_OWNER, "ann")
+        self.await_text(f"/api/v1/namespaces/{self.ns}/events", "DeletionBlocked")
+        for name in ("pruned", "destroyed"):
+            self.await_text(f"{self.stacks}/{name}", "denied request")
+        for name in ("task", "pruned", "destroyed", "owned"):
+            self.call("GET", f"{self.maps}/{name}")
+        status = self.run_task("b", "object:delete", a_map("task"), "admin")
+        self.assertEqual(status["phase"], "Succeeded")
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        self.call("DELETE", namespace)
+        wait_for("the deletion", lambda: self.request("GET", namespace).code == 404)
 
 
 class Lockout(Base):

@@ -186,6 +186,23 @@ class Webhooks(unittest.TestCase):
         for name in names:
             self.assertEqual(self.call("GET", f"{MAPS}/{name}").code, 200)
 
+    def test_deletions_by_a_stack_are_admitted(self):
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        resources = [{"name": f"verdict-{verdict}", "object": {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"labels": {"verdict": verdict}}}}
+            for verdict in ("yes", "no")]  # fmt: skip
+        self.call("POST", stacks, {"metadata": {"name": "kept"}, "spec": {"resources": resources}})
+        wait_for("the Stack is ready", lambda: '"2/2"' in self.call("GET", f"{stacks}/kept").text)
+        self.register("validating", "/check", ["configmaps"], ["DELETE"])
+        self.cluster.call("DELETE", f"{stacks}/kept")
+        wait_for("the denial", lambda: "denied" in self.call("GET", f"{stacks}/kept").text)
+        wait_for("the deletion", lambda: self.call("GET", f"{MAPS}/verdict-yes").code == 404)
+        self.assertEqual(self.call("GET", f"{MAPS}/verdict-no").code, 200)
+        reviewed = [r for r in self.webhook.requests_to("/check") if r["name"] == "verdict-no"]
+        self.assertEqual(reviewed[0]["userInfo"]["username"], "admin")
+        self.cluster.call("DELETE", f"{API}/validatingwebhookconfigurations/check")
+        wait_for("the Stack is deleted", lambda: self.call("GET", f"{stacks}/kept").code == 404)
+
     def test_connect_requests_are_admitted(self):
         """Covers pods and sites. Admission runs before their reachability is checked."""
         sites = "/apis/site.tutti.dev/v1/sites"

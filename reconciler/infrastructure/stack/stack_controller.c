@@ -114,8 +114,9 @@ static bool has_lifted_protection(const struct stack_pass *stack, const struct t
     return !is_edited && !recorded.is_protected && applied_protects(stack, view);
 }
 
-/* Checks that nothing needs the object and that it contains no protected object. Admission has
- * checked the protection in this Stack's spec, but not that of a nested Stack's own edits. */
+/* Checks that nothing needs the object, that it contains no protected object, and that policies and
+ * webhooks allow its deletion. Admission has checked the protection in this Stack's spec, but not
+ * that of a nested Stack's own edits. */
 static int check_delete(const struct stack_pass *stack, const struct tt_view *view,
                         struct tt_err *err)
 {
@@ -125,7 +126,8 @@ static int check_delete(const struct stack_pass *stack, const struct tt_view *vi
                                                     tt_retention_protects(view->root, true) &&
                                                     !has_lifted_protection(stack, view)};
     int r = tt_protection_check(stack->pass->version, &target, err);
-    return r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
+    r = r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
+    return r == TT_OK ? tt_pass_review_delete(stack->pass, view, stack->identity.deputy, err) : r;
 }
 
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
@@ -269,6 +271,9 @@ static int remove_records(struct stack_pass *stack, struct tt_err *err)
 static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
+    /* Only policies and webhooks use the identity, so it need not be valid anymore. */
+    TT_IGNORE(tt_pass_identity(stack->pass, stack->rbac, stack->id.ns, stack->view.root,
+                               &stack->identity, NULL));
     int r = stack_check_plan(stack, NULL, err); /* the plan of a deletion has no field values */
     if (r != TT_OK || stack->plan_reason != NULL || (r = stack_prune(stack, &left, err)) != TT_OK) {
         return r;
