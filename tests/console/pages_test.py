@@ -243,9 +243,13 @@ class Pages(ConsoleTest):
         link.start()
         self.addCleanup(link.stop)
         link.grant_hub_users()
-        site.call("POST", f"/apis/{COST}/namespaces/default/schedules", make(
-            COST, "Schedule", "in-oslo", timeZone="Europe/Oslo", targets=[{"selector": {}}],
-            windows=[{"start": "08:00", "end": "18:00"}]), codes=(201,))  # fmt: skip
+
+        def add_schedule(name):
+            site.call("POST", f"/apis/{COST}/namespaces/default/schedules", make(
+                COST, "Schedule", name, timeZone="Europe/Oslo", targets=[{"selector": {}}],
+                windows=[{"start": "08:00", "end": "18:00"}]), codes=(201,))  # fmt: skip
+
+        add_schedule("in-oslo")
         self.apply(make("site.tutti.dev/v1", "Placement", "web", "shop", selector={}, sites={}))
         browser.go("/sites?selected=oslo")
         browser.wait_text("Deployment in shop", ".panel")
@@ -254,6 +258,8 @@ class Pages(ConsoleTest):
         browser.click("Open oslo")
         browser.click("Schedules")
         browser.wait_text("in-oslo")
+        add_schedule("from-the-watch")
+        browser.wait_text("from-the-watch")
         self.assertNotIn("office-hours", browser.text("main"))
         browser.click("Sites")
         link.stop()

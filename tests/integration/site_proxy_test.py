@@ -8,6 +8,7 @@ import unittest
 
 from cluster import Cluster, run_tests, wait_for
 from link import FakeLink, Link
+from stream_test import Stream
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
@@ -73,6 +74,18 @@ class SiteProxy(unittest.TestCase):
         headers = {"Connection": "Upgrade", "Upgrade": "websocket",
                    "Sec-WebSocket-Protocol": "v1.stream.tutti.dev"}  # fmt: skip
         self.assertEqual(self.send("/tutti/v1/stream", headers=headers).getresponse().status, 400)
+
+    def test_a_channel_of_the_hubs_stream_can_watch_a_site(self):
+        def attempt():
+            with Stream(self.hub) as stream:
+                channel = stream.open(f"{self.proxy}/api/v1/pods?watch=true")
+                if not self.respond():
+                    return None
+                while channel not in stream.status:
+                    self.assertTrue(stream.read())
+                return stream.status[channel]
+
+        self.assertEqual(wait_for("the site responds in time", attempt), 200)
 
     def test_one_user_cannot_fill_the_buffer_for_writes(self):
         """The hub holds a body for 1.5 s, so the bodies are uploaded before any is complete."""

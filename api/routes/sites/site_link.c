@@ -418,7 +418,9 @@ static struct proxy_request *proxy_request_new(struct api_request *rq)
     req->key = tt_str_xdup(rq->http->request_key);
     req->upgrade = tt_str_xdup(rq->http->upgrade);
     tt_buf_init(&req->header, LINE_SIZE_MAX);
-    for (const struct tt_http_repeated *h = rq->http->handshake; h != NULL; h = h->next) {
+    /* A channel of a multiplexed stream has that stream's handshake headers, but is no session. */
+    const struct tt_http_repeated *first = rq->http->upgrade.len > 0 ? rq->http->handshake : NULL;
+    for (const struct tt_http_repeated *h = first; h != NULL; h = h->next) {
         tt_site_handshake_write(&req->header, &h->header);
     }
     tt_list_init(&req->node);
