@@ -2,6 +2,7 @@
  * removed. They are not part of the workload, so they cannot have ports, probes, hooks or
  * resources. */
 #include "lib/json/json.h"
+#include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
 enum { CONTAINERS_MAX = 64 }; /* the agent's limit per pod, all types */
@@ -36,19 +37,55 @@ static void check_fields(struct rule_check *ctx, yyjson_mut_val *container,
     }
 }
 
+static void check_mounts(struct rule_check *ctx, const struct name_set *volumes,
+                         yyjson_mut_val *container, const struct tt_field_path *path)
+{
+    struct tt_field_path list = {.parent = path, .name = TT_STR("volumeMounts")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *mount;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "volumeMounts"), here.index, n, mount)
+    {
+        struct tt_str name = tt_json_mut_get_str(mount, "name");
+        if (name.len > 0 && !name_set_has(volumes, name)) {
+            rule_cause(ctx, TT_ISSUE_NOT_FOUND, &here, "name", "Not found: \"%.*s\"",
+                       TT_STR_ARG(tt_str_head(name, 128)));
+        }
+    }
+}
+
+static struct name_set volume_names(const struct rule_check *ctx)
+{
+    yyjson_mut_val *volumes = tt_json_mut_get(ctx->root, "spec.volumes"), *volume;
+    struct name_set names;
+    size_t i, n;
+    name_set_init(&names, ctx->arena, yyjson_mut_arr_size(volumes));
+    yyjson_mut_arr_foreach(volumes, i, n, volume)
+    {
+        (void)name_set_add(&names,
+                           tt_json_mut_get_str(volume, "name")); /* duplicates are invalid */
+    }
+    return names;
+}
+
 static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
                       const struct tt_field_path *path)
 {
     struct tt_str name = tt_json_mut_get_str(container, "name");
     struct tt_str target = tt_json_mut_get_str(container, "targetContainerName");
+    struct tt_str image = tt_json_mut_get_str(container, "image");
     if (find(ctx->root, "spec.containers", name) != NULL ||
         find(ctx->root, "spec.initContainers", name) != NULL ||
         find(ctx->root, "spec.ephemeralContainers", name) != container) {
         rule_cause(ctx, TT_ISSUE_DUPLICATE, path, "name", "Duplicate value: \"%.*s\"",
                    TT_STR_ARG(tt_str_head(name, 128)));
     }
-    if (tt_json_mut_get_str(container, "image").len == 0) {
+    if (image.len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "image", "Required value");
+    } else if (tt_str_trim(image).len != image.len) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "image",
+                   "Invalid value: \"%.*s\": must not have leading or trailing whitespace",
+                   TT_STR_ARG(tt_str_head(image, 128)));
     }
     if (target.len > 0 && find(ctx->root, "spec.containers", target) == NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "targetContainerName", "Not found: \"%.*s\"",
@@ -85,12 +122,14 @@ void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyj
     if (!check_count(&ctx, old, &spec)) {
         return; /* the checks below compare containers pairwise */
     }
+    const struct name_set volumes = volume_names(&ctx);
     yyjson_mut_arr_foreach(tt_json_mut_get(pod, "spec.ephemeralContainers"), here.index, n,
                            container)
     {
         struct tt_str name = tt_json_mut_get_str(container, "name");
         if (find(old, "spec.ephemeralContainers", name) == NULL) {
             check_new(&ctx, container, &here);
+            check_mounts(&ctx, &volumes, container, &here);
         }
     }
     yyjson_mut_arr_foreach(tt_json_mut_get(old, "spec.ephemeralContainers"), i, n, container)

@@ -320,6 +320,23 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
     return ok;
 }
 
+/* Rejects an update that removes or increases activeDeadlineSeconds. */
+static void check_deadline_update(struct rule_check *ctx, yyjson_mut_val *spec, yyjson_mut_val *old)
+{
+    static const char field[] = "activeDeadlineSeconds";
+    struct tt_field_path path = {.name = TT_STR("spec")};
+    int64_t new_s = tt_json_mut_get_i64(spec, field, -1);
+    int64_t old_s = tt_json_mut_get_i64(old, field, -1);
+    if (old_s >= 0 && new_s < 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &path, field,
+                   "Invalid value: \"null\": must not update from a positive integer to nil value");
+    } else if (old_s >= 0 && new_s > old_s) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &path, field,
+                   "Invalid value: %lld: must be less than or equal to previous value",
+                   (long long)new_s);
+    }
+}
+
 static void validate_pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
@@ -327,6 +344,7 @@ static void validate_pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyj
     if (tt_json_equal(spec, was)) {
         return;
     }
+    check_deadline_update(ctx, spec, was);
     yyjson_mut_doc *doc = tt_json_new(ctx->arena);
     yyjson_mut_val *masked = doc != NULL ? tt_json_copy(doc, spec) : NULL;
     if (masked == NULL || !mask_mutable(doc, masked, was) || !tt_json_equal(masked, was)) {

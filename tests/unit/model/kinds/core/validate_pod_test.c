@@ -111,12 +111,74 @@ static void valid_pods_are_accepted(void **state)
     assert_int_equal(wrong, 0);
 }
 
+/* Returns a stored pod with the volume "v" and the JSON members `spec`. */
+static struct tt_object stored_pod(struct fixture *f, const char *spec)
+{
+    const char *json = tt_arena_printf(
+        f->arena,
+        "{\"kind\":\"Pod\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"p\",\"namespace\":\"n\","
+        "\"generation\":2},\"spec\":{%s%s\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}],"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+        spec, spec[0] != '\0' ? "," : "");
+    struct tt_object pod;
+    assert_int_equal(tt_object_stored(tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod")),
+                                      f->arena, tt_str_c(json), 0, &pod, &f->err),
+                     TT_OK);
+    return pod;
+}
+
+static int update(struct fixture *f, enum tt_object_part part, const char *from, const char *to)
+{
+    struct tt_object old = stored_pod(f, from), pod = stored_pod(f, to);
+    tt_err_init(&f->err);
+    tt_issues_init(&f->issues, f->arena);
+    return tt_object_validate_update(&pod, &old, part, &f->issues, &f->err);
+}
+
+#define DEADLINE(seconds) "\"activeDeadlineSeconds\":" #seconds
+
+static void deadline_can_only_be_set_or_decreased(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_str field = TT_STR("spec.activeDeadlineSeconds");
+    assert_int_equal(update(f, TT_PART_MAIN, "", DEADLINE(60)), TT_OK);
+    assert_int_equal(update(f, TT_PART_MAIN, DEADLINE(60), DEADLINE(59)), TT_OK);
+    assert_int_equal(
+        update(f, TT_PART_MAIN, DEADLINE(60), DEADLINE(60) ",\"tolerations\":[{\"key\":\"k\"}]"),
+        TT_OK);
+    assert_int_equal(update(f, TT_PART_MAIN, DEADLINE(60), DEADLINE(61)), TT_EINVALID);
+    assert_true(has_issue(&f->issues, field, TT_STR("less than or equal to previous value")));
+    assert_int_equal(update(f, TT_PART_MAIN, DEADLINE(60), ""), TT_EINVALID);
+    assert_true(has_issue(&f->issues, field, TT_STR("from a positive integer to nil value")));
+}
+
+#define EPHEMERAL(image, volume)                                                                   \
+    "\"ephemeralContainers\":[{\"name\":\"e\",\"image\":\"" image "\","                            \
+    "\"volumeMounts\":[{\"name\":\"" volume "\",\"mountPath\":\"/m\"}]}]"
+
+static void new_ephemeral_container_needs_valid_image_and_volumes(void **state)
+{
+    struct fixture *f = *state;
+    const char *invalid = EPHEMERAL("i ", "missing");
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, "", EPHEMERAL("i", "v")), TT_OK);
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, "", invalid), TT_EINVALID);
+    assert_true(
+        has_issue(&f->issues, TT_STR("spec.ephemeralContainers[0].image"), TT_STR("whitespace")));
+    assert_true(has_issue(&f->issues, TT_STR("spec.ephemeralContainers[0].volumeMounts[0].name"),
+                          TT_STR("Not found")));
+    /* A stored container cannot be corrected, so it must not block updates. */
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, invalid, invalid), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(invalid_pods_are_rejected_with_field_and_reason, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(valid_pods_are_accepted, setup, teardown),
+        cmocka_unit_test_setup_teardown(deadline_can_only_be_set_or_decreased, setup, teardown),
+        cmocka_unit_test_setup_teardown(new_ephemeral_container_needs_valid_image_and_volumes,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
