@@ -259,7 +259,11 @@ static int send_change(struct tt_watch *watch, struct watch_context *context)
     }
     struct tt_bytes *line = watch_context_line(context, event, &watch->form);
     if (!line) {
-        return TT_OK;
+        struct tt_err err;
+        tt_err_init(&err);
+        r = TT_FAIL(&err, TT_ETOOLARGE, "an object cannot be encoded in the requested format");
+        fail(watch, &err);
+        return r;
     }
     size_t size = line->size;
     r = send_line(watch, line, false);

@@ -14,6 +14,7 @@
 
 enum {
     CELL_SIZE_MAX = 64 << 10,
+    CELLS_SIZE_MAX = 256 << 10, /* per row; with JSON escapes, it must still fit a watch event */
     PATH_VALUES_MAX = 1 << 16,  /* values that the JSONPath of one cell may visit */
     PATH_MEMORY_MAX = 64 << 20, /* for the JSONPaths of one row, including the copy of the object */
 };
@@ -155,6 +156,7 @@ static int render_cells(struct tt_arena *arena, const struct tt_table_style *sty
             return TT_WRAP(err, r, "copy a custom resource for its table row");
         }
     }
+    size_t room = CELLS_SIZE_MAX;
     for (size_t i = 0; i < count; i++) {
         bool number = tt_str_eq(columns[i].type, TT_STR("integer"));
         tt_buf_reset(&buf);
@@ -166,6 +168,10 @@ static int render_cells(struct tt_arena *arena, const struct tt_table_style *sty
         } else {
             render_field(&cell, &columns[i]);
         }
+        if (buf.len > room) {
+            tt_buf_reset(&buf);
+        }
+        room -= buf.len;
         if (buf.len == 0 && kind->schema == NULL) {
             tt_buf_c(&buf, number ? "0" : "<none>");
         }

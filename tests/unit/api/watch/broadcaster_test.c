@@ -653,6 +653,18 @@ static void many_table_watches_cause_no_lost_events(void **state)
     assert_int_equal(bench->client[0].count, WATCHES);
 }
 
+static void an_encoding_failure_is_an_error_event(void **state)
+{
+    struct bench *bench = *state;
+    struct tt_watch_config config = config_for(bench, 0);
+    config.form = TT_WATCH_TABLE;
+    (void)put(bench, "a", "x", "\\x"); /* invalid JSON */
+    assert_int_equal(start(bench, 0, &config), TT_OK);
+    assert_line(&bench->client[0], 0, "ERROR", "cannot be encoded");
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
+    assert_true(bench->client[0].ended);
+}
+
 static void the_number_of_watches_is_bounded_per_client(void **state)
 {
     struct bench *bench = *state;
@@ -777,6 +789,7 @@ int main(void)
         TEST(compaction_under_a_blocked_watch_is_an_error_event),
         TEST(compaction_ends_slow_initial_events),
         TEST(many_table_watches_cause_no_lost_events),
+        TEST(an_encoding_failure_is_an_error_event),
         TEST(the_number_of_watches_is_bounded_per_client),
         TEST(expensive_watches_yield_and_miss_nothing),
         TEST(watches_pause_beyond_their_share),

@@ -153,6 +153,35 @@ static void integer_cells_are_valid_json(void **state)
     assert_string_equal(yyjson_get_raw(at(parsed(f), "/cells/0")), "7");
 }
 
+/* A row must fit a watch event even if all of its columns show the same large field. */
+static void cells_of_a_row_have_a_total_limit(void **state)
+{
+    enum { COLUMN_COUNT = 12, VALUE_SIZE = 60000 };
+    struct fixture *f = *state;
+    struct tt_column columns[COLUMN_COUNT];
+    struct tt_kind kind = *tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("ConfigMap"));
+    TT_AUTO_BUF struct tt_buf stored;
+    tt_buf_init(&stored, 1 << 20);
+    tt_buf_c(&stored, "{\"small\":\"x\",\"large\":\"");
+    for (size_t i = 0; i < VALUE_SIZE; i++) {
+        tt_buf_c(&stored, "\\u0001");
+    }
+    tt_buf_c(&stored, "\"}");
+    for (size_t i = 0; i < COLUMN_COUNT; i++) {
+        columns[i] = (struct tt_column){.type = TT_STR("string"), .value = TT_STR(".large")};
+    }
+    columns[COLUMN_COUNT - 1].value = TT_STR(".small");
+    kind.columns = columns;
+    kind.column_count = COLUMN_COUNT;
+    const struct tt_table_style style = {&kind, TT_INCLUDE_NONE, 0};
+    const struct tt_table_row row = {.stored = tt_buf_view(&stored), .first = true};
+    assert_int_equal(tt_table_row(&f->buf, f->arena, &style, &row, &f->err), TT_OK);
+    assert_true(tt_buf_ok(&f->buf) && f->buf.len < 2 << 20);
+    yyjson_val *root = parsed(f);
+    assert_int_equal(yyjson_get_len(at(root, "/cells/0")), VALUE_SIZE);
+    assert_str(root, "/cells/11", "x");
+}
+
 static void aggregated_discovery_lists_everything_once(void **state)
 {
     struct fixture *f = *state;
@@ -302,6 +331,7 @@ int main(void)
         T(cells_match_the_golden_file),
         T(table_rows_honor_include_object),
         T(integer_cells_are_valid_json),
+        T(cells_of_a_row_have_a_total_limit),
         T(aggregated_discovery_lists_everything_once),
         T(legacy_discovery_agrees),
         T(openapi_has_the_fields_kubectl_needs),
