@@ -22,6 +22,13 @@ static void print_value(enum ctl_format format, yyjson_mut_val *val)
     yyjson_doc_free(doc);
 }
 
+static void write_value(struct tt_buf *text, yyjson_mut_val *val)
+{
+    yyjson_doc *doc = yyjson_mut_val_imut_copy(val, NULL);
+    ctl_write_compact_json(text, yyjson_doc_get_root(doc));
+    yyjson_doc_free(doc);
+}
+
 static int print_one(const struct showing *showing, yyjson_mut_val *stack, const char *name,
                      struct tt_err *err)
 {
@@ -67,7 +74,7 @@ static void print_all(const struct showing *showing, yyjson_mut_doc *doc)
             (void)yyjson_mut_set_str(val, HIDDEN);
             tt_buf_c(&text, HIDDEN);
         } else {
-            tt_json_mut_write(&text, val);
+            write_value(&text, val);
         }
         tt_buf_char(&text, '\n');
     }

@@ -27,6 +27,20 @@ void ctl_print_history_event(double seconds, uint64_t id, const char *type, stru
               shown.ptr != NULL ? shown.ptr : "", head.len < details.len ? "…" : "");
 }
 
+void ctl_print_failure(struct tt_str error, struct tt_str cause)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    (void)ctl_write_printable(&text, error);
+    tt_buf_c(&text, ": ");
+    struct tt_str line, rest = cause.len > 0 ? cause : TT_STR("");
+    while (tt_str_cut(&rest, '\n', &line)) { /* a cause is often a stack trace */
+        (void)ctl_write_printable(&text, line);
+        tt_buf_char(&text, '\n');
+    }
+    ctl_print_buf(&text);
+}
+
 int ctl_call_history(struct ctl_call *call, uint64_t from,
                      void (*each)(void *ctx, yyjson_val *events), void *ctx, struct tt_err *err)
 {
@@ -93,11 +107,11 @@ static void print_end(yyjson_val *execution)
     if (output != NULL) {
         ctl_write_compact_json(&text, output);
         tt_buf_char(&text, '\n');
-    } else if (error.len > 0) {
-        tt_buf_printf(&text, "%.*s: %.*s\n", TT_STR_ARG(error),
-                      TT_STR_ARG(tt_json_get_str(execution, "status.cause")));
     }
     ctl_print_buf(&text);
+    if (output == NULL && error.len > 0) {
+        ctl_print_failure(error, tt_json_get_str(execution, "status.cause"));
+    }
 }
 
 /* Prints the new events, and the result if the execution has ended. `ret_revision` receives the

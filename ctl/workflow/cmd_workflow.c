@@ -412,8 +412,7 @@ static void print_test(yyjson_val *result)
     if (yyjson_obj_get(result, "output") != NULL) {
         print_json(yyjson_obj_get(result, "output"));
     } else {
-        ctl_print("%.*s: %.*s\n", TT_STR_ARG(tt_json_get_str(result, "error")),
-                  TT_STR_ARG(tt_json_get_str(result, "cause")));
+        ctl_print_failure(tt_json_get_str(result, "error"), tt_json_get_str(result, "cause"));
     }
 }
 

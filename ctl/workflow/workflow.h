@@ -45,5 +45,8 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 /* Prints one timeline line to standard output: `seconds` (the event's time since the start of the
  * execution), the event's ID and type, and `details`, truncated if it is long. */
 void ctl_print_history_event(double seconds, uint64_t id, const char *type, struct tt_str details);
+/* Prints "ERROR: CAUSE" to standard output, with '?' for each control character except the
+ * newlines of `cause`. */
+void ctl_print_failure(struct tt_str error, struct tt_str cause);
 
 #endif

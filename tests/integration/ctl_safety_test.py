@@ -190,6 +190,22 @@ class Misuse(InNamespace):
             self.assertEqual((done.returncode, "--egress" in done.stderr), (0, warns), done.stderr)
 
 
+class ControlCharacters(InNamespace):
+    def test_failure_of_an_execution(self):
+        state = {"Type": "Fail", "Error": "E\x1b[2J", "Cause": "a\x9b2J\r\nb"}
+        definition = json.dumps({"StartAt": "A", "States": {"A": state}})
+        self.apply(manifest("workflow.tutti.dev/v1", "StateMachine", "fails",
+                            spec={"definition": definition}))  # fmt: skip
+        self.ok("workflow", "start", "fails", "--name", "run")
+        expected = "\nE?[2J: a?2J?\nb\n"
+        self.assertIn(expected, self.ok("workflow", "show", "run", "--follow"))
+        self.assertIn(expected, ctl.run("workflow", "test", "-", stdin=definition).stdout)
+
+    def test_outputs_of_a_stack(self):
+        self.apply(STACK + '  outputs: {a: "\\u009b2J"}\n', "--wait")
+        self.assertEqual(self.ok("output", "shop"), 'a = "\\u009b2J"\n')
+
+
 class Names(InNamespace):
     def test_workflow_objects_are_found_by_title(self):
         warning = ctl.run("apply", "--dry-run=server", "-f", "-",
