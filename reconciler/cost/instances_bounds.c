@@ -22,10 +22,18 @@ static bool grow(struct instance_bounds *all)
     return items != NULL;
 }
 
+/* Replaces *text with a copy in the pass's arena. Returns false if the arena is full. */
+static bool copy_text(struct tt_pass *pass, struct tt_str *text)
+{
+    text->ptr = text->len > 0 ? tt_arena_strndup(pass->arena, text->ptr, text->len) : "";
+    return text->ptr != NULL;
+}
+
+/* Copies only the fields that the decision needs, so that the size of a tenant's bounds cannot make
+ * the pass fail and thereby disable a Safety bound. */
 static int load_bound(void *ctx, const struct tt_view *peeked, struct tt_err *err)
 {
     struct instance_bounds *all = ctx;
-    struct tt_view view;
     uint64_t expires_ms = UINT64_MAX;
     (void)tt_time_parse(tt_view_str(peeked, "spec.expires"), &expires_ms); /* absent: never */
     bool has_effect =
@@ -34,16 +42,20 @@ static int load_bound(void *ctx, const struct tt_view *peeked, struct tt_err *er
         tt_scaling_kind(tt_view_str(peeked, "spec.targetRef.kind")) != NULL) {
         return TT_OK;
     }
-    if (all->count == all->capacity && !grow(all)) {
+    struct instance_bound item = {tt_instance_ref_read(tt_json_get(peeked->root, "spec.targetRef")),
+                                  bounds_read(all->pass, peeked)};
+    struct tt_str *const borrowed[] = {&item.target.kind, &item.target.name, &item.target.region,
+                                       &item.target.secret, &item.bound.reason};
+    bool ok = all->count < all->capacity || grow(all);
+    item.bound.reason = tt_utf8_head(item.bound.reason, REASON_SIZE_MAX);
+    for (size_t i = 0; ok && i < sizeof borrowed / sizeof borrowed[0]; i++) {
+        ok = copy_text(all->pass, borrowed[i]);
+    }
+    if (!ok) {
         return TT_TOO_LARGE(err, "the list of bounds");
     }
-    int r = tt_pass_view(all->pass, peeked->item, &view, err);
-    if (r == TT_OK) {
-        all->items[all->count++] =
-            (struct instance_bound){tt_instance_ref_read(tt_json_get(view.root, "spec.targetRef")),
-                                    bounds_read(all->pass, &view)};
-    }
-    return r;
+    all->items[all->count++] = item;
+    return TT_OK;
 }
 
 int instances_load_bounds(struct tt_pass *pass, struct tt_str ns, struct instance_bounds *ret_all,

@@ -1,6 +1,7 @@
 /* Tests that the size of a tenant's objects cannot keep a Safety bound from applying. */
 #include "model/cost/scaling.h"
 #include "reconciler/cost/cost.h"
+#include "reconciler/cost/instances.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { BOUND_COUNT = 40, REASON_SIZE = 256 };
@@ -83,6 +84,38 @@ static void large_bounds_do_not_exhaust_the_pass(void **state)
     world_free(world);
 }
 
+static void create_instance_bound(struct world *world, const char *name, const char *fields)
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"targetRef\":{\"kind\":"
+                     "\"EC2Instance\",\"name\":\"i-1\",\"region\":\"r\",\"secretName\":\"s\"},%s}}",
+                     name, fields);
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop", json);
+}
+
+static void large_bounds_do_not_exhaust_the_pass_of_a_schedule(void **state)
+{
+    const struct tt_instance_ref instance = {TT_STR("EC2Instance"), TT_STR("i-1"), TT_STR("r"),
+                                             TT_STR("s")};
+    struct instance_decision decision = {.count = 0};
+    struct instance_bounds all;
+    struct world *world = world_new();
+    (void)state;
+    create_instance_bound(world, "a", "\"source\":\"Safety\",\"max\":0,\"reason\":\"incident\"");
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("b%d", i);
+        create_instance_bound(world, name, "\"source\":\"Override\",\"min\":1");
+        world_edit(world, world_ref(TT_COST_GROUP, TT_SCALING_BOUNDS, "shop", name), inflate_bound);
+    }
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(instances_load_bounds(pass, TT_STR("shop"), &all, NULL), TT_OK);
+    assert_false(instances_resolve(&all, &instance, &decision));
+    assert_true(tt_str_eq_c(decision.bounds[0].name, "a"));
+    assert_true(tt_str_eq_c(decision.bounds[0].reason, "incident"));
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 static void set_escaped_reason(struct tt_object *bound)
 {
     set_filler(bound, "spec.reason", '\x01', REASON_SIZE);
@@ -107,6 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass),
+        cmocka_unit_test(large_bounds_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_target),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
