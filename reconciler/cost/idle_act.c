@@ -6,6 +6,8 @@
 #include "model/schema/quantity.h"
 #include "reconciler/cost/idle.h"
 
+enum { REMOVE_FINDING_MS = 1000 }; /* after the deletion of its object */
+
 const char *const idle_steps[IDLE_KEPT + 1] = {
     "", "Reported", "Stopped", "AwaitingApproval", "Deleting", "Kept"};
 
@@ -266,6 +268,24 @@ static int request_approval(struct idle_pass *idle, yyjson_val *finding, struct 
     return create_owned(idle, &ref, doc, spec, err);
 }
 
+/* Deletes the object if policies and webhooks allow it, or else records an Event and retries. */
+static int delete_reviewed(struct idle_pass *idle, const struct tt_view *view, struct tt_err *err)
+{
+    enum { DENIED_RETRY_MS = 60000 };
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_pass_review_delete(idle->pass, view, idle->identity.deputy, &why);
+    if (r == TT_ECONFLICT) {
+        tt_pass_event(idle->pass, &idle->view, TT_EVENT_WARNING, "DeletionBlocked", "%.*s: %s",
+                      TT_STR_ARG(view->ref.name), tt_err_cause(&why));
+        tt_pass_requeue_after(idle->pass, DENIED_RETRY_MS);
+        return TT_OK;
+    }
+    tt_pass_requeue_after(idle->pass, REMOVE_FINDING_MS);
+    return r == TT_OK ? tt_pass_delete(idle->pass, view, -1, err)
+                      : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+}
+
 static int delete_object(struct idle_pass *idle, yyjson_val *finding, struct tt_err *err)
 {
     for (size_t i = 0; i < IDLE_KIND_COUNT; i++) {
@@ -276,9 +296,12 @@ static int delete_object(struct idle_pass *idle, yyjson_val *finding, struct tt_
         if (tt_str_eq_c(tt_json_get_str(finding, "kind"), idle_kinds[i].kind)) {
             /* This pass has confirmed the finding, its uid and its Approval in the same version. */
             int r = tt_pass_get(idle->pass, &ref, &view, err);
-            tt_pass_requeue_after(idle->pass, 1000); /* to remove the finding */
             r = r == TT_OK ? tt_pass_check_delete(idle->pass, &ref, err) : r;
-            return r == TT_OK && view.item != NULL ? tt_pass_delete(idle->pass, &view, -1, err) : r;
+            if (r == TT_OK && view.item != NULL) {
+                return delete_reviewed(idle, &view, err);
+            }
+            tt_pass_requeue_after(idle->pass, REMOVE_FINDING_MS);
+            return r;
         }
     }
     return TT_OK;

@@ -169,6 +169,21 @@ class FaultTest(Base):
         wait_for("the deletion", lambda: not self.get(f"{self.base}/app"), HANG_S)
         self.assertEqual(self.configs(), {"a": "1", "b": "1"})
 
+    def test_a_policy_blocks_the_deletion_of_the_stack(self):
+        self.start({"a.json": config("a")}, deletionPolicy="Delete")
+        at = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+        rule = {"apiGroups": ["*"], "apiVersions": ["*"], "resources": ["stacks"],
+                "operations": ["DELETE"]}  # fmt: skip
+        self.post(f"{at}ies", "keep", spec={"matchConstraints": {"resourceRules": [rule]},
+                                            "validations": [{"expression": "false"}]})  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", f"{at}ies/keep")
+        self.post(f"{at}ybindings", "keep",
+                  spec={"policyName": "keep", "validationActions": ["Deny"]})  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", f"{at}ybindings/keep")
+        self.cluster.call("DELETE", f"{self.base}/app")
+        self.assertIn("denied request", self.wait("DeletionBlocked")["message"])
+        self.assertEqual(self.configs(), {"a": "1"})
+
     def test_a_foreign_stack_is_left_alone(self):
         self.cluster.call("POST", self.stacks, stack("git-app", config("b")), codes=(201,))
         status = self.start({"a.json": config("a")}, "PlanFailed")

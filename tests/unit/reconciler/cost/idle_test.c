@@ -1,4 +1,5 @@
 /* Tests the IdlePolicy controller on objects, with stored usage summaries and a virtual clock. */
+#include "api/admission/review.h"
 #include "lib/json/build.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/idle_decide.h"
@@ -172,6 +173,43 @@ static void an_idle_workload_is_reported_stopped_and_deleted_only_if_approved(vo
     assert_step(world, "", 0, 0);
 }
 
+/* Runs one pass of the IdlePolicy with admission policies, which world_settle does not load. */
+static void reconcile_with_policies(struct world *world)
+{
+    struct tt_webhooks webhooks = {0};
+    struct tt_reviews reviews = {0};
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("dev/p"));
+    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
+    tt_reviews_begin(&reviews, &webhooks);
+    pass->reviews = &reviews;
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    world_commit(world, pass);
+    tt_reviews_fini(&reviews);
+    tt_webhooks_fini(&webhooks);
+}
+
+static void an_admission_policy_prevents_an_approved_deletion(void **state)
+{
+    struct world *world = *state;
+    pass_hours(world, IDLE_HOURS + 5, QUIET);
+    pass_hours(world, 10, 0);
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "",
+                 "{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"matchConstraints\":{"
+                 "\"resourceRules\":[{\"apiGroups\":[\"apps\"],\"apiVersions\":[\"*\"],"
+                 "\"resources\":[\"deployments\"],\"operations\":[\"DELETE\"]}]},"
+                 "\"validations\":[{\"expression\":\"false\"}]}}");
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
+                 "{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"policyName\":\"keep\","
+                 "\"validationActions\":[\"Deny\"]}}");
+    world_edit(world,
+               world_ref("workflow.tutti.dev", "approvals", "dev", finding(world, "approval")),
+               set_approved);
+    reconcile_with_policies(world);
+    reconcile_with_policies(world);
+    assert_true(exists(world, web()));
+    assert_string_equal(finding(world, "step"), "Deleting");
+}
+
 static void a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding(void **state)
 {
     struct world *world = *state;
@@ -245,6 +283,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(missing_stale_or_absurd_summaries_are_never_idle),
         WORLD_TEST(an_idle_workload_is_reported_stopped_and_deleted_only_if_approved),
+        WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
+        WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
         WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
