@@ -23,7 +23,7 @@
 #include <stdio.h>
 
 #include "reconciler/core/uids.h"
-#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
@@ -43,6 +43,7 @@ struct gc_controller {
     struct uids *uids;         /* owned; all objects */
     struct uids *with_effects; /* owned; objects that have or had effects */
     struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
+    struct tt_rounds *rounds;  /* owned; of the owners whose dependents a policy retains */
 };
 
 struct gc_pass {
@@ -51,6 +52,7 @@ struct gc_pass {
     struct tt_view object;      /* the object of the key; root is not NULL */
     struct tt_str uid;          /* of `object`, when it is reconciled as an owner */
     size_t left;                /* dependents that still block it */
+    struct tt_round round;      /* reviews the dependents of `object` */
     bool orphan;                /* otherwise foreground deletion */
     int result;                 /* first error while visiting dependents */
     struct tt_err *err;         /* borrowed; describes `result` */
@@ -190,9 +192,12 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
     tt_err_init(&why);
     int r = tt_pass_check_protection(rec->pass, dependent, &why);
     r = r == TT_OK ? authorize_deputy(rec, dependent, &why) : r;
-    r = r == TT_OK ? tt_pass_review_delete(rec->pass, dependent, NULL, &why) : r;
+    r = r == TT_OK ? tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why) : r;
     if (r == TT_OK) {
         return tt_pass_delete(rec->pass, dependent, -1, err);
+    }
+    if (r == TT_EPENDING) {
+        return TT_OK; /* the waiting owner polls */
     }
     if (r == TT_EBUSY) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
@@ -309,6 +314,7 @@ static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt
 {
     rec->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
     rec->uid = tt_view_uid(&rec->object);
+    rec->round = tt_round_begin(rec->self->rounds, rec->pass, tt_str_hash(rec->uid));
     int r = visit_dependents(rec, err);
     if (r != TT_OK) {
         return r;
@@ -332,38 +338,48 @@ static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt
                : tt_pass_replace(rec->pass, &rec->object, &object, err);
 }
 
-static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
-                        struct tt_err *err)
+static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *err)
 {
-    struct gc_pass rec = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
+    struct tt_pass *pass = rec->pass;
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_object_ref ref;
     pass->is_essential = true; /* orphaning updates objects that are not being deleted */
     if (!tt_key_parse(key, &ref)) {
-        return uids_has(rec.self->uids, key) ? TT_OK : tt_effect_remove_all(pass, key, err);
+        return uids_has(rec->self->uids, key) ? TT_OK : tt_effect_remove_all(pass, key, err);
     }
     if (item == NULL) {
         return TT_OK;
     }
-    int r = tt_pass_view(pass, item, &rec.object, err);
-    if (r != TT_OK || rec.object.root == NULL) {
+    int r = tt_pass_view(pass, item, &rec->object, err);
+    if (r != TT_OK || rec->object.root == NULL) {
         return r;
     }
-    if (tt_view_is_deleting(&rec.object)) {
-        if (tt_view_has_finalizer(&rec.object, TT_FINALIZER_ORPHAN)) {
-            return reconcile_owner(&rec, TT_FINALIZER_ORPHAN, err);
+    if (tt_view_is_deleting(&rec->object)) {
+        if (tt_view_has_finalizer(&rec->object, TT_FINALIZER_ORPHAN)) {
+            return reconcile_owner(rec, TT_FINALIZER_ORPHAN, err);
         }
-        if (tt_view_has_finalizer(&rec.object, TT_FINALIZER_FOREGROUND)) {
-            return reconcile_owner(&rec, TT_FINALIZER_FOREGROUND, err);
+        if (tt_view_has_finalizer(&rec->object, TT_FINALIZER_FOREGROUND)) {
+            return reconcile_owner(rec, TT_FINALIZER_FOREGROUND, err);
         }
         return TT_OK;
     }
-    if (!tt_index_is_complete(rec.self->owners) &&
-        tt_json_get(rec.object.root, "metadata.ownerReferences") != NULL) {
+    if (!tt_index_is_complete(rec->self->owners) &&
+        tt_json_get(rec->object.root, "metadata.ownerReferences") != NULL) {
         /* The deletion of an owner may not enqueue this object. */
         tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
     }
-    return reconcile_dependent(&rec, &rec.object, err);
+    return reconcile_dependent(rec, &rec->object, err);
+}
+
+static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
+                        struct tt_err *err)
+{
+    struct gc_pass rec = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
+    int r = reconcile_key(&rec, key, err);
+    if (r == TT_OK) { /* only an owner that still waits has a round */
+        tt_round_end(rec.self->rounds, pass, rec.left > 0 ? &rec.round : &(struct tt_round){0});
+    }
+    return r;
 }
 
 /* Observing: maintains the owner index and enqueues the affected objects. */
@@ -463,6 +479,7 @@ static void reset_gc(struct tt_controller *base)
     uids_free(self->uids);
     uids_free(self->with_effects);
     self->owners = tt_index_new("owners", self->owners_max);
+    tt_rounds_clear(self->rounds);
     self->uids = uids_new(UIDS_MAX);
     self->with_effects = uids_new(UIDS_MAX);
 }
@@ -474,6 +491,7 @@ static void free_gc(struct tt_controller *base)
     uids_free(self->uids);
     uids_free(self->with_effects);
     tt_rbac_unref(self->rbac);
+    tt_rounds_free(self->rounds);
     tt_free(self);
 }
 
@@ -493,6 +511,7 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max)
     struct gc_controller *self = TT_NEW(struct gc_controller);
     tt_controller_init(&self->base, &declaration);
     self->owners_max = owners_max;
+    self->rounds = tt_rounds_new(TT_ROUND_BACKOFF_MS_MAX);
     reset_gc(&self->base);
     return &self->base;
 }

@@ -6,7 +6,7 @@
 #include "reconciler/engine/deputy.h"
 
 #include "api/admission/policies.h"
-#include "api/admission/review.h"
+#include "api/admission/reviews/budget.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
@@ -485,16 +485,22 @@ int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
         tt_view_is_deleting(view)) {
         return TT_OK;
     }
-    if (pass->write_count > 0 && tt_reviews_is_depleted(pass->reviews)) {
-        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for admission policies");
+    uint64_t left;
+    int r = tt_reviews_begin_object(pass->reviews, pass->write_count > 0, &left, err);
+    if (r != TT_OK) {
+        return r;
     }
     struct tt_err why;
     tt_err_init(&why);
-    int r = review_delete(pass, view, deputy, &why);
+    r = review_delete(pass, view, deputy, &why);
+    tt_reviews_end_object(pass->reviews, left);
     pass->is_pending |= r == TT_EPENDING;
-    return r == TT_OK || r == TT_EPENDING || is_in_deleted_namespace(pass, view)
-               ? TT_OK
-               : TT_FAIL(err, TT_ECONFLICT, "%s", tt_err_cause(&why));
+    if (r == TT_OK || r == TT_EPENDING || is_in_deleted_namespace(pass, view)) {
+        return TT_OK;
+    }
+    return deputy != NULL ? TT_FAIL(err, TT_ECONFLICT, "cannot delete as \"%.*s\": %s",
+                                    TT_STR_ARG(deputy->subject.user), tt_err_cause(&why))
+                          : TT_FAIL(err, TT_ECONFLICT, "%s", tt_err_cause(&why));
 }
 
 /* Deletes an object unless it is protected. */

@@ -6,7 +6,7 @@
  * reconciles again. */
 #include "reconciler/engine/pass.h"
 
-#include "api/admission/review.h"
+#include "api/admission/reviews/budget.h"
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/secret.h"
@@ -426,8 +426,10 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                  const struct tt_object_create *params, const struct tt_object *old,
                  enum tt_object_part part, struct tt_err *err)
 {
-    if (pass->write_count > 0 && tt_reviews_is_depleted(pass->reviews)) { /* writes share it */
-        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for admission policies");
+    uint64_t left;
+    int r = tt_reviews_begin_object(pass->reviews, pass->write_count > 0, &left, err);
+    if (r != TT_OK) {
+        return r;
     }
     struct tt_issues causes;
     tt_issues_init(&causes, pass->arena);
@@ -441,8 +443,9 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .now_ms = pass->now_ms,
                                      .extra_op_count = pass->side_write_count};
     memcpy(admission.extra_ops, pass->side_writes, sizeof pass->side_writes);
-    int r = params != NULL ? tt_admit_create(&admission, object, params, err)
-                           : admit_update(&admission, object, old, part, err);
+    r = params != NULL ? tt_admit_create(&admission, object, params, err)
+                       : admit_update(&admission, object, old, part, err);
+    tt_reviews_end_object(pass->reviews, left);
     if (r == TT_EPENDING) { /* continue, to collect further webhook requests */
         pass->is_pending = true;
         return TT_OK;

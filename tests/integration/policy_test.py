@@ -19,6 +19,9 @@ POLICY = "/apis/policy.tutti.dev/v1"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 DAY_S = 86400
+# Costs about a tenth of a request's budget.
+COSTLY = "[{0}].all(list, list.all(a, list.all(b, a + b >= 0)))".format(list(range(100)))
+DENIED, ALLOWED = [f"denied-{i}" for i in range(24)], ["permitted-0", "permitted-1"]
 
 
 def rule(resource, *operations):
@@ -87,10 +90,10 @@ class Base(unittest.TestCase):
             "reinvocationPolicy": "Never", **spec})  # fmt: skip
         self.install(f"{ADMISSION}/mutatingadmissionpolicybindings", name, {"policyName": name})
 
-    def validating(self, name, match, expression):
+    def validating(self, name, match, expression, **spec):
         self.install(f"{ADMISSION}/validatingadmissionpolicies", name, {
             "matchConstraints": {"resourceRules": [match]},
-            "validations": [{"expression": expression}]})  # fmt: skip
+            "validations": [{"expression": expression}], **spec})  # fmt: skip
         self.install(f"{ADMISSION}/validatingadmissionpolicybindings", name,
                      {"policyName": name, "validationActions": ["Deny"]})  # fmt: skip
 
@@ -490,6 +493,72 @@ class Deputies(Base):
         namespace = f"/api/v1/namespaces/{self.ns}"
         self.call("DELETE", namespace)
         wait_for("the deletion", lambda: self.request("GET", namespace).code == 404)
+
+    def create_stack(self, names):
+        resources = [{"name": name, "object": a_map(name)} for name in names]
+        manifest = {"metadata": {"name": "s"}, "spec": {"resources": resources}}
+        self.call("POST", self.stacks, manifest, "ann", 201)
+
+    def costly_policy(self, operation):
+        """Denies `operation` for the names in DENIED, unless the evaluation fails."""
+        allows = "request.userInfo.username == 'admin' || !request.name.startsWith('denied')"
+        self.validating("costly", rule("configmaps", operation), f"{COSTLY} && ({allows})",
+                        failurePolicy="Ignore")  # fmt: skip
+
+    def existing(self, names):
+        found = {item["metadata"]["name"] for item in self.call("GET", self.maps)["items"]}
+        return [name for name in names if name in found]
+
+    def test_denied_creations_do_not_spend_the_budget_of_others(self):
+        self.costly_policy("CREATE")
+        self.create_stack(DENIED + ALLOWED)
+
+        def failed():
+            resources = self.call("GET", f"{self.stacks}/s").get("status", {}).get("resources", [])
+            return sum(resource["step"] == "Failed" for resource in resources)
+
+        wait_for("the allowed creations", lambda: self.existing(ALLOWED) == ALLOWED)
+        self.assertEqual(self.existing(DENIED), [])
+        wait_for("every denial is reported", lambda: failed() == len(DENIED))
+
+    def test_denied_deletions_do_not_spend_the_budget_of_others(self):
+        self.create_stack(DENIED + ALLOWED)
+        self.await_stack("s")
+        self.costly_policy("DELETE")
+        self.call("DELETE", f"{self.stacks}/s")
+        wait_for("the allowed deletions", lambda: not self.existing(ALLOWED))
+        self.assertEqual(self.existing(DENIED), DENIED)
+        self.assertIn('cannot delete as "ann"', self.await_stack("s", "Deleting")["message"])
+        takeover = {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}}
+        self.call("PATCH", f"{self.stacks}/s", takeover)
+        wait_for("the deletion", lambda: self.request("GET", f"{self.stacks}/s").code == 404)
+        self.assertEqual(self.existing(DENIED), [])
+
+    def test_objects_of_a_collection_do_not_spend_the_budget_of_others(self):
+        for name in [f"allowed-{i}" for i in range(24)] + ["denied"]:
+            self.create(self.maps, name)
+        self.costly_policy("DELETE")
+        self.assertIn("denied request", self.request("DELETE", self.maps, user="ann").text)
+        self.assertEqual(self.existing(["allowed-0", "denied"]), ["denied"])
+
+    def test_denied_dependents_do_not_spend_the_budget_of_others(self):
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner",
+                 "blockOwnerDeletion": True,
+                 "uid": self.create(self.maps, "owner")["metadata"]["uid"]}  # fmt: skip
+        for name in DENIED + ALLOWED:
+            self.call("POST", self.maps, a_map(name, ownerReferences=[owner]), code=201)
+        self.costly_policy("DELETE")
+        self.request("DELETE", f"{self.maps}/owner?propagationPolicy=Foreground")
+
+        def blocked():
+            events = self.call("GET", f"/api/v1/namespaces/{self.ns}/events")["items"]
+            return {e["involvedObject"]["name"] for e in events if e["reason"] == "DeletionBlocked"}
+
+        wait_for("the allowed deletions", lambda: not self.existing(ALLOWED))
+        wait_for("every verdict", lambda: blocked() >= set(self.existing(DENIED)))
+        self.assertEqual(self.existing(DENIED), DENIED)
+        self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/costly")
+        wait_for("the deletion", lambda: not self.existing(["owner", *DENIED]))
 
 
 class Lockout(Base):

@@ -203,6 +203,30 @@ class Webhooks(unittest.TestCase):
         self.cluster.call("DELETE", f"{API}/validatingwebhookconfigurations/check")
         wait_for("the Stack is deleted", lambda: self.call("GET", f"{stacks}/kept").code == 404)
 
+    def test_denied_deletions_take_turns_and_back_off(self):
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        verdicts = {**{f"turn-{i:02}": "no" for i in range(40)}, "turn-last": "yes"}
+        resources = [{"name": name, "object": {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"labels": {"verdict": verdict}}}}
+            for name, verdict in verdicts.items()]  # fmt: skip
+        self.call("POST", stacks, {"metadata": {"name": "many"}, "spec": {"resources": resources}})
+        wait_for("the Stack is ready", lambda: '"41/41"' in self.call("GET", f"{stacks}/many").text)
+        self.register("validating", "/check", ["configmaps"], ["DELETE"])
+
+        def reviews():
+            return [r["name"] for r in self.webhook.requests_to("/check") if r["name"] in verdicts]
+
+        began = time.monotonic()
+        self.cluster.call("DELETE", f"{stacks}/many")
+        wait_for("the deletion", lambda: self.call("GET", f"{MAPS}/turn-last").code == 404)
+        self.assertEqual(set(reviews()[:16]), set(list(verdicts)[:16]))
+        wait_for("two retries", lambda: reviews().count("turn-00") >= 3, HANG_S)
+        self.assertGreater(time.monotonic() - began, 2 + 4)
+        wait_for("every denial is reported, and one in the condition",
+                 lambda: self.call("GET", f"{stacks}/many").text.count("label is no") == 41)
+        self.cluster.call("DELETE", f"{API}/validatingwebhookconfigurations/check")
+        wait_for("the Stack is deleted", lambda: self.call("GET", f"{stacks}/many").code == 404)
+
     def test_connect_requests_are_admitted(self):
         """Covers pods and sites. Admission runs before their reachability is checked."""
         sites = "/apis/site.tutti.dev/v1/sites"

@@ -2,12 +2,17 @@
 #include "api/admission/review.h"
 
 #include "api/admission/policy/audit.h"
+#include "api/admission/reviews/budget.h"
+#include "base/intmath.h"
 
 enum {
     ARENA_CHUNK = 8 << 10,
     /* Fits two copies of the object, its patch and a response, all parsed. */
     ARENA_MAX = 4 * TT_OBJECT_GROWN_MAX + 4 * TT_WEBHOOK_RESPONSE_SIZE_MAX,
     EXPRESSION_BUDGET = 500000, /* steps; about 20 ms */
+    /* The most that one object is charged to a pass. A pass that stops when it is depleted can thus
+     * still admit one write of its own, such as a StackRevision. */
+    OBJECT_CHARGE_MAX = EXPRESSION_BUDGET / 4,
 };
 
 struct tt_webhook_call *tt_webhook_call_new(void)
@@ -52,6 +57,29 @@ void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webh
 bool tt_reviews_is_depleted(const struct tt_reviews *reviews)
 {
     return reviews != NULL && reviews->budget < EXPRESSION_BUDGET / 2;
+}
+
+int tt_reviews_begin_object(struct tt_reviews *reviews, bool has_writes, uint64_t *ret_left,
+                            struct tt_err *err)
+{
+    *ret_left = 0;
+    if (reviews == NULL) {
+        return TT_OK;
+    }
+    if (reviews->budget == 0 || (has_writes && tt_reviews_is_depleted(reviews))) {
+        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for admission policies");
+    }
+    *ret_left = reviews->budget;
+    reviews->budget = EXPRESSION_BUDGET;
+    return TT_OK;
+}
+
+void tt_reviews_end_object(struct tt_reviews *reviews, uint64_t left)
+{
+    if (reviews != NULL) {
+        uint64_t charge = tt_u64_min(EXPRESSION_BUDGET - reviews->budget, OBJECT_CHARGE_MAX);
+        reviews->budget = left - tt_u64_min(left, charge);
+    }
 }
 
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews)

@@ -4,6 +4,7 @@
  * remove the row, or mark it if something still holds it. A collection is deleted in batches, each
  * a transaction of up to BATCH_OPS compared rows. A batch whose compare fails is admitted again.
  * Failure: a failed precondition is a conflict and changes nothing. */
+#include "api/admission/reviews/budget.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/serve/audit/audit.h"
@@ -269,6 +270,18 @@ struct batch {
 
 static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
+/* Reviews the deletion of one object of a batch, with its own budget for policies. */
+static int review_item(struct tt_admission *admission, struct tt_review *review, struct tt_err *err)
+{
+    uint64_t left;
+    int r = tt_reviews_begin_object(admission->reviews, false, &left, err);
+    if (r == TT_OK) {
+        r = tt_review_readonly(admission, review, err);
+        tt_reviews_end_object(admission->reviews, left);
+    }
+    return r;
+}
+
 /* Advances past the current batch, after it was committed or needed no write. */
 static void next_batch(struct api_request *rq)
 {
@@ -349,7 +362,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     r = tt_object_stored(rq->kind, scratch, text, item->mod_revision, &object, err);
     if (r == TT_OK) {
         struct tt_review review = review_of(rq, &object);
-        r = tt_review_readonly(&admission, &review, err);
+        r = review_item(&admission, &review, err);
     }
     if (r == TT_OK) {
         r = tt_admit_delete(&admission, &object, item->mod_revision, &op->options, &outcome, err);
@@ -417,7 +430,8 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
     const struct tt_item *item = NULL;
     const struct tt_item *newest = NULL;
     while (r == TT_OK && batch->op_count + batch->pending_count < BATCH_OPS &&
-           batch->size < BATCH_SIZE_MAX && (item = tt_scan_next(scan))) {
+           batch->size < BATCH_SIZE_MAX && !tt_reviews_is_depleted(batch->reviews) &&
+           (item = tt_scan_next(scan))) {
         r = add_item(rq, op, item, batch, err);
         newest = item;
         if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */

@@ -9,7 +9,7 @@
 #include "base/map.h"
 #include "model/stack/change.h"
 #include "model/stack/retention.h"
-#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/drift.h"
 
 /* Reasons of the Ready condition. */
@@ -77,6 +77,7 @@ struct stack_pass {
     struct stack_replacements *replacements;
     struct stack_placement *placements; /* among the resources (stack_readiness.h); may be NULL */
     bool has_read_placements;
+    struct tt_round writes, deletions; /* which objects this pass submits to admission */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
@@ -88,10 +89,15 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
  * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it
- * instead of only marking it. If other objects still need it or it contains a protected object,
- * leaves it and sets *ret_needed to the reason, otherwise to "". */
-int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
-                        struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
+ * instead of only marking it. If other objects still need it, it contains a protected object, or
+ * admission has not allowed the deletion, leaves it and sets *ret_needed to the reason, otherwise
+ * to "". `name` is that of its resource. */
+int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,
+                        bool *ret_deleted, struct tt_str *ret_needed,
+                        struct tt_err *err) TT_MUST_USE;
+/* Reports whether the creation or update of a resource must wait for another pass, because
+ * rejected writes have spent this one's budget for policies. If so, sets the resource's state. */
+bool stack_defer_write(struct stack_pass *stack, struct stack_state *state);
 /* Removes the final state of the expired object `ref` (model/stack/expired.h), if there is one. */
 int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;

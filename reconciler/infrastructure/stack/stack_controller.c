@@ -14,6 +14,7 @@
 
 #include "api/admission/policy/mutating.h"
 #include "base/elide.h"
+#include "base/hash.h"
 #include "model/kinds/policy/exception.h"
 #include "model/kinds/policy/plan_expression.h"
 #include "model/object/repair.h"
@@ -33,11 +34,12 @@ enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500, CACHES_MAX = 16384 };
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
-    struct tt_controller base;   /* the embedded engine controller */
-    struct stack_caches *caches; /* owned; stack_memory.h */
-    struct stack_parsed parsed;  /* the parsed Stack that is being applied */
-    size_t stack_count;          /* Stacks in the cluster */
-    struct tt_rbac *rbac;        /* owned; for tt_pass_identity */
+    struct tt_controller base;            /* the embedded engine controller */
+    struct stack_caches *caches;          /* owned; stack_memory.h */
+    struct stack_parsed parsed;           /* the parsed Stack that is being applied */
+    size_t stack_count;                   /* Stacks in the cluster */
+    struct tt_rbac *rbac;                 /* owned; for tt_pass_identity */
+    struct tt_rounds *writes, *deletions; /* owned; of the Stacks that admission rejects */
 };
 
 /* ---- shared helpers ---- */
@@ -70,6 +72,22 @@ int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *r
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_expired_id(&stack->id, ref, &id);
     return tt_pass_remove_row(stack->pass, TT_STR(TT_EXPIRED_TABLE), tt_buf_view(&id), err);
+}
+
+bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
+{
+    if (!tt_round_defer(&stack->writes, stack->pass)) {
+        return false;
+    }
+    /* Keep the last verdict, so that the status does not change with every pass. */
+    yyjson_val *last = stack_last_status(stack, state->name);
+    state->is_rejected =
+        tt_view_i64(&stack->view, "status.observedGeneration", 0) == stack->generation &&
+        tt_str_eq_c(tt_json_get_str(last, "step"), stack_step_names[STACK_FAILED]);
+    state->step = state->is_rejected ? STACK_FAILED : STACK_WAITING;
+    state->message =
+        state->is_rejected ? tt_json_get_str(last, "message") : TT_STR("for admission");
+    return true;
 }
 
 /* Only objects that have a controller own dependents that must be deleted first. */
@@ -117,8 +135,7 @@ static bool has_lifted_protection(const struct stack_pass *stack, const struct t
 /* Checks that nothing needs the object, that it contains no protected object, and that policies and
  * webhooks allow its deletion. Admission has checked the protection in this Stack's spec, but not
  * that of a nested Stack's own edits. */
-static int check_delete(const struct stack_pass *stack, const struct tt_view *view,
-                        struct tt_err *err)
+static int check_delete(struct stack_pass *stack, const struct tt_view *view, struct tt_err *err)
 {
     const struct tt_protection_target target = {.ref = view->ref,
                                                 .stack = TT_STR(""),
@@ -127,11 +144,22 @@ static int check_delete(const struct stack_pass *stack, const struct tt_view *vi
                                                     !has_lifted_protection(stack, view)};
     int r = tt_protection_check(stack->pass->version, &target, err);
     r = r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
-    return r == TT_OK ? tt_pass_review_delete(stack->pass, view, stack->identity.deputy, err) : r;
+    return r == TT_OK ? tt_round_review_delete(&stack->deletions, stack->pass, view,
+                                               stack->identity.deputy, err)
+                      : r;
 }
 
-int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
-                        struct tt_str *ret_needed, struct tt_err *err)
+/* Returns the message of a resource whose deletion this pass does not review: its last denial, if
+ * the status has one. */
+static struct tt_str deferral_message(const struct stack_pass *stack, struct tt_str name)
+{
+    struct tt_str last = tt_json_get_str(stack_last_status(stack, name), "message");
+    return tt_str_starts(last, TT_STR("cannot delete as ")) ? last
+                                                            : TT_STR("waiting for admission");
+}
+
+int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,
+                        bool *ret_deleted, struct tt_str *ret_needed, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_object object;
@@ -143,8 +171,9 @@ int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bo
     *ret_needed = TT_STR("");
     int r = tt_pass_view(stack->pass, item, &view, err);
     int rejection = r == TT_OK ? check_delete(stack, &view, &why) : TT_OK;
-    if (rejection == TT_ECONFLICT) {
-        *ret_needed = stack_printf(stack, "%s", tt_err_cause(&why));
+    if (rejection == TT_ECONFLICT || rejection == TT_EPENDING) {
+        *ret_needed = rejection == TT_EPENDING ? deferral_message(stack, name)
+                                               : stack_printf(stack, "%s", tt_err_cause(&why));
         return TT_OK;
     }
     if (rejection != TT_OK) {
@@ -601,6 +630,26 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
     return r != TT_OK || is_changed ? r : reconcile_spec(stack, err);
 }
 
+/* Calls reconcile_view within the Stack's admission rounds, which restart when its spec or author
+ * changes and when it is deleted. */
+static int reconcile_in_rounds(struct stack_controller *controller, struct stack_pass *stack,
+                               struct tt_err *err)
+{
+    const struct tt_view *view = &stack->view;
+    uint64_t inputs = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_view_uid(view));
+    inputs = tt_fnv1a_str(inputs, tt_view_str(view, "metadata.deletionTimestamp"));
+    inputs += (uint64_t)tt_view_i64(view, "metadata.generation", 0);
+    inputs = tt_fnv1a_str(inputs, tt_view_str(view, "status.author.username"));
+    stack->writes = tt_round_begin(controller->writes, stack->pass, inputs);
+    stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
+    int r = reconcile_view(stack, err);
+    if (r == TT_OK) {
+        tt_round_end(controller->writes, stack->pass, &stack->writes);
+        tt_round_end(controller->deletions, stack->pass, &stack->deletions);
+    }
+    return r;
+}
+
 static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                            struct tt_err *err)
 {
@@ -631,7 +680,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     if (pass->reviews != NULL && pass->reviews->webhooks->mutating.binding_count > 0) {
         stack->world.mutate = mutate;
     }
-    r = r == TT_OK ? reconcile_view(stack, err) : r;
+    r = r == TT_OK ? reconcile_in_rounds(controller, stack, err) : r;
     stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);
     if (r != TT_EBUSY || stack->view.item == NULL) {
         return r;
@@ -671,9 +720,12 @@ static void stack_observe(struct tt_controller *self, const struct tt_change *ch
 }
 
 /* The caches survive a reset, because each records the store version for which it is valid. */
-static void stack_reset(struct tt_controller *self)
+static void stack_reset(struct tt_controller *controller)
 {
-    ((struct stack_controller *)self)->stack_count = 0;
+    struct stack_controller *self = (struct stack_controller *)controller;
+    self->stack_count = 0;
+    tt_rounds_clear(self->writes);
+    tt_rounds_clear(self->deletions);
 }
 
 static void stack_free(struct tt_controller *controller)
@@ -682,6 +734,8 @@ static void stack_free(struct tt_controller *controller)
     stack_caches_free(self->caches);
     stack_parsed_drop(&self->parsed);
     tt_rbac_unref(self->rbac);
+    tt_rounds_free(self->writes);
+    tt_rounds_free(self->deletions);
     tt_free(self);
 }
 
@@ -707,6 +761,8 @@ struct tt_controller *tt_stack_controller_new(void)
 {
     struct stack_controller *self = TT_NEW(struct stack_controller);
     self->caches = stack_caches_new(CACHES_MAX);
+    self->writes = tt_rounds_new(0); /* a quota can have room again at any time */
+    self->deletions = tt_rounds_new(TT_ROUND_BACKOFF_MS_MAX);
     tt_controller_init(&self->base, &declaration);
     return &self->base;
 }

@@ -238,7 +238,7 @@ static int delete (struct stack_pass *stack, struct removal *removal, const stru
 {
     const struct tt_inventory_entry *entry = removal->entry;
     bool is_deleted = false;
-    int r = stack_delete_object(stack, item, &is_deleted, &removal->needed, err);
+    int r = stack_delete_object(stack, entry->name, item, &is_deleted, &removal->needed, err);
     if (removal->needed.len == 0) {
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
                       TT_STR_ARG(entry->name), TT_STR_ARG(entry->kind),

@@ -271,7 +271,7 @@ int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_s
         }
         r = stack_check_capacity(stack, err);
         r = r ? r : mark_replaced(stack, &entry, err);
-        r = r ? r : stack_delete_object(stack, item, &is_deleted, &needed, err);
+        r = r ? r : stack_delete_object(stack, entry.name, item, &is_deleted, &needed, err);
         *ret_progress = stack_printf(stack, "deleting %.*s %.*s for a replacement%s%.*s",
                                      TT_STR_ARG(entry.kind), TT_STR_ARG(entry.ref.name),
                                      needed.len > 0 ? ": " : "", TT_STR_ARG(needed));

@@ -338,7 +338,9 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
         return sync_row(stack, change, err);
     }
     r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_REPLACED, err) : r;
-    r = r == TT_OK ? stack_delete_object(stack, change->item, &is_deleted, &needed, err) : r;
+    r = r == TT_OK
+            ? stack_delete_object(stack, state->name, change->item, &is_deleted, &needed, err)
+            : r;
     set_step(state, STACK_REPLACING,
              needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
     if (needed.len == 0) {
@@ -572,11 +574,12 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
     if (r != TT_OK || has_moved) {
         return r;
     }
-    if (change->kind == TT_STACK_CREATE) {
-        return create(stack, change, state, err);
+    if (change->kind == TT_STACK_REPLACE) {
+        return replace(stack, change, state, err);
     }
-    return change->kind == TT_STACK_UPDATE ? update(stack, change, state, err)
-                                           : replace(stack, change, state, err);
+    return stack_defer_write(stack, state)   ? sync_row(stack, change, err)
+           : change->kind == TT_STACK_CREATE ? create(stack, change, state, err)
+                                             : update(stack, change, state, err);
 }
 
 /* Reports whether the change waits for the providers' plans or for the root, and records which. */
