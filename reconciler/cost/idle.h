@@ -9,7 +9,7 @@
 
 #include "model/cost/price.h"
 #include "reconciler/cost/idle_decide.h"
-#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/effects/effect.h"
 
 #define IDLE_APPROVAL_GROUP "workflow.tutti.dev"
@@ -32,6 +32,7 @@ struct idle_pass {
     yyjson_mut_val *findings;  /* the new list */
     size_t new_count;          /* candidates that need a new finding */
     bool is_truncated;         /* a limit hid some resources */
+    struct tt_rounds *rounds;  /* the controller's, for deletions */
 };
 
 /* A resource that the policy selects. */

@@ -269,15 +269,18 @@ static int request_approval(struct idle_pass *idle, yyjson_val *finding, struct 
 }
 
 /* Deletes the object if policies and webhooks allow it, or else records an Event and retries. */
-static int delete_reviewed(struct idle_pass *idle, const struct tt_view *view, struct tt_err *err)
+static int delete_reviewed(struct idle_pass *idle, struct tt_round *round,
+                           const struct tt_view *view, struct tt_err *err)
 {
     enum { DENIED_RETRY_MS = 60000 };
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_pass_review_delete(idle->pass, view, idle->identity.deputy, &why);
+    int r = tt_round_review_delete(round, idle->pass, view, idle->identity.deputy, &why);
     if (r == TT_ECONFLICT) {
         tt_pass_event(idle->pass, &idle->view, TT_EVENT_WARNING, "DeletionBlocked", "%.*s: %s",
                       TT_STR_ARG(view->ref.name), tt_err_cause(&why));
+    }
+    if (r == TT_ECONFLICT || r == TT_EPENDING) {
         tt_pass_requeue_after(idle->pass, DENIED_RETRY_MS);
         return TT_OK;
     }
@@ -286,7 +289,8 @@ static int delete_reviewed(struct idle_pass *idle, const struct tt_view *view, s
                       : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
-static int delete_object(struct idle_pass *idle, yyjson_val *finding, struct tt_err *err)
+static int delete_object(struct idle_pass *idle, struct tt_round *round, yyjson_val *finding,
+                         struct tt_err *err)
 {
     for (size_t i = 0; i < IDLE_KIND_COUNT; i++) {
         const struct tt_object_ref ref = {tt_str_c(idle_kinds[i].group),
@@ -298,12 +302,30 @@ static int delete_object(struct idle_pass *idle, yyjson_val *finding, struct tt_
             int r = tt_pass_get(idle->pass, &ref, &view, err);
             r = r == TT_OK ? tt_pass_check_delete(idle->pass, &ref, err) : r;
             if (r == TT_OK && view.item != NULL) {
-                return delete_reviewed(idle, &view, err);
+                return delete_reviewed(idle, round, &view, err);
             }
             tt_pass_requeue_after(idle->pass, REMOVE_FINDING_MS);
             return r;
         }
     }
+    return TT_OK;
+}
+
+static int delete_objects(struct idle_pass *idle, struct tt_err *err)
+{
+    struct tt_round round =
+        tt_round_begin(idle->rounds, idle->pass, tt_str_hash(tt_view_uid(&idle->view)));
+    size_t i, count;
+    yyjson_val *finding;
+    yyjson_arr_foreach(findings_of(idle), i, count, finding)
+    {
+        int r = idle_step_of(finding) == IDLE_DELETING ? delete_object(idle, &round, finding, err)
+                                                       : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    tt_round_end(idle->rounds, idle->pass, &round);
     return TT_OK;
 }
 
@@ -344,7 +366,7 @@ int idle_act(struct idle_pass *idle, struct tt_err *err)
         enum idle_step step = idle_step_of(finding);
         r = r == TT_OK ? stop(idle, finding, err) : r;
         r = r == TT_OK && step == IDLE_AWAITING_APPROVAL ? request_approval(idle, finding, err) : r;
-        r = r == TT_OK && step == IDLE_DELETING ? delete_object(idle, finding, err) : r;
     }
-    return r;
+    /* Deletions come last, because their denials may spend the pass's budget for policies. */
+    return r == TT_OK ? delete_objects(idle, err) : r;
 }

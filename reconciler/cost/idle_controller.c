@@ -22,6 +22,7 @@ struct idle_controller {
     struct tt_controller base;
     struct tt_rbac *rbac; /* owned; may be NULL */
     struct tt_price_cache prices;
+    struct tt_rounds *rounds; /* owned */
 };
 
 /* ---- AWS ---- */
@@ -194,8 +195,14 @@ static int reconcile_policy(struct tt_controller *base, struct tt_pass *pass,
                             const struct tt_view *view, struct tt_err *err)
 {
     struct idle_controller *self = TT_CONTAINER_OF(base, struct idle_controller, base);
-    struct idle_pass idle = {
-        .pass = pass, .view = *view, .prices = tt_price_cache_get(&self->prices, pass->version)};
+    if (view->item == NULL) {
+        tt_round_end(self->rounds, pass, &(struct tt_round){0});
+        return TT_OK;
+    }
+    struct idle_pass idle = {.pass = pass,
+                             .view = *view,
+                             .prices = tt_price_cache_get(&self->prices, pass->version),
+                             .rounds = self->rounds};
     struct tt_err cause;
     tt_err_init(&cause);
     int r = tt_pass_edit(pass, view, &idle.object, err);
@@ -221,6 +228,7 @@ static void free_controller(struct tt_controller *base)
     struct idle_controller *self = TT_CONTAINER_OF(base, struct idle_controller, base);
     tt_rbac_unref(self->rbac);
     tt_price_cache_fini(&self->prices);
+    tt_rounds_free(self->rounds);
     tt_free(self);
 }
 
@@ -232,6 +240,7 @@ static const struct tt_controller declaration = {
     .owns = {{.group = TT_COST_GROUP, .plural = TT_SCALING_BOUNDS},
              {.group = IDLE_APPROVAL_GROUP, .plural = "approvals"}},
     .reconcile_object = reconcile_policy,
+    .reconciles_missing = true,
     .free = free_controller,
 };
 
@@ -239,5 +248,6 @@ struct tt_controller *tt_idle_controller_new(void)
 {
     struct idle_controller *self = TT_NEW(struct idle_controller);
     tt_controller_init(&self->base, &declaration);
+    self->rounds = tt_rounds_new(0); /* idle_act delays the retry of a denied deletion */
     return &self->base;
 }

@@ -182,10 +182,25 @@ static void reconcile_with_policies(struct world *world)
     assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
     tt_reviews_begin(&reviews, &webhooks);
     pass->reviews = &reviews;
-    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0)); /* the engine continues */
     world_commit(world, pass);
     tt_reviews_fini(&reviews);
     tt_webhooks_fini(&webhooks);
+}
+
+static void restrict_deletions(struct world *world, const char *expression)
+{
+    TT_AUTO_FREE char *policy =
+        tt_xasprintf("{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"matchConstraints\":{"
+                     "\"resourceRules\":[{\"apiGroups\":[\"\",\"apps\"],\"apiVersions\":[\"*\"],"
+                     "\"resources\":[\"*\"],\"operations\":[\"DELETE\"]}]},"
+                     "\"validations\":[{\"expression\":\"%s\"}]}}",
+                     expression);
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "", policy);
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
+                 "{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"policyName\":\"keep\","
+                 "\"validationActions\":[\"Deny\"]}}");
 }
 
 static void an_admission_policy_prevents_an_approved_deletion(void **state)
@@ -193,14 +208,7 @@ static void an_admission_policy_prevents_an_approved_deletion(void **state)
     struct world *world = *state;
     pass_hours(world, IDLE_HOURS + 5, QUIET);
     pass_hours(world, 10, 0);
-    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "",
-                 "{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"matchConstraints\":{"
-                 "\"resourceRules\":[{\"apiGroups\":[\"apps\"],\"apiVersions\":[\"*\"],"
-                 "\"resources\":[\"deployments\"],\"operations\":[\"DELETE\"]}]},"
-                 "\"validations\":[{\"expression\":\"false\"}]}}");
-    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
-                 "{\"metadata\":{\"name\":\"keep\"},\"spec\":{\"policyName\":\"keep\","
-                 "\"validationActions\":[\"Deny\"]}}");
+    restrict_deletions(world, "false");
     world_edit(world,
                world_ref("workflow.tutti.dev", "approvals", "dev", finding(world, "approval")),
                set_approved);
@@ -276,6 +284,38 @@ static void a_claim_is_orphaned_only_if_no_template_names_it(void **state)
     assert_false(exists(world, world_ref("", "persistentvolumeclaims", "dev", "left")));
 }
 
+static int approve_one(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    (void)err;
+    world_edit(ctx, view->ref, set_approved);
+    return TT_OK;
+}
+
+static void costly_denials_do_not_block_later_findings(void **state)
+{
+    enum { DENIED_COUNT = 12 };
+    struct world *world = *state;
+    for (int i = 0; i < DENIED_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("denied-%d", i);
+        create_claim(world, name);
+    }
+    create_claim(world, "permitted");
+    pass_hours(world, 7, 0);
+    create_claim(world, "recent");
+    pass_hours(world, 1, 0);
+    restrict_deletions(world, "[[0,1,2,3,4,5,6,7,8,9,10,11]].all(l, l.all(a, l.all(b, l.all(c, "
+                              "l.all(d, a + b >= 0))))) && request.name == 'permitted'");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref approvals = world_ref("workflow.tutti.dev", "approvals", "dev", "");
+    assert_int_equal(tt_pass_each(pass, &approvals, approve_one, world, NULL), 0);
+    world->now_ms += 7 * (uint64_t)TT_USAGE_HOUR_MS;
+    for (int i = 0; i < DENIED_COUNT; i++) {
+        reconcile_with_policies(world);
+    }
+    assert_false(exists(world, world_ref("", "persistentvolumeclaims", "dev", "permitted")));
+    assert_step(world, "Deleting", 0, DENIED_COUNT + 1); /* "recent" has its Approval */
+}
+
 #define WORLD_TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -285,9 +325,9 @@ int main(void)
         WORLD_TEST(an_idle_workload_is_reported_stopped_and_deleted_only_if_approved),
         WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
         WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
-        WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
+        WORLD_TEST(costly_denials_do_not_block_later_findings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
