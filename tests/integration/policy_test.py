@@ -445,8 +445,12 @@ class Deputies(Base):
 
     def run_task(self, name, resource, parameters, user="ann"):
         """Runs a workflow with one task, and returns the Execution's final status."""
+        return self.run_machine(machine(name, resource, parameters), user)
+
+    def run_machine(self, manifest, user="ann"):
+        name = manifest["metadata"]["name"]
         base = f"/apis/workflow.tutti.dev/v1/namespaces/{self.ns}"
-        self.call("POST", f"{base}/statemachines", machine(name, resource, parameters), user, 201)
+        self.call("POST", f"{base}/statemachines", manifest, user, 201)
         execution = {"metadata": {"name": name}, "spec": {"stateMachine": name}}
         self.call("POST", f"{base}/executions", execution, user, 201)
 
@@ -520,6 +524,42 @@ class Deputies(Base):
         wait_for("the allowed creations", lambda: self.existing(ALLOWED) == ALLOWED)
         self.assertEqual(self.existing(DENIED), [])
         wait_for("every denial is reported", lambda: failed() == len(DENIED))
+
+    def test_denied_creations_do_not_hide_a_missing_namespace(self):
+        self.validating("costly", rule("configmaps", "CREATE"),
+                        f"{COSTLY} && !request.name.startsWith('denied')")  # fmt: skip
+        resources = [{"name": name, "object": a_map(name)} for name in DENIED]
+        resources.append({"name": "waiting", "object": a_map("waiting", namespace="missing")})
+        self.create(self.stacks, "s", spec={"resources": resources})
+        self.addCleanup(self.request, "DELETE", f"{self.stacks}/s")
+
+        def messages(step):
+            listed = self.call("GET", f"{self.stacks}/s").get("status", {}).get("resources", [])
+            return [resource["message"] for resource in listed if resource["step"] == step]
+
+        wait_for("every denial is reported", lambda: len(messages("Failed")) == len(DENIED))
+        for _ in range(20):  # a message that alternates would make every pass write the status
+            self.assertEqual(messages("Waiting"), ["for the namespace missing"])
+            time.sleep(0.02)
+
+    def test_tasks_of_a_workflow_do_not_spend_the_budget_of_others(self):
+        def run(name, resource, names):
+            branches = [{"StartAt": each, "States": {
+                each: {"Type": "Task", "Resource": resource, "Parameters": a_map(each), "End": True,
+                       "Catch": [{"ErrorEquals": ["States.ALL"], "Next": f"{each}-failed"}]},
+                f"{each}-failed": {"Type": "Succeed"}}} for each in names]  # fmt: skip
+            states = {"A": {"Type": "Parallel", "Branches": branches, "End": True}}
+            spec = {"definition": json.dumps({"StartAt": "A", "States": states})}
+            status = self.run_machine({"metadata": {"name": name}, "spec": spec})
+            self.assertEqual(status["phase"], "Succeeded")
+
+        allowed = [f"permitted-{i}" for i in range(12)]
+        names = DENIED[:12] + allowed
+        self.costly_policy("*")
+        run("create", "object:create", names)
+        self.assertEqual(self.existing(names), allowed)
+        run("delete", "object:delete", allowed)
+        self.assertEqual(self.existing(names), [])
 
     def test_denied_deletions_do_not_spend_the_budget_of_others(self):
         self.create_stack(DENIED + ALLOWED)

@@ -471,7 +471,7 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
         return api_reviews_send(rq, collection_batch, err);
     }
     if (batch->op_count == 0 || op->options.dry_run) {
-        next_batch(rq); /* a batch without rows is the last */
+        next_batch(rq);
         return TT_OK;
     }
     struct tt_txn txn = {.compares = batch->compares,

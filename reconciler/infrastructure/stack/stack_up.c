@@ -272,12 +272,6 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change,
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (!has_namespace(stack, change->resource->ref.ns, err)) {
-        set_step(
-            state, STACK_WAITING,
-            stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(change->resource->ref.ns)));
-        return TT_OK;
-    }
     int r = tt_pass_create(stack->pass, change->resource->kind, change->resource->ref.ns,
                            change->desired.doc, &cause);
     if (r == TT_OK) {
@@ -576,6 +570,12 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
     }
     if (change->kind == TT_STACK_REPLACE) {
         return replace(stack, change, state, err);
+    }
+    struct tt_str ns = change->resource->ref.ns;
+    if (change->kind == TT_STACK_CREATE && !has_namespace(stack, ns, err)) {
+        set_step(state, STACK_WAITING,
+                 stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(ns)));
+        return TT_OK;
     }
     return stack_defer_write(stack, state)   ? sync_row(stack, change, err)
            : change->kind == TT_STACK_CREATE ? create(stack, change, state, err)
