@@ -65,15 +65,30 @@ static bool selects(yyjson_val *selector, yyjson_val *labels)
     return true;
 }
 
+/* A Service port whose target is a name. */
+struct named_port {
+    struct tt_str name, protocol;
+    int64_t *number; /* borrowed; 0 until a container port matches */
+};
+
+static void match_port(yyjson_val *port, const struct named_port *named, size_t count)
+{
+    struct tt_str name = tt_json_get_str(port, "name");
+    struct tt_str protocol = tt_json_get_str(port, "protocol");
+    for (size_t i = 0; i < count; i++) {
+        if (*named[i].number == 0 && tt_str_eq(named[i].name, name) &&
+            tt_str_eq(named[i].protocol, protocol)) {
+            *named[i].number = tt_json_get_i64(port, "containerPort", 0);
+        }
+    }
+}
+
 /* Sets the number of each Service port for this pod. Traverses the pod's ports only once, because
  * it can have tens of thousands. */
 static void resolve_ports(const struct endpoint_pass *rec, const struct tt_view *pod,
                           int64_t *numbers)
 {
-    struct {
-        struct tt_str name, protocol;
-        int64_t *number;
-    } named[PORTS_MAX]; /* the Service ports whose target is a name */
+    struct named_port named[PORTS_MAX];
     size_t named_count = 0, i, j, n, m;
     yyjson_val *port, *container;
     yyjson_arr_iter ports = yyjson_arr_iter_with(rec->ports);
@@ -90,14 +105,7 @@ static void resolve_ports(const struct endpoint_pass *rec, const struct tt_view 
     {
         yyjson_arr_foreach(yyjson_obj_get(container, "ports"), j, m, port)
         {
-            struct tt_str name = tt_json_get_str(port, "name");
-            struct tt_str protocol = tt_json_get_str(port, "protocol");
-            for (size_t k = 0; k < named_count; k++) {
-                if (*named[k].number == 0 && tt_str_eq(named[k].name, name) &&
-                    tt_str_eq(named[k].protocol, protocol)) {
-                    *named[k].number = tt_json_get_i64(port, "containerPort", 0);
-                }
-            }
+            match_port(port, named, named_count);
         }
     }
 }
