@@ -54,6 +54,11 @@ void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
 void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
                        const struct tt_field_path *parent);
 
+struct name_set;
+/* Rejects each volume mount of `container` whose name is not in `volumes`. */
+void rule_check_mounts(struct rule_check *ctx, const struct name_set *volumes,
+                       yyjson_mut_val *container, const struct tt_field_path *path);
+
 /* Validates the ephemeral containers of `pod` against the stored pod `old`, and adds a cause for
  * each error. New ones need unique names, may only use the fields allowed for debugging and must
  * not exceed the pod's container limit; existing ones may not be changed or removed. */

@@ -37,23 +37,6 @@ static void check_fields(struct rule_check *ctx, yyjson_mut_val *container,
     }
 }
 
-static void check_mounts(struct rule_check *ctx, const struct name_set *volumes,
-                         yyjson_mut_val *container, const struct tt_field_path *path)
-{
-    struct tt_field_path list = {.parent = path, .name = TT_STR("volumeMounts")};
-    struct tt_field_path here = {.parent = &list};
-    yyjson_mut_val *mount;
-    size_t n;
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "volumeMounts"), here.index, n, mount)
-    {
-        struct tt_str name = tt_json_mut_get_str(mount, "name");
-        if (name.len > 0 && !name_set_has(volumes, name)) {
-            rule_cause(ctx, TT_ISSUE_NOT_FOUND, &here, "name", "Not found: \"%.*s\"",
-                       TT_STR_ARG(tt_str_head(name, 128)));
-        }
-    }
-}
-
 static struct name_set volume_names(const struct rule_check *ctx)
 {
     yyjson_mut_val *volumes = tt_json_mut_get(ctx->root, "spec.volumes"), *volume;
@@ -129,7 +112,7 @@ void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyj
         struct tt_str name = tt_json_mut_get_str(container, "name");
         if (find(old, "spec.ephemeralContainers", name) == NULL) {
             check_new(&ctx, container, &here);
-            check_mounts(&ctx, &volumes, container, &here);
+            rule_check_mounts(&ctx, &volumes, container, &here);
         }
     }
     yyjson_mut_arr_foreach(tt_json_mut_get(old, "spec.ephemeralContainers"), i, n, container)

@@ -84,8 +84,8 @@ static void add_claims(struct rule_check *ctx, struct parts *parts, yyjson_mut_v
     }
 }
 
-static void check_mounts(struct rule_check *ctx, const struct parts *parts,
-                         yyjson_mut_val *container, const struct tt_field_path *path)
+void rule_check_mounts(struct rule_check *ctx, const struct name_set *volumes,
+                       yyjson_mut_val *container, const struct tt_field_path *path)
 {
     struct tt_field_path at = {.parent = path, .name = TT_STR("volumeMounts")};
     struct tt_field_path here = {.parent = &at};
@@ -94,9 +94,9 @@ static void check_mounts(struct rule_check *ctx, const struct parts *parts,
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(container, "volumeMounts"), here.index, n, mount)
     {
         struct tt_str name = tt_json_mut_get_str(mount, "name");
-        if (name.len > 0 && !name_set_has(&parts->volumes, name)) {
+        if (name.len > 0 && !name_set_has(volumes, name)) {
             rule_cause(ctx, TT_ISSUE_NOT_FOUND, &here, "name", "Not found: \"%.*s\"",
-                       TT_STR_ARG(name));
+                       TT_STR_ARG(tt_str_head(name, 128)));
         }
     }
 }
@@ -162,7 +162,7 @@ static void check_containers(struct rule_check *ctx, struct parts *parts, yyjson
     size_t n;
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, list), here.index, n, container)
     {
-        check_mounts(ctx, parts, container, &here);
+        rule_check_mounts(ctx, &parts->volumes, container, &here);
         check_host_ports(ctx, parts, is_host_network, container, &here);
         check_sleep(ctx, container, grace_s, &here);
         if (has_host_users &&
