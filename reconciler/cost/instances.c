@@ -490,33 +490,32 @@ static struct tt_str check_secrets(const struct fleet *fleet, const struct tt_vi
     return TT_STR("");
 }
 
+/* Lists a selected resource and decides its state. Keeps nothing of the parsed object, so that
+ * large resources cannot make the pass fail. The name borrows from the stored key. */
 static int read_resource(void *ctx, const struct tt_view *peeked, struct tt_err *err)
 {
     struct fleet *fleet = ctx;
-    struct tt_view view;
+    (void)err; /* cannot fail */
     if ((fleet->selector != NULL &&
          !tt_label_selector_imatch(fleet->selector,
                                    tt_json_get(peeked->root, "metadata.labels"))) ||
         tt_view_is_deleting(peeked) || !has_room(fleet)) {
         return TT_OK;
     }
-    int r = tt_pass_view(fleet->pass, peeked->item, &view, err);
-    if (r != TT_OK) {
-        return r;
-    }
     struct instance *one = &fleet->list[fleet->count++];
-    yyjson_val *annotations = tt_json_get(view.root, "metadata.annotations");
+    yyjson_val *annotations = tt_json_get(peeked->root, "metadata.annotations");
     *one =
         (struct instance){.kind = tt_json_get_str(fleet->target, "providerField.kind"),
-                          .name = view.ref.name,
+                          .name = peeked->ref.name,
                           .wake_until = tt_json_str_of(yyjson_obj_get(annotations, TT_WAKE_UNTIL)),
-                          .unsupported = check_secrets(fleet, &view)};
+                          .unsupported = check_secrets(fleet, peeked)};
     bool was_stopped =
         tt_str_eq_c(tt_json_get_str(find_entry(fleet->view, one), "desiredState"), STOPPED);
-    one->state = tt_str_c(field_state(fleet, &view, !was_stopped));
+    one->state = tt_str_c(field_state(fleet, peeked, !was_stopped));
     measure(fleet, one);
     decide(fleet, one, lead_ms(one));
-    one->state = tt_str_c(field_state(fleet, &view, one->should_run || one->unsupported.len > 0));
+    one->wake_until = TT_STR(""); /* borrowed from the temporary view */
+    one->state = tt_str_c(field_state(fleet, peeked, one->should_run || one->unsupported.len > 0));
     if (is_in(one, TT_SCALING_STARTING) && one->starting_ms == 0) {
         one->starting_ms = fleet->pass->now_ms;
     }

@@ -136,6 +136,31 @@ static int write_bounds(struct schedule_pass *rec, struct tt_err *err)
     return bounds_prune(rec->pass, rec->view, names, count, err);
 }
 
+/* Writes the status, without the bounds' reasons and owners if it is too large. A provider's field
+ * is applied from the status, so a failure would disable even a Safety bound. */
+static int update_status(struct schedule_pass *rec, struct tt_object *object, struct tt_err *err)
+{
+    yyjson_mut_val *entry, *bound;
+    size_t i, n, k, m;
+    int r = tt_pass_update_status(rec->pass, rec->view, object, err);
+    if (r != TT_ETOOLARGE) {
+        return r;
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "status.instances"), i, n, entry)
+    {
+        yyjson_mut_arr_foreach(yyjson_mut_obj_get(entry, "bounds"), k, m, bound)
+        {
+            (void)tt_json_remove(bound, TT_STR("reason")); /* may be absent */
+            /* Only the owner identifies the Schedule's own bound. */
+            if (yyjson_mut_obj_get(bound, "name") != NULL) {
+                (void)tt_json_remove(bound, TT_STR("owner")); /* may be absent */
+            }
+        }
+    }
+    tt_err_init(err);
+    return tt_pass_update_status(rec->pass, rec->view, object, err);
+}
+
 static int write_status(struct schedule_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
@@ -160,7 +185,7 @@ static int write_status(struct schedule_pass *rec, struct tt_err *err)
     size_t write_count = rec->pass->write_count;
     r = instances_sync(&rec->instances, &object, err);
     if (r == TT_OK) {
-        r = tt_pass_update_status(rec->pass, rec->view, &object, err);
+        r = update_status(rec, &object, err);
     }
     if (r != TT_OK) {
         tt_pass_truncate(rec->pass,

@@ -10,30 +10,47 @@ struct search {
     struct tt_scheduled_field *field;
 };
 
-static int visit(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+/* Finds the field that `schedule` sets, if it takes precedence over the one found so far. */
+static bool find_field(const struct search *search, yyjson_val *schedule,
+                       struct tt_scheduled_field *ret_field)
 {
-    const struct search *search = ctx;
-    struct tt_view schedule = {.root = NULL};
     yyjson_val *entry;
     size_t i, count;
-    int r = tt_pass_view(search->pass, peeked->item, &schedule, err);
-    yyjson_arr_foreach(tt_json_get(schedule.root, "status.instances"), i, count, entry)
+    *ret_field = *search->field;
+    yyjson_arr_foreach(tt_json_get(schedule, "status.instances"), i, count, entry)
     {
         const struct tt_scheduled_field field = {
             .path = yyjson_get_str(yyjson_obj_get(entry, "path")),
             .value = yyjson_obj_get(entry, "value"),
             .is_stop = tt_str_eq_c(tt_json_get_str(entry, "desiredState"), TT_SCALING_STOPPED),
             .bounds = yyjson_obj_get(entry, "bounds"),
-            .schedule = schedule.root};
+            .schedule = schedule};
         if (field.path != NULL && field.value != NULL &&
             tt_str_eq(tt_json_get_str(entry, "name"), search->resource->ref.name) &&
             tt_str_eq(tt_json_get_str(entry, "resource"), search->resource->ref.resource) &&
-            (search->field->value == NULL || (search->field->is_stop && !field.is_stop))) {
+            (ret_field->value == NULL || (ret_field->is_stop && !field.is_stop))) {
             yyjson_val *attributes = tt_json_get(search->resource->root, "status.attributes");
-            *search->field = field;
-            search->field->is_reached =
+            *ret_field = field;
+            ret_field->is_reached =
                 tt_json_iequal(tt_json_get(attributes, field.path), field.value);
         }
+    }
+    return ret_field->value != search->field->value;
+}
+
+/* Keeps at most two Schedules in the pass's memory: the first that stops the resource and the first
+ * that runs it. */
+static int visit(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+{
+    const struct search *search = ctx;
+    struct tt_scheduled_field field;
+    struct tt_view schedule;
+    if (!find_field(search, peeked->root, &field)) {
+        return TT_OK;
+    }
+    int r = tt_pass_view(search->pass, peeked->item, &schedule, err);
+    if (r == TT_OK && find_field(search, schedule.root, &field)) {
+        *search->field = field;
     }
     return r;
 }

@@ -2,6 +2,7 @@
 #include "model/cost/scaling.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/instances.h"
+#include "reconciler/engine/cost/scheduled_field.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { BOUND_COUNT = 40, REASON_SIZE = 256 };
@@ -63,23 +64,23 @@ static void set_filler(struct tt_object *object, const char *path, char byte, si
     assert_true(tt_json_set_str(object->doc, object->root, path, tt_str(text, size)));
 }
 
-static void inflate_bound(struct tt_object *bound)
+static void inflate_annotations(struct tt_object *object)
 {
-    yyjson_mut_val *annotations = yyjson_mut_obj(bound->doc);
+    yyjson_mut_val *annotations = yyjson_mut_obj(object->doc);
     for (int i = 0; i < 35000; i++) {
         char key[16];
         (void)snprintf(key, sizeof key, "a%d", i);
-        assert_true(yyjson_mut_obj_add(annotations, yyjson_mut_strcpy(bound->doc, key),
-                                       yyjson_mut_str(bound->doc, "")));
+        assert_true(yyjson_mut_obj_add(annotations, yyjson_mut_strcpy(object->doc, key),
+                                       yyjson_mut_str(object->doc, "")));
     }
-    assert_true(tt_json_set(bound->doc, bound->root, "metadata.annotations", annotations));
+    assert_true(tt_json_set(object->doc, object->root, "metadata.annotations", annotations));
 }
 
 static void large_bounds_do_not_exhaust_the_pass(void **state)
 {
     struct world *world = world_with_target();
     (void)state;
-    create_overrides(world, inflate_bound);
+    create_overrides(world, inflate_annotations);
     assert_safety_applies(world, "incident");
     world_free(world);
 }
@@ -105,7 +106,8 @@ static void large_bounds_do_not_exhaust_the_pass_of_a_schedule(void **state)
     for (int i = 0; i < BOUND_COUNT; i++) {
         TT_AUTO_FREE char *name = tt_xasprintf("b%d", i);
         create_instance_bound(world, name, "\"source\":\"Override\",\"min\":1");
-        world_edit(world, world_ref(TT_COST_GROUP, TT_SCALING_BOUNDS, "shop", name), inflate_bound);
+        world_edit(world, world_ref(TT_COST_GROUP, TT_SCALING_BOUNDS, "shop", name),
+                   inflate_annotations);
     }
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(instances_load_bounds(pass, TT_STR("shop"), &all, NULL), TT_OK);
@@ -136,12 +138,136 @@ static void long_reasons_do_not_overflow_a_large_target(void **state)
     world_free(world);
 }
 
+/* ---- the resources of providers ---- */
+
+#define MACHINES "machines.terraform.tutti.dev"
+
+/* Returns a world with the Schedule controller and the Machines m0 to m`count - 1`. */
+static struct world *world_with_machines(int count)
+{
+    static const char json[] =
+        "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/v1\","
+        "\"metadata\":{\"name\":\"" MACHINES "\"},\"spec\":{\"group\":\"terraform.tutti.dev\","
+        "\"scope\":\"Namespaced\",\"names\":{\"plural\":\"machines\",\"kind\":\"Machine\"},"
+        "\"versions\":[{\"name\":\"v1\",\"served\":true,\"storage\":true,"
+        "\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]}}";
+    const struct tt_definition definition = {TT_STR(MACHINES), TT_STR(json), 1};
+    struct world *world = world_new();
+    world_create(world, "apiextensions.k8s.io/v1", "CustomResourceDefinition", "", json);
+    tt_registry_define(world->registry, &definition, 1, 1);
+    world_add(world, tt_schedule_controller_new());
+    for (int i = 0; i < count; i++) {
+        TT_AUTO_FREE char *machine = tt_xasprintf("{\"metadata\":{\"name\":\"m%d\"}}", i);
+        world_create(world, TT_INSTANCE_PROVIDER_VERSION, "Machine", "shop", machine);
+    }
+    return world;
+}
+
+static struct tt_object_ref machine(const char *name)
+{
+    return world_ref("terraform.tutti.dev", "machines", "shop", name);
+}
+
+/* Creates a Schedule whose window is open. */
+static void create_schedule(struct world *world, const char *name)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"timeZone\":\"UTC\","
+        "\"windows\":[{\"start\":\"08:00\",\"end\":\"23:00\"}],\"targets\":[{\"providerField\":{"
+        "\"kind\":\"Machine\",\"path\":\"state\",\"running\":\"on\",\"stopped\":\"off\"}}]}}",
+        name);
+    world_create(world, TT_COST_VERSION, "Schedule", "shop", json);
+}
+
+static void create_machine_bound(struct world *world, const char *name, int index,
+                                 const char *fields)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"targetRef\":{\"apiVersion\":"
+        "\"" TT_INSTANCE_PROVIDER_VERSION "\",\"kind\":\"Machine\",\"name\":\"m%d\"},%s}}",
+        name, index, fields);
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop", json);
+}
+
+static void assert_safety_stops_machine(struct world *world, const char *recorded_reason)
+{
+    const struct tt_object_ref ref = machine("m0");
+    struct tt_scheduled_field field;
+    struct tt_view view;
+    create_machine_bound(world, "safety", 0,
+                         "\"source\":\"Safety\",\"max\":0,\"reason\":\"incident\"");
+    world_run(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_scheduled_field(pass, &view, &field, NULL), TT_OK);
+    assert_true(yyjson_equals_str(field.value, "off"));
+    yyjson_val *first = yyjson_arr_get_first(field.bounds);
+    assert_true(tt_str_eq_c(tt_json_get_str(first, "name"), "safety"));
+    assert_true(tt_str_eq_c(tt_json_get_str(first, "reason"), recorded_reason));
+}
+
+static void large_resources_do_not_exhaust_the_pass_of_a_schedule(void **state)
+{
+    struct world *world = world_with_machines(BOUND_COUNT);
+    (void)state;
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("m%d", i);
+        world_edit(world, machine(name), inflate_annotations);
+        world_observe(world);
+    }
+    create_schedule(world, "day");
+    assert_safety_stops_machine(world, "incident");
+    world_free(world);
+}
+
+static void large_schedules_do_not_exhaust_the_pass_of_a_resource(void **state)
+{
+    const struct tt_object_ref ref = machine("m0");
+    struct world *world = world_with_machines(1);
+    struct tt_scheduled_field field;
+    struct tt_view view;
+    (void)state;
+    create_schedule(world, "day");
+    world_run(world);
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
+        create_schedule(world, name);
+        world_edit(world, world_ref(TT_COST_GROUP, "schedules", "shop", name), inflate_annotations);
+    }
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_scheduled_field(pass, &view, &field, NULL), TT_OK);
+    assert_true(yyjson_equals_str(field.value, "on"));
+    tt_pass_free(pass);
+    world_free(world);
+}
+
+static void long_reasons_do_not_overflow_a_large_schedule(void **state)
+{
+    struct world *world = world_with_machines(BOUND_COUNT);
+    (void)state;
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("b%d", i);
+        create_machine_bound(world, name, i, "\"source\":\"Override\",\"min\":1");
+        world_edit(world, world_ref(TT_COST_GROUP, TT_SCALING_BOUNDS, "shop", name),
+                   set_escaped_reason);
+    }
+    create_schedule(world, "day");
+    world_edit(world, world_ref(TT_COST_GROUP, "schedules", "shop", "day"), inflate_target);
+    assert_safety_stops_machine(world, "");
+    (void)world_assert_idle(world, 0, TT_STR("shop/day")); /* the delay does not matter */
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass),
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_target),
+        cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_schedule),
+        cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_resource),
+        cmocka_unit_test(long_reasons_do_not_overflow_a_large_schedule),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
