@@ -10,6 +10,7 @@
 #include "lib/json/stored.h"
 #include "model/crd/validate.h"
 #include "model/object/deletion.h"
+#include "model/object/strategy.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -225,6 +226,22 @@ static int walk_items(struct walk *walk, const struct tt_type *type, yyjson_mut_
     return TT_OK;
 }
 
+/* Returns the part of `path` that an error may show. The keys inside a Stack's parameter may be
+ * sensitive. */
+static const struct tt_field_path *shown_path(const struct walk *walk,
+                                              const struct tt_field_path *path)
+{
+    const struct tt_field_path *at =
+        tt_kind_strategy(walk->object->kind)->is_encrypted ? path : NULL;
+    for (; at != NULL && at->parent != NULL && at->parent->parent != NULL; at = at->parent) {
+        if (tt_str_eq_c(at->parent->name, "parameters") &&
+            tt_str_eq_c(at->parent->parent->name, "spec")) {
+            path = at;
+        }
+    }
+    return path;
+}
+
 static int walk_value(struct walk *walk, const struct tt_type *type, yyjson_mut_val *val,
                       const struct tt_field_path *path)
 {
@@ -239,7 +256,7 @@ static int walk_value(struct walk *walk, const struct tt_type *type, yyjson_mut_
         return TT_EINVALID;
     }
     if (expected != NULL) {
-        struct tt_str at = tt_field_path_format(path, walk->object->arena);
+        struct tt_str at = tt_field_path_format(shown_path(walk, path), walk->object->arena);
         return TT_FAIL(walk->err, TT_EINVALID, "%.*s is invalid: %.*s%s: must be %s",
                        TT_STR_ARG(walk->object->kind->kind),
                        TT_STR_ARG(tt_utf8_head(at, PATH_SHOWN_MAX)),

@@ -253,7 +253,11 @@ static void compare_member(struct walk *walk, const struct tt_type *type, struct
     if (is_system_field(&here)) {
         return;
     }
-    if (is_list) {
+    if (is_secret_parameter(walk, &here)) { /* its keys are part of the hidden value */
+        if (vals.before == NULL || vals.after == NULL || !tt_json_equal(vals.before, vals.after)) {
+            add_difference(walk, vals, &here);
+        }
+    } else if (is_list) {
         compare_lists(walk, field, vals, &here);
     } else {
         compare(walk, is_map ? type->item : field != NULL ? field->type : NULL, vals, &here);

@@ -224,6 +224,10 @@ class Sensitive(unittest.TestCase):
         attempt(stack("inner", parameterDefinitions={"a": HIDDEN}, parameters={"a": failing}))
         attempt(stack("inner", parameterDefinitions={"a": {**HIDDEN, "enum": ["x"]}},
                       parameters={"a": token}))  # fmt: skip
+        anything = {**HIDDEN, "type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        self.assertIn("spec.parameters.a: must be within the range",
+                      attempt(stack("inner", parameterDefinitions={"a": anything},
+                                    parameters={"a": {"hunter2": 10**400}})))  # fmt: skip
         attempt(secret("s") | {"data": {"a": token}})
         attempt(secret("s") | {"stringData": token})
 
