@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/devices/devices.h"
+#include "agent/eviction/local_volumes.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
 #include "base/clock.h"
@@ -20,6 +21,7 @@
 #include "base/rng.h"
 #include "base/version.h"
 #include "lib/json/json.h"
+#include "model/kinds/storage/volume.h"
 #include "model/object/condition.h"
 
 enum {
@@ -28,6 +30,7 @@ enum {
     RENEW_TIMEOUT_MS = 5000,
     STATUS_EVERY_MS = 300000,
     TICK_MS = 1000,
+    VOLUMES_EVERY_MS = 10000,
     PODS_PER_NODE = 110,
     TEXT_MAX = 64 << 10,
     STATUS_MAX = 1 << 20,
@@ -70,6 +73,9 @@ struct node {
     bool is_renewing;          /* Lease request in flight */
     bool is_stale;             /* the stored status is out of date */
     bool is_closing;           /* freed once nothing is in flight */
+    bool has_volumes;          /* the disk holds the data of a volume */
+    uint64_t volumes_since_ms; /* wall time of the last change of has_volumes */
+    uint64_t volumes_due_ms;   /* monotonic time of the next check for volumes */
     uint64_t ready_since_ms;   /* wall time of the last Ready transition */
     uint64_t written_ms;       /* monotonic time of the last status write */
     uint64_t renewed_ms;       /* monotonic time of the last renewal attempt */
@@ -209,6 +215,12 @@ static void write_conditions(const struct node *node, struct tt_json_writer *jso
             state->is_true ? pressure_texts[i].true_reason : pressure_texts[i].false_reason,
             tt_str_c(state->message)};
         write_condition(node, json, &pressure, state->since_ms);
+    }
+    if (node->has_volumes) {
+        const struct tt_condition volumes = {
+            TT_NODE_VOLUMES_PRESENT, "True", "AgentHasVolumeData",
+            TT_STR("The node stores the data of persistent volumes.")};
+        write_condition(node, json, &volumes, node->volumes_since_ms);
     }
     const struct tt_condition ready = {"Ready", "True", "AgentReady",
                                        TT_STR("The agent and its container runtime are ready.")};
@@ -432,6 +444,7 @@ static bool is_status_current(const struct node *node, yyjson_val *object)
         }
     }
     return ready_condition_is(object, node->runtime_ready && !node->is_shutting_down) &&
+           tt_condition_is_true(object, TT_NODE_VOLUMES_PRESENT) == node->has_volumes &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
 }
@@ -465,10 +478,24 @@ static void arm_tick(struct node *node)
     tt_timer_start(&node->tick, TICK_MS / 2 + tt_random_u64() % (TICK_MS / 2), 0);
 }
 
+/* Checks the disk for volumes, because a restored cluster has no objects for the newer ones. */
+static void check_volumes(struct node *node)
+{
+    node->volumes_due_ms = now_ms(node) + VOLUMES_EVERY_MS;
+    if (local_volumes_exist(node->config.root) != node->has_volumes) {
+        node->has_volumes = !node->has_volumes;
+        node->volumes_since_ms = wall_ms(node);
+        node->is_stale = true;
+    }
+}
+
 static void tick_fired(struct tt_timer *timer)
 {
     struct node *node = TT_CONTAINER_OF(timer, struct node, tick);
     uint64_t now = now_ms(node);
+    if (now >= node->volumes_due_ms) {
+        check_volumes(node);
+    }
     node->is_stale |= !devices_are_reported(node->config.devices);
     if (!node->is_present) {
         if (!node->is_creating) {
@@ -554,6 +581,7 @@ struct node *node_new(const struct node_config *config)
     (void)snprintf(node->runtime_reason, sizeof node->runtime_reason,
                    "The container runtime has not responded yet.");
     node->ready_since_ms = wall_ms(node);
+    check_volumes(node);
     tt_timer_init(&node->tick, config->loop, tick_fired);
     tt_timer_start(&node->tick, 1, 0);
     int size = snprintf(selector, sizeof selector, "metadata.name=%s", config->name);

@@ -5,6 +5,7 @@
 #include "agent/eviction/local_volumes.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -16,6 +17,21 @@
 #include "model/kinds/storage/volume.h"
 
 enum { BASELINE_COUNT_MAX = 200000, AMPLE_FACTOR = 2 };
+
+bool local_volumes_exist(const char *root)
+{
+    TT_AUTO_FREE char *parent = tt_xasprintf("%s/" TT_VOLUME_DIRECTORY, root);
+    DIR *dir = opendir(parent);
+    bool is_found = false;
+    if (dir == NULL) {
+        return errno != ENOENT;
+    }
+    for (const struct dirent *entry; !is_found && (entry = readdir(dir)) != NULL;) {
+        is_found = entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0;
+    }
+    (void)closedir(dir);
+    return is_found || disk_image_reserved(parent) > 0; /* an image may have lost its link */
+}
 
 int64_t local_volumes_measure_reserved(const char *root)
 {

@@ -36,6 +36,9 @@ struct volume_space {
     int64_t reference; /* the sum of both before the current shortage began; 0 = unknown */
 };
 
+/* Reports whether the data directory `root` holds a volume, with or without a PersistentVolume.
+ * Returns true if the directory of the volumes exists but cannot be opened. */
+bool local_volumes_exist(const char *root);
 /* Returns the bytes that the images of volumes occupy on the file system of `root`. */
 int64_t local_volumes_measure_reserved(const char *root);
 /* Reports whether a baseline may be measured: twice the threshold must be available. Images count

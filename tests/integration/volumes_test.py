@@ -86,6 +86,8 @@ class VolumesTest(unittest.TestCase):
         self.ctl.ok("delete", "statefulset/notes")
         self.ctl.ok("wait", "pod/notes-0", "--for=delete", f"--timeout={HANG_S}s")
         self.assertEqual(starts(), 2)
+        self.ctl.ok("wait", "node/n1", "--for=condition=LocalVolumesPresent",
+                    f"--timeout={HANG_S}s")  # fmt: skip
         self.ctl.ok("delete", "pvc/notes-notes-0")
         wait_for("the end of the directory", lambda: not self.directories(), HANG_S)
         wait_for("the end of the volume", lambda: "pvc-" not in self.ctl.ok("get", "pv"), 10)

@@ -20,6 +20,8 @@
  * that a directory that goes missing is not silently replaced with an empty one. */
 #define TT_VOLUME_CREATED "DirectoryMade"
 #define TT_VOLUME_REMOVED "DirectoryRemoved"
+/* Node condition that is present while the node stores the data of a provisioned volume. */
+#define TT_NODE_VOLUMES_PRESENT "LocalVolumesPresent"
 
 /* Returns the name of the node that a PersistentVolume's spec.nodeAffinity selects, or "" if there
  * is no affinity or it has an unsupported form. */

@@ -9,7 +9,9 @@
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"
+#include "model/kinds/storage/volume.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
 
 #define SAFE_TO_EVICT "cluster-autoscaler.kubernetes.io/safe-to-evict"
@@ -24,11 +26,18 @@ enum {
     IDLE_PERIOD_MS = 30000,
 };
 
+/* The members that have a claimed PersistentVolume. One search serves all candidates of a pass. */
+struct member_volumes {
+    const struct node_pool *pool; /* NULL before the search */
+    bool is_incomplete;
+    bool has_volume[NODE_POOL_SIZE_MAX]; /* by member */
+};
 struct candidate {
     const struct pool_node *member;
     struct consolidation facts;
     struct movable pods[PODS_MAX];
     size_t count;
+    struct member_volumes volumes;
 };
 
 /* ---- pods ---- */
@@ -159,6 +168,39 @@ static bool fits_elsewhere(struct sched_cache *cache, const struct candidate *ca
     return fits;
 }
 
+/* ---- volumes ---- */
+
+static int mark_member(void *ctx, const struct tt_view *volume, struct tt_err *err)
+{
+    struct member_volumes *volumes = ctx;
+    yyjson_val *spec = yyjson_obj_get(volume->root, "spec");
+    struct tt_str node = tt_volume_node(spec);
+    (void)err; /* it cannot fail */
+    for (size_t i = 0; yyjson_obj_get(spec, "claimRef") != NULL && i < volumes->pool->count; i++) {
+        volumes->has_volume[i] |= tt_str_eq(volumes->pool->nodes[i].name, node);
+    }
+    return TT_OK;
+}
+
+/* Reports whether the candidate's node stores a volume, which outlives the pods that use it. The
+ * agent reports data that has no object, and the objects cover static and very new volumes. */
+static bool has_volume(const struct node_pool *pool, struct candidate *candidate)
+{
+    const struct node_info *node = candidate->member->node;
+    struct member_volumes *volumes = &candidate->volumes;
+    if (node == NULL || tt_view_condition_true(&node->view, TT_NODE_VOLUMES_PRESENT, NULL)) {
+        return node != NULL;
+    }
+    if (volumes->pool == NULL) {
+        const struct tt_object_ref all = {.resource = TT_STR("persistentvolumes")};
+        const struct tt_pass_search search = {&all, TT_STR("\"nodeAffinity\""), mark_member,
+                                              volumes};
+        volumes->pool = pool;
+        volumes->is_incomplete = tt_pass_search(pool->scaler->pass, &search, NULL) != TT_OK;
+    }
+    return volumes->is_incomplete || volumes->has_volume[candidate->member - pool->nodes];
+}
+
 /* ---- choosing a node ---- */
 
 static bool is_spot(const struct node_pool *pool, const struct pool_node *member)
@@ -208,6 +250,9 @@ static int examine(const struct node_pool *pool, struct candidate *candidate, st
     if (r == TT_OK && consolidation_decide(facts) == CONSOLIDATE) {
         facts->lacks_room = !fits_elsewhere(pool->scaler->cache, candidate);
     }
+    /* The search for volumes is last, because it reads those of the whole cluster. */
+    facts->has_volume =
+        r == TT_OK && consolidation_decide(facts) == CONSOLIDATE && has_volume(pool, candidate);
     return r;
 }
 
@@ -387,7 +432,8 @@ static int follow_drain(struct node_pool *pool, yyjson_val *drain, struct tt_err
     candidate->member = member_named(pool, name);
     if (candidate->member != NULL && may_shrink(pool)) {
         const struct node_info *node = candidate->member->node;
-        if (node == NULL || (node->is_cordoned && drain_count(node) == 0)) {
+        bool is_empty = node == NULL || (node->is_cordoned && drain_count(node) == 0);
+        if (is_empty && !has_volume(pool, candidate)) {
             return shrink(pool, name, err);
         }
         int r = examine(pool, candidate, err);
@@ -396,7 +442,9 @@ static int follow_drain(struct node_pool *pool, yyjson_val *drain, struct tt_err
         }
         bool is_late = autoscaler_age_ms(pass, tt_json_get_str(drain, "since")) >
                        tt_pool_drain_timeout_ms(pool->view.root);
-        problem = is_late ? "its pods were not evicted within nodeDrainTimeoutSeconds"
+        problem = is_empty || candidate->facts.has_volume
+                      ? "it stores the data of a persistent volume"
+                  : is_late ? "its pods were not evicted within nodeDrainTimeoutSeconds"
                   : candidate->facts.has_pinned_pod ? "a pod is not safe to evict"
                   : !fits_elsewhere(pool->scaler->cache, candidate)
                       ? "its pods no longer fit on other nodes"

@@ -32,6 +32,7 @@ enum consolidation_verdict consolidation_decide(const struct consolidation *node
 {
     return node->is_last_on_demand     ? KEEP_ON_DEMAND
            : node->has_pinned_pod      ? KEEP_PINNED
+           : node->has_volume          ? KEEP_VOLUME
            : node->has_disrupted_pod   ? KEEP_RECENT
            : node->is_budget_exhausted ? KEEP_BUDGET
            : node->lacks_room          ? KEEP_NO_ROOM
@@ -56,6 +57,7 @@ const char *consolidation_reason(enum consolidation_verdict verdict)
         [KEEP_BUDGET] = "runs a pod whose PodDisruptionBudget allows no eviction",
         [KEEP_NO_ROOM] = "runs a pod that fits on no other node",
         [KEEP_SMALL_SAVING] = "would save too little for the number of pods that it runs",
+        [KEEP_VOLUME] = "stores the data of a persistent volume",
     };
     return reasons[verdict];
 }

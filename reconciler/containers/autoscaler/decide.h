@@ -36,6 +36,7 @@ struct consolidation {
     bool has_disrupted_pod;   /* a pod's workload was consolidated in the last day */
     bool is_budget_exhausted; /* a PodDisruptionBudget forbids an eviction */
     bool lacks_room;          /* a pod fits on no other node */
+    bool has_volume;          /* it stores the data of a persistent volume */
 };
 enum consolidation_verdict {
     CONSOLIDATE,
@@ -45,6 +46,7 @@ enum consolidation_verdict {
     KEEP_BUDGET,
     KEEP_NO_ROOM,
     KEEP_SMALL_SAVING,
+    KEEP_VOLUME,
 };
 /* Returns CONSOLIDATE if the node should be drained and removed, or else the first reason to keep
  * it. None of the flags may be set, and the share of the pool's cost that is saved must be at least

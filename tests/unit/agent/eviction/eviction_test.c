@@ -261,6 +261,26 @@ static void runtime_directories_count_as_layers(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void add_volume_directory(const char *root, const char *name)
+{
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s/volumes/%s", root, name);
+    assert_int_equal(tt_dir_create(dir, 0700, NULL), TT_OK);
+}
+
+static void volumes_are_found_on_the_disk(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX";
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    assert_false(local_volumes_exist(root));
+    add_volume_directory(root, "lost+found");
+    add_volume_directory(root, ".images");
+    assert_false(local_volumes_exist(root));
+    add_volume_directory(root, "pvc-1");
+    assert_true(local_volumes_exist(root));
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +295,7 @@ int main(void)
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),
         cmocka_unit_test(deleted_files_count_once_while_open_or_mapped),
         cmocka_unit_test(runtime_directories_count_as_layers),
+        cmocka_unit_test(volumes_are_found_on_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,124 @@
+/* Tests that the node autoscaler keeps a node that stores volumes, even if it runs no pod. */
+#include "tests/unit/reconciler/containers/nodes.h"
+
+#include "lib/json/build.h"
+#include "reconciler/containers/containers.h"
+
+#define INFRA "infra.tutti.dev"
+#define POOL  world_ref(INFRA, "serverpools", "kube-system", "p")
+#define CLAIM "\"claimRef\":{\"namespace\":\"shop\",\"name\":\"data\"},"
+#define KEPT  "stores the data of a persistent volume"
+
+static void add_member(struct tt_object *pool)
+{
+    yyjson_mut_val *status =
+        TT_JSON_BUILD(pool->doc, "{members: [{name: %, step: %}], nodeAutoscaling: {replicas: %}}",
+                      TT_IN("n0"), TT_IN("Serving"), TT_IN((int64_t)1));
+    assert_true(tt_json_set(pool->doc, pool->root, "status", status));
+}
+
+static int setup(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_scheduler_controller_new());
+    add_node(world, "n0", "");
+    world_create(world, INFRA "/v1", "ServerPool", "kube-system",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"replicas\":0,\"server\":{"
+                 "\"provider\":\"cloud\"},\"healthCheck\":{\"agent\":true},\"nodeAutoscaling\":{"
+                 "\"maxReplicas\":1,\"consolidateAfterSeconds\":0}}}");
+    world_edit(world, POOL, add_member);
+    *state = world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+/* Creates a volume with the name of its node. `claim` is CLAIM or "". */
+static void add_volume(struct world *world, const char *node, const char *claim)
+{
+    char json[512];
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{%s\"accessModes\":["
+                   "\"ReadWriteOnce\"],\"capacity\":{\"storage\":\"1Gi\"},\"local\":{\"path\":"
+                   "\"/data\"},\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{"
+                   "\"matchExpressions\":[{\"key\":\"kubernetes.io/hostname\",\"operator\":\"In\","
+                   "\"values\":[\"%s\"]}]}]}}}}",
+                   node, claim, node);
+    world_create(world, "v1", "PersistentVolume", "", json);
+}
+
+static void reconcile_pool(struct world *world, int pass_count)
+{
+    for (int i = 0; i < pass_count; i++) {
+        world_observe(world);
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("kube-system/p"));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+        world_commit(world, pass);
+    }
+}
+
+static bool pool_contains(struct world *world, const char *text)
+{
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    const struct tt_item *item =
+        tt_version_get(version, TT_STR("o/" INFRA "/serverpools/kube-system/p"));
+    return tt_str_find_str(item->value.bytes, tt_str_c(text)) >= 0;
+}
+
+static void assert_kept(struct world *world)
+{
+    reconcile_pool(world, 4);
+    assert_false(pool_contains(world, "\"removing\""));
+    assert_true(pool_contains(world, KEPT));
+}
+
+static void unclaimed_and_remote_volumes_do_not_keep_a_node(void **state)
+{
+    add_volume(*state, "n0", "");
+    add_volume(*state, "n1", CLAIM);
+    reconcile_pool(*state, 4);
+    assert_true(pool_contains(*state, "\"removing\":\"n0\""));
+}
+
+static void a_claimed_volume_keeps_its_node(void **state)
+{
+    add_volume(*state, "n0", CLAIM);
+    assert_kept(*state);
+}
+
+static void a_new_volume_cancels_a_drain(void **state)
+{
+    reconcile_pool(*state, 1);
+    assert_true(pool_contains(*state, "\"draining\""));
+    add_volume(*state, "n0", CLAIM);
+    assert_kept(*state);
+    assert_true(world_has_event(*state, "ConsolidationCancelled"));
+}
+
+static void report_volume_data(struct tt_object *node)
+{
+    assert_true(yyjson_mut_arr_append(tt_json_mut_get(node->root, "status.conditions"),
+                                      TT_JSON_BUILD(node->doc, "{type: %, status: %}",
+                                                    TT_IN("LocalVolumesPresent"), TT_IN("True"))));
+}
+
+static void data_without_an_object_keeps_its_node(void **state)
+{
+    world_edit(*state, world_ref("", "nodes", "", "n0"), report_volume_data);
+    assert_kept(*state);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
+                                       TEST(a_claimed_volume_keeps_its_node),
+                                       TEST(a_new_volume_cancels_a_drain),
+                                       TEST(data_without_an_object_keeps_its_node)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
