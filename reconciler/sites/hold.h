@@ -24,6 +24,7 @@ struct hold {
     uint32_t checksum;         /* of the desired state; computed only if needed */
     char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
+    bool keeps_dependencies;   /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
  * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove

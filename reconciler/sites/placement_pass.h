@@ -61,9 +61,9 @@ struct placement_pass {
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name);
 /* Finds the Deliveries that are no longer desired. Deletes withdrawn ones whose object the site has
- * removed, keeps those of paused Placements, withdraws failover substitutes whose original site is
- * back, and adds those that remain to be withdrawn to run->orphans. Then decides for each site
- * whether its change is held for confirmation (hold.h). */
+ * removed, and withdraws failover substitutes whose original site is back. Keeps those of paused
+ * Placements, and dependencies at a site where an update waits for its wave. Adds the others to
+ * run->orphans. Then decides whether each site's change is held for confirmation (hold.h). */
 int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 /* Sets spec.remove in the Deliveries of run->orphans whose site is not held. */
 int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;

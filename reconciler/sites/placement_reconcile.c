@@ -407,6 +407,17 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
         replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
 }
 
+/* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave,
+ * because the delivered version may still use them. */
+static void keep_dependencies(struct placement_pass *run, const struct placement_binding *binding,
+                              const struct tt_view *view)
+{
+    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
+    hold->keeps_dependencies |= view->item != NULL && binding->object != NULL &&
+                                binding->wave > 0 &&
+                                run->tallies[binding->placement].paused == NULL;
+}
+
 /* Reports whether the objects that precede the binding in its Stack are ready at its site. */
 static bool has_ready_needs(const struct placement_pass *run,
                             const struct placement_binding *binding)
@@ -460,6 +471,7 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
     if (!is_same) {
         run->results[at] = OUT_OF_DATE;
         count_disrupted(run, binding, view);
+        keep_dependencies(run, binding, view);
     }
     return r;
 }

@@ -18,13 +18,26 @@ struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, st
 
 /* ---- obsolete Deliveries ---- */
 
-/* Delivery names have the form NAMESPACE.TYPE.NAME. */
-static bool is_workload(const struct placement_pass *run, const struct tt_view *view)
+/* Returns the entry for a Delivery's kind, or NULL. Its name has the form NAMESPACE.TYPE.NAME. */
+static const struct tt_placed *placed_of(const struct placement_pass *run,
+                                         const struct tt_view *view)
 {
     struct tt_str rest = tt_str_skip(view->ref.name, run->ns.len + 1), plural;
-    const struct tt_placed *placed =
-        tt_str_cut(&rest, '.', &plural) ? tt_placed_plural(plural) : NULL;
+    return tt_str_cut(&rest, '.', &plural) ? tt_placed_plural(plural) : NULL;
+}
+
+static bool is_workload(const struct placement_pass *run, const struct tt_view *view)
+{
+    const struct tt_placed *placed = placed_of(run, view);
     return placed == NULL || placed->is_workload;
+}
+
+/* Reports whether a workload can depend on the object. Roles and RoleBindings are excluded, so that
+ * a blocked rollout does not delay a revocation. */
+static bool may_be_dependency(const struct placement_pass *run, const struct tt_view *view)
+{
+    return !is_workload(run, view) &&
+           strcmp(placed_of(run, view)->group, "rbac.authorization.k8s.io") != 0;
 }
 
 static int withdraw(struct placement_pass *run, const struct tt_view *view, struct tt_err *err)
@@ -72,6 +85,9 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     }
     if (tt_map_get(run->returned, view->ref.name) != NULL) {
         return withdraw(run, view, err);
+    }
+    if (hold->keeps_dependencies && may_be_dependency(run, view)) {
+        return TT_OK; /* the update of the workload's Delivery starts another pass */
     }
     struct orphan *orphan = tt_arena_alloc(run->pass->arena, sizeof *orphan);
     if (orphan == NULL) {
