@@ -24,6 +24,7 @@
 
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/admission/round.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
@@ -169,6 +170,11 @@ static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent
     if (!is_stack &&
         !(tt_str_eq_c(ref->resource, "placements") && tt_str_eq_c(ref->group, "site.tutti.dev"))) {
         return TT_OK;
+    }
+    /* A Placement also pauses because of its objects, which only its controller checks. */
+    if (!is_stack && tt_str_eq_c(tt_json_get_str(tt_view_condition(dependent, "Ready"), "reason"),
+                                 TT_REASON_PAUSED)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "it is paused; resume or delete it");
     }
     int r = tt_pass_identity(rec->pass, &rec->self->rbac, ref->ns, dependent->root, &identity, err);
     if (r != TT_OK || !identity.is_restricted) {
