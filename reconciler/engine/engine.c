@@ -19,7 +19,7 @@
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
-#include "base/share.h"
+#include "reconciler/engine/admission/waitlist.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
@@ -84,7 +84,7 @@ struct waiting {
     struct tt_engine *engine;           /* borrowed */
     struct lane *lane;                  /* borrowed */
     struct tt_str key;                  /* borrowed from the lane's queue, where it is active */
-    struct tt_share *share;             /* its unit of lane->waiting_shares during a call */
+    struct tt_share *share;             /* its slot of lane->waitlist during a call */
     uint64_t term;                      /* Raft term of its first pass */
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
@@ -310,19 +310,23 @@ static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_st
     return r;
 }
 
-/* Sends the pending webhook requests. On TT_OK, on_webhooks_done continues the key. Waiting keys do
- * not count against runs_max, so a hung webhook blocks only the keys that need it. */
+/* Sends the pending webhook requests. On TT_OK, takes `waiting`, and on_webhooks_done or the
+ * waitlist continues the key. Waiting keys do not count against runs_max, so a hung webhook blocks
+ * only the keys that need it. */
 static int call_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pass *pass,
                          struct tt_err *err)
 {
     TT_ASSERT(waiting != NULL); /* a pass without it is never pending */
     waiting->replay = pass->replay;
     pass->event_count = 0; /* this pass is discarded */
-    ptrdiff_t slash = tt_str_find(waiting->key, '/');
-    waiting->share =
-        tt_share_take(lane->waiting_shares, tt_str_head(waiting->key, (size_t)(slash + 1)));
-    int r = waiting->share != NULL ? tt_async_review_start(&waiting->review, err)
-                                   : tt_async_review_busy(err);
+    uint64_t now = now_ms(waiting->engine);
+    waiting->share = tt_waitlist_acquire(lane->waitlist, waiting->key, now);
+    if (waiting->share == NULL) {
+        tt_key_queue_done(lane->queue, waiting->key, TT_KEY_DEFERRED, now);
+        waiting_free(waiting);
+        return TT_OK;
+    }
+    int r = tt_async_review_start(&waiting->review, err);
     lane->waiting_count += r == TT_OK;
     return r;
 }
@@ -411,7 +415,7 @@ static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str 
         r = call_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {
             tt_crash_leave();
-            return; /* on_webhooks_done continues */
+            return;
         }
     }
     bool is_partial = r == TT_EBUSY && pass->write_count > 0 && !pass->is_pending;
@@ -494,6 +498,7 @@ static void arm_timer(struct tt_engine *engine)
 static bool step(struct tt_engine *engine, struct lane *lane, uint64_t now)
 {
     struct tt_str key;
+    tt_waitlist_resume(lane->waitlist, lane->queue, now);
     if (!can_run(engine, lane) || !tt_key_queue_take(lane->queue, now, &key)) {
         return false;
     }
@@ -730,7 +735,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     for (size_t i = 0; i < config->controller_count; i++) {
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
-        engine->lanes[i].waiting_shares = tt_share_pool_new(WAITING_KEYS_MAX);
+        engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX);
     }
     engine->config.name = config->name != NULL ? config->name : "reconcile";
     const struct tt_loop_config loop_config = {.name = engine->config.name,
@@ -775,7 +780,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_webhooks_fini(&engine->webhooks);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_free(engine->lanes[i].queue);
-        tt_share_pool_free(engine->lanes[i].waiting_shares);
+        tt_waitlist_free(engine->lanes[i].waitlist);
         tt_quarantine_set_fini(&engine->lanes[i].quarantined);
     }
     tt_key_queue_free(engine->fanouts);

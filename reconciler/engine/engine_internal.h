@@ -18,7 +18,7 @@ struct lane {
     struct tt_controller *controller;     /* borrowed */
     struct tt_key_queue *queue;           /* owned */
     size_t waiting_count;                 /* active keys that wait for webhooks */
-    struct tt_share_pool *waiting_shares; /* owned; those keys, by namespace */
+    struct tt_waitlist *waitlist;         /* owned; limits those keys */
     struct tt_quarantine_set quarantined; /* as of the last listing */
     _Atomic uint64_t error_count;         /* any thread may read it, like `duration` */
     struct tt_histogram duration;

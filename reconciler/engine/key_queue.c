@@ -335,11 +335,14 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
     queue->active_count--;
     tt_list_remove(&entry->link);
     queue->failing_count -= entry->failures >= FAILING_MIN;
-    entry->failures = outcome == TT_KEY_RETRY ? entry->failures + 1 : 0;
+    entry->failures = outcome == TT_KEY_DONE ? 0 : entry->failures + (outcome == TT_KEY_RETRY);
     queue->failing_count += entry->failures >= FAILING_MIN;
     if (outcome == TT_KEY_RETRY) {
         delay(queue, entry, now_ms + backoff_ms(queue, entry->failures));
         entry->backing_off = true;
+    } else if (outcome == TT_KEY_DEFERRED) {
+        uint64_t due_ms = now_ms + queue->limits.backoff_ms_max;
+        delay(queue, entry, entry->again ? tt_u64_min(entry->again_ms, due_ms) : due_ms);
     } else if (entry->again) {
         delay(queue, entry, entry->again_ms);
     } else {

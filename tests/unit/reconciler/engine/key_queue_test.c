@@ -64,6 +64,22 @@ static void a_key_added_while_active_runs_again(void **state)
     tt_key_queue_done(queue, TT_STR("a"), TT_KEY_DONE, 3);
 }
 
+static void a_deferred_key_waits_for_an_add_and_keeps_its_failures(void **state)
+{
+    struct tt_key_queue *queue = *state;
+    struct tt_str key;
+    assert_true(tt_key_queue_add(queue, TT_STR("a"), 100));
+    assert_true(tt_key_queue_take(queue, 100, &key));
+    tt_key_queue_done(queue, key, TT_KEY_RETRY, 100);
+    assert_true(tt_key_queue_take(queue, 110, &key));
+    tt_key_queue_done(queue, key, TT_KEY_DEFERRED, 110);
+    assert_int_equal(tt_key_queue_next_due_ms(queue, 110), 110 + limits.backoff_ms_max);
+    assert_true(tt_key_queue_add(queue, TT_STR("a"), 111));
+    assert_true(tt_key_queue_take(queue, 111, &key));
+    tt_key_queue_done(queue, key, TT_KEY_RETRY, 111);
+    assert_int_equal(tt_key_queue_next_due_ms(queue, 111), 111 + 2 * limits.backoff_ms_min);
+}
+
 static void failures_back_off_and_an_add_does_not_shorten_it(void **state)
 {
     struct tt_key_queue *queue = *state;
@@ -234,6 +250,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_key_added_while_active_runs_again, setup, teardown),
         cmocka_unit_test_setup_teardown(failures_back_off_and_an_add_does_not_shorten_it, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_deferred_key_waits_for_an_add_and_keeps_its_failures,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(success_forgets_the_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(full_queue_rejects_only_new_keys, setup, teardown),
         cmocka_unit_test_setup_teardown(random_operations_lose_no_add, setup, teardown),
