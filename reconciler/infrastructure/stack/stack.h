@@ -17,6 +17,9 @@
 #define STACK_PLAN_DENIED       "PlanDenied"
 #define STACK_AWAITING_APPROVAL "AwaitingApproval"
 
+/* The reason that stack_delete_object reports if a later pass reviews the deletion. */
+#define STACK_DELETION_DEFERRED "waiting for admission"
+
 /* A resource's step, as reported in status.resources. */
 enum stack_step {
     STACK_WAITING,  /* for a dependency or a value */

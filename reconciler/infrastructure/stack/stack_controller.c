@@ -155,7 +155,7 @@ static struct tt_str deferral_message(const struct stack_pass *stack, struct tt_
 {
     struct tt_str last = tt_json_get_str(stack_last_status(stack, name), "message");
     return tt_str_starts(last, TT_STR("cannot delete as ")) ? last
-                                                            : TT_STR("waiting for admission");
+                                                            : TT_STR(STACK_DELETION_DEFERRED);
 }
 
 int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,

@@ -245,6 +245,28 @@ static int mark_replaced(struct stack_pass *stack, const struct tt_inventory_ent
     return tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
 }
 
+/* Reports whether the progress message of a teardown states why a deletion was rejected. */
+static bool has_rejection(struct tt_str progress)
+{
+    return tt_str_starts(progress, TT_STR("deleting ")) &&
+           tt_str_find_str(progress, TT_STR(" for a replacement: ")) >= 0 &&
+           !tt_str_ends(progress, TT_STR(STACK_DELETION_DEFERRED));
+}
+
+/* Returns the progress message for one deletion of a teardown. If this pass does not review the
+ * deletion, returns the rejection in the Ready condition, if that has one. */
+static struct tt_str describe_deletion(const struct stack_pass *stack,
+                                       const struct tt_inventory_entry *entry, struct tt_str needed)
+{
+    struct tt_str last = tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "message");
+    if (tt_str_eq_c(needed, STACK_DELETION_DEFERRED) && has_rejection(last)) {
+        return last;
+    }
+    return stack_printf(stack, "deleting %.*s %.*s for a replacement%s%.*s",
+                        TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name),
+                        needed.len > 0 ? ": " : "", TT_STR_ARG(needed));
+}
+
 int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_str *ret_progress,
                     struct tt_err *err)
 {
@@ -272,9 +294,9 @@ int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_s
         r = stack_check_capacity(stack, err);
         r = r ? r : mark_replaced(stack, &entry, err);
         r = r ? r : stack_delete_object(stack, entry.name, item, &is_deleted, &needed, err);
-        *ret_progress = stack_printf(stack, "deleting %.*s %.*s for a replacement%s%.*s",
-                                     TT_STR_ARG(entry.kind), TT_STR_ARG(entry.ref.name),
-                                     needed.len > 0 ? ": " : "", TT_STR_ARG(needed));
+        if (!has_rejection(*ret_progress)) {
+            *ret_progress = describe_deletion(stack, &entry, needed);
+        }
     }
     return r == TT_OK && highest >= 0 && ret_progress->len == 0 ? TT_TOO_LARGE(err, "the stack")
                                                                 : r;

@@ -1,5 +1,6 @@
 /* Tests the order in which a Stack and its modules delete managed resources for a replacement. The
  * test acts as the provider of the kind Part, which requires a replacement for every change. */
+#include "api/admission/review.h"
 #include "model/stack/provider/plan.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
@@ -113,9 +114,8 @@ static const char *apply(struct world *world, const char *resources)
     return order;
 }
 
-static const char *deletions(void **state, const char *before, const char *after)
+static void create(struct world *world, const char *resources)
 {
-    struct world *world = *state;
     char json[] = DEFINITION;
     const struct tt_definition parts = {TT_STR("parts." TT_MANAGED_GROUP),
                                         tt_str_c(double_quoted(json)), 1};
@@ -123,8 +123,13 @@ static const char *deletions(void **state, const char *before, const char *after
     world_create(world, "apiextensions.k8s.io/v1", "CustomResourceDefinition", "", json);
     world_create(world, STACK, "Stack", "default",
                  "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" CONFIG "]}}");
-    assert_string_equal(apply(world, before), "");
-    return apply(world, after);
+    assert_string_equal(apply(world, resources), "");
+}
+
+static const char *deletions(void **state, const char *before, const char *after)
+{
+    create(*state, before);
+    return apply(*state, after);
 }
 
 static void removed_dependent_in_a_module_is_deleted_first(void **state)
@@ -201,6 +206,49 @@ static void independent_removed_resource_is_pruned_last(void **state)
     assert_string_equal(deletions(state, before, after), "b a c");
 }
 
+/* Runs one pass of the Stack with admission policies, which world_settle does not load. Returns the
+ * Stack's message. */
+static const char *reconcile_with_policies(struct world *world)
+{
+    struct tt_webhooks webhooks = {0};
+    struct tt_reviews reviews = {0};
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
+    tt_reviews_begin(&reviews, &webhooks);
+    pass->reviews = &reviews;
+    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0)); /* the engine continues */
+    world_commit(world, pass);
+    tt_reviews_fini(&reviews);
+    tt_webhooks_fini(&webhooks);
+    return not_ready_reason(world);
+}
+
+static void denied_teardown_is_reported_during_its_backoff(void **state)
+{
+    struct world *world = *state;
+    char policy[] = "{'metadata':{'name':'keep'},'spec':{'matchConstraints':{'resourceRules':[{"
+                    "'apiGroups':['*'],'apiVersions':['*'],'resources':['parts'],"
+                    "'operations':['DELETE'],'resourceNames':['b']}]},"
+                    "'validations':[{'expression':'false'}]}}";
+    char binding[] = "{'metadata':{'name':'keep'},'spec':{'policyName':'keep',"
+                     "'validationActions':['Deny']}}";
+    char spec[] = "{'spec':{'resources':[" NEW_A "," MODULE("m", "", KEPT, "") "]}}";
+    create(world, OLD_A "," MODULE("m", ID("a"), KEPT "," PART("b", IN) "," PART("c", IN), ""));
+    world_create(world, TT_REVIEW_GROUP "/v1", "ValidatingAdmissionPolicy", "",
+                 double_quoted(policy));
+    world_create(world, TT_REVIEW_GROUP "/v1", "ValidatingAdmissionPolicyBinding", "",
+                 double_quoted(binding));
+    update_spec(world, double_quoted(spec));
+    world_edit(world, part_ref("a"), provide);
+    (void)reconcile_with_policies(world); /* only records the deletions */
+    for (unsigned i = 0; i < 4; i++) {
+        const char *message = reconcile_with_policies(world);
+        assert_non_null(strstr(message, "deleting Part b for a replacement: "));
+        assert_non_null(strstr(message, "denied request"));
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -215,6 +263,7 @@ int main(void)
         TEST(replaced_dependent_is_deleted_before_its_removed_dependency),
         TEST(reversed_reference_keeps_the_order_of_the_existing_objects),
         TEST(independent_removed_resource_is_pruned_last),
+        TEST(denied_teardown_is_reported_during_its_backoff),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
