@@ -13,7 +13,8 @@
  * An owner is identified by kind, name and uid. A cluster-scoped dependent can have only
  * cluster-scoped owners; a namespaced one can also have owners in its namespace.
  *
- * A protected object is not collected, nor is a Stack or Placement that is paused.
+ * A protected object is not collected, nor is a Stack or Placement that is paused. Deletions pass
+ * admission policies and webhooks, and a denied one is retried with backoff.
  *
  * Uncertainty never deletes: an owner counts as deleted only if it is not found by name and no
  * object has its uid. An unresolvable reference (an unknown kind, a namespaced owner of a
@@ -44,7 +45,7 @@ struct gc_controller {
     struct uids *uids;         /* owned; all objects */
     struct uids *with_effects; /* owned; objects that have or had effects */
     struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
-    struct tt_rounds *rounds;  /* owned; of the owners whose dependents a policy retains */
+    struct tt_rounds *rounds;  /* owned; of the keys with a deletion that admission denies */
 };
 
 struct gc_pass {
@@ -53,7 +54,7 @@ struct gc_pass {
     struct tt_view object;      /* the object of the key; root is not NULL */
     struct tt_str uid;          /* of `object`, when it is reconciled as an owner */
     size_t left;                /* dependents that still block it */
-    struct tt_round round;      /* reviews the dependents of `object` */
+    struct tt_round round;      /* reviews `object`, or its dependents if it is an owner */
     bool orphan;                /* otherwise foreground deletion */
     int result;                 /* first error while visiting dependents */
     struct tt_err *err;         /* borrowed; describes `result` */
@@ -203,7 +204,8 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
         return tt_pass_delete(rec->pass, dependent, -1, err);
     }
     if (r == TT_EPENDING) {
-        return TT_OK; /* the waiting owner polls */
+        tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
+        return TT_OK;
     }
     if (r == TT_EBUSY) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
@@ -374,6 +376,7 @@ static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *
         /* The deletion of an owner may not enqueue this object. */
         tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
     }
+    rec->round = tt_round_begin(rec->self->rounds, pass, item->mod_revision);
     return reconcile_dependent(rec, &rec->object, err);
 }
 
@@ -382,8 +385,8 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
 {
     struct gc_pass rec = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
     int r = reconcile_key(&rec, key, err);
-    if (r == TT_OK) { /* only an owner that still waits has a round */
-        tt_round_end(rec.self->rounds, pass, rec.left > 0 ? &rec.round : &(struct tt_round){0});
+    if (r == TT_OK) {
+        tt_round_end(rec.self->rounds, pass, &rec.round);
     }
     return r;
 }

@@ -5,7 +5,6 @@
  * Also implements deletions by controllers, which respect deletion protection. */
 #include "reconciler/engine/deputy.h"
 
-#include "api/admission/policies.h"
 #include "api/admission/reviews/budget.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
@@ -471,8 +470,7 @@ static int review_delete(struct tt_pass *pass, const struct tt_view *view,
                                .name = view->ref.name,
                                .doc = object.doc,
                                .old = object.root};
-    r = deputy != NULL ? tt_review_readonly(&admission, &review, err)
-                       : admission_policies(&admission, &review, err);
+    r = tt_review_readonly(&admission, &review, err);
     pass->reviews->rejection = TT_STR(""); /* it was in the scratch arena */
     return r;
 }
@@ -494,8 +492,11 @@ int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
     tt_err_init(&why);
     r = review_delete(pass, view, deputy, &why);
     tt_reviews_end_object(pass->reviews, left);
-    pass->is_pending |= r == TT_EPENDING;
-    if (r == TT_OK || r == TT_EPENDING || is_in_deleted_namespace(pass, view)) {
+    if (r == TT_OK || is_in_deleted_namespace(pass, view)) {
+        return TT_OK;
+    }
+    if (r == TT_EPENDING) {
+        pass->is_pending = true;
         return TT_OK;
     }
     return deputy != NULL ? TT_FAIL(err, TT_ECONFLICT, "cannot delete as \"%.*s\": %s",

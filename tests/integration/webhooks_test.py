@@ -34,6 +34,7 @@ class Webhook:
         self.received = []
         self.is_broken = False
         self.stalled, self.resumes = [], threading.Event()
+        self.releases = threading.Event()
         self.port = port
         with tempfile.TemporaryDirectory(prefix="tutti-webhook-") as scratch:
             subprocess.run(
@@ -89,6 +90,8 @@ class Webhook:
         verdict = {"uid": request["uid"], "allowed": True}
         if path == "/hang":
             time.sleep(HANG_S)
+        if path == "/hold":
+            self.releases.wait()
         if path == "/label" and request["object"]:
             labels = request["object"]["metadata"].get("labels") or {}
             patch = [{"op": "add", "path": "/metadata/labels", "value": {**labels, "seen": "yes"}}]
@@ -226,6 +229,82 @@ class Webhooks(unittest.TestCase):
                  lambda: self.call("GET", f"{stacks}/many").text.count("label is no") == 41)
         self.cluster.call("DELETE", f"{API}/validatingwebhookconfigurations/check")
         wait_for("the Stack is deleted", lambda: self.call("GET", f"{stacks}/many").code == 404)
+
+    def create_namespace(self, name):
+        """Creates a namespace for one test, and returns the path of its ConfigMaps."""
+        namespace = {"metadata": {"name": name, "labels": {"tenant": name}}}
+        self.cluster.call("POST", "/api/v1/namespaces", namespace, codes=[201])
+        self.addCleanup(self.cluster.call, "DELETE", f"/api/v1/namespaces/{name}", codes=(200, 404))
+        return f"/api/v1/namespaces/{name}/configmaps"
+
+    def create_dependents(self, maps, verdicts):
+        """Creates the ConfigMap "owner", and a dependent for each name and verdict label."""
+        owner = self.cluster.call("POST", maps, {"metadata": {"name": "owner"}}, codes=[201])
+        reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner",
+                     "uid": owner["metadata"]["uid"], "blockOwnerDeletion": True}  # fmt: skip
+        with self.cluster.client() as client:
+            for name, verdict in verdicts.items():
+                metadata = {"name": name, "labels": {"verdict": verdict},
+                            "ownerReferences": [reference]}  # fmt: skip
+                self.assertEqual(client.call("POST", maps, {"metadata": metadata}).code, 201)
+
+    def dependents(self, maps):
+        items = self.cluster.call("GET", f"{maps}?labelSelector=verdict")["items"]
+        return [item["metadata"]["name"] for item in items]
+
+    def test_garbage_collection_is_admitted_and_backs_off(self):
+        maps = self.create_namespace("background")
+        self.create_dependents(maps, {"collected": "yes", "retained": "no"})
+        self.register("validating", "/check", ["configmaps"], ["DELETE"])
+
+        def reviews():
+            return [r for r in self.webhook.requests_to("/check") if r["name"] == "retained"]
+
+        began = time.monotonic()
+        self.cluster.call("DELETE", f"{maps}/owner")
+        events = "/api/v1/namespaces/background/events?fieldSelector=reason=DeletionBlocked"
+        wait_for("the Event", lambda: "label is no" in self.call("GET", events).text)
+        wait_for("the deletion", lambda: self.dependents(maps) == ["retained"])
+        self.assertEqual(reviews()[0]["userInfo"]["username"], "system:kube-controller-manager")
+        wait_for("two retries", lambda: len(reviews()) >= 3, HANG_S)
+        self.assertGreater(time.monotonic() - began, 2 + 4)
+        self.cluster.call("PATCH", f"{maps}/retained", {"metadata": {"labels": {"verdict": "yes"}}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("the deletion", lambda: not self.dependents(maps))
+
+    def test_denied_dependents_block_their_owner_but_not_their_namespace(self):
+        maps = self.create_namespace("foreground")
+        denied = {f"no-{i:02}": "no" for i in range(20)}  # more than one pass reviews
+        self.create_dependents(maps, {**denied, **{f"yes-{i}": "yes" for i in range(20)}})
+        self.register("mutating", "/check", ["configmaps"], ["DELETE"])
+        self.cluster.call("DELETE", f"{maps}/owner?propagationPolicy=Foreground")
+        wait_for("the allowed deletions", lambda: self.dependents(maps) == list(denied))
+        self.assertEqual(self.call("GET", f"{maps}/owner").code, 200)
+        namespace = "/api/v1/namespaces/foreground"
+        self.cluster.call("DELETE", namespace)
+        wait_for("the deletion", lambda: self.call("GET", namespace).code == 404)
+
+    def test_hung_webhook_does_not_delay_collection_in_other_namespaces(self):
+        share = 36
+        stuck, busy = self.create_namespace("stuck"), self.create_namespace("busy")
+        for maps, count in ((stuck, 50), (busy, 100)):
+            self.create_dependents(maps, {f"d{i}": "yes" for i in range(count)})
+        for path, name in (("/hold", "stuck"), ("/check", "busy")):
+            self.register("validating", path, ["configmaps"], ["DELETE"], timeoutSeconds=30,
+                          namespaceSelector={"matchLabels": {"tenant": name}},
+                          objectSelector={"matchLabels": {"verdict": "yes"}})  # fmt: skip
+        self.addCleanup(self.webhook.releases.set)
+        began = time.monotonic()
+        self.cluster.call("DELETE", f"{stuck}/owner")
+        wait_for("the calls", lambda: len(self.webhook.requests_to("/hold")) >= share)
+        self.cluster.call("DELETE", f"{busy}/owner")
+        wait_for("the other namespace", lambda: not self.dependents(busy))
+        calls = len(self.webhook.requests_to("/hold"))
+        if time.monotonic() - began < 30:  # no call has timed out
+            self.assertEqual(calls, share)
+        self.assertEqual(len(self.dependents(stuck)), 50)
+        self.webhook.releases.set()
+        wait_for("the deletions", lambda: not self.dependents(stuck))
 
     def test_connect_requests_are_admitted(self):
         """Covers pods and sites. Admission runs before their reachability is checked."""

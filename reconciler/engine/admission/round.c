@@ -88,6 +88,20 @@ bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass)
     return round->is_full;
 }
 
+/* Reports whether the rules of a webhook match, and its selectors too if review->old is set. */
+static bool matches_any(const struct tt_webhooks *webhooks, struct tt_admission *admission,
+                        const struct tt_review *review)
+{
+    const struct tt_kind *as = NULL;
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && as == NULL && i < webhooks->count; i++) {
+        struct tt_review_filter filter = webhooks->items[i].filter;
+        filter.has_selectors &= review->old != NULL;
+        r = tt_filter_match(&filter, admission, review, &as, NULL);
+    }
+    return as != NULL;
+}
+
 /* Reports whether the rules and selectors of a webhook match the deletion of the object. */
 static bool matches_webhook(const struct tt_pass *pass, const struct tt_view *view)
 {
@@ -95,26 +109,24 @@ static bool matches_webhook(const struct tt_pass *pass, const struct tt_view *vi
     if (webhooks == NULL || webhooks->count == 0 || view->root == NULL) {
         return false;
     }
-    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
     struct tt_review_cache cache = {.ns = NULL};
-    struct tt_admission admission = {
-        .version = pass->version, .arena = scratch, .kinds = pass->kinds};
+    struct tt_admission admission = {.version = pass->version, .kinds = pass->kinds};
     struct tt_review review = {.operation = TT_REVIEW_DELETE,
                                .kind = tt_pass_kind(pass, &view->ref),
                                .ns = view->ref.ns,
                                .name = view->ref.name,
                                .cache = &cache};
-    const struct tt_kind *as = NULL;
+    if (review.kind == NULL || !matches_any(webhooks, &admission, &review)) {
+        return false; /* without copying the object */
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
     tt_arena_hold_secret(scratch);
-    if (review.kind == NULL || tt_json_mutable(scratch, view->root, &review.doc, NULL) != TT_OK) {
+    admission.arena = scratch;
+    if (tt_json_mutable(scratch, view->root, &review.doc, NULL) != TT_OK) {
         return false;
     }
     review.old = yyjson_mut_doc_get_root(review.doc);
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && as == NULL && i < webhooks->count; i++) {
-        r = tt_filter_match(&webhooks->items[i].filter, &admission, &review, &as, NULL);
-    }
-    return as != NULL;
+    return matches_any(webhooks, &admission, &review);
 }
 
 int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const struct tt_view *view,
@@ -126,7 +138,7 @@ int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const s
     if (tt_round_defer(round, pass)) {
         return TT_FAIL(err, TT_EPENDING, "waiting for admission");
     }
-    round->webhook_count += deputy != NULL && matches_webhook(pass, view);
+    round->webhook_count += matches_webhook(pass, view);
     int r = tt_pass_review_delete(pass, view, deputy, err);
     round->position -= r == TT_OK; /* the next pass does not offer a deleted object */
     return r;
@@ -156,9 +168,12 @@ void tt_round_end(struct tt_rounds *rounds, struct tt_pass *pass, const struct t
     if (round->is_full) {
         entry->retry_ms = 0;
         tt_pass_requeue_after(pass, CONTINUE_MS);
-    } else if (entry->retry_ms == 0) {
+        return;
+    }
+    if (entry->retry_ms == 0) {
         entry->backoff_ms = tt_u64_min(
             entry->backoff_ms > 0 ? 2 * entry->backoff_ms : BACKOFF_MS_MIN, rounds->backoff_ms_max);
         entry->retry_ms = pass->monotonic_ms + entry->backoff_ms;
     }
+    tt_pass_requeue_after(pass, entry->retry_ms - pass->monotonic_ms);
 }

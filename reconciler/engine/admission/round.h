@@ -43,7 +43,8 @@ bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass);
 int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const struct tt_view *view,
                            const struct tt_deputy *deputy, struct tt_err *err) TT_MUST_USE;
 /* Records the progress of a pass that has succeeded, and requeues its key if the round is
- * incomplete. The caller must poll while objects remain, so that the next round starts. */
+ * incomplete or backs off. The caller must poll while objects remain, so that a change of the
+ * admission configuration starts the next round. */
 void tt_round_end(struct tt_rounds *rounds, struct tt_pass *pass, const struct tt_round *round);
 
 #endif
