@@ -2,6 +2,9 @@
  * action and the name of each changed object. Field values are dropped, because the users who can
  * read a GitRepository may not be allowed to read its objects.
  *
+ * The limits of a plan apply to one Stack, so a pass plans only one. The engine can then serve
+ * other namespaces between the Stacks of a commit.
+ *
  * Failure: one rejected change fails the whole commit, before any Stack is written. */
 #include "model/stack/plan.h"
 
@@ -23,13 +26,13 @@ static const struct action {
                {"delete", "destroy", true},
                {"release", "release", false}};
 enum { ACTION_COUNT = sizeof actions / sizeof actions[0] };
+_Static_assert((int)ACTION_COUNT == GITOPS_ACTION_COUNT, "each action needs a count");
 
 struct planner {
     struct sync *sync;
     struct tt_identity identity;
     struct tt_object_ref stack; /* the one being planned */
     yyjson_mut_doc *doc;        /* in the rollout's arena */
-    size_t counts[ACTION_COUNT];
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -99,7 +102,7 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         rollout->digest = tt_fnv1a_str(tt_fnv1a_str(rollout->digest, texts[i]), TT_STR("/"));
     }
-    planner->counts[action]++;
+    rollout->action_counts[action]++;
     rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
     if (!rollout->loses_data && tt_str_eq_c(texts[0], "replace")) {
         rollout->loses_data = loses_data(&rollout->rendering, line);
@@ -179,41 +182,63 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
         gitops_explain(rendering, part, TT_STR(""), tt_str_c(tt_err_cause(&cause)), why);
         return false;
     }
-    return add_changes(planner, part, plan, why);
+    return pass->is_pending || add_changes(planner, part, plan, why);
 }
 
-static struct tt_str summarize(const struct planner *planner, struct tt_arena *arena)
+static struct tt_str summarize(const struct gitops_rollout *rollout)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, SUMMARY_SIZE_MAX);
     for (size_t a = 0; a < ACTION_COUNT; a++) {
-        if (planner->counts[a] > 0) {
-            tt_buf_printf(&text, "%s%zu to %s", text.len > 0 ? ", " : "", planner->counts[a],
+        if (rollout->action_counts[a] > 0) {
+            tt_buf_printf(&text, "%s%zu to %s", text.len > 0 ? ", " : "", rollout->action_counts[a],
                           actions[a].label);
         }
     }
-    return text.len > 0 ? tt_str_c(tt_arena_strndup(arena, text.ptr, text.len))
+    return text.len > 0 ? tt_str_c(tt_arena_strndup(rollout->arena, text.ptr, text.len))
                         : TT_STR("no object changes");
 }
 
-bool gitops_plan(struct sync *sync, struct tt_buf *why)
+/* Advances planned_count to the next Stack that differs. Returns false if there is none. */
+static bool find_unplanned(struct gitops_rollout *rollout)
+{
+    while (rollout->planned_count < rollout->rendering.part_count &&
+           !rollout->needs_write[rollout->planned_count]) {
+        rollout->planned_count++;
+    }
+    return rollout->planned_count < rollout->rendering.part_count;
+}
+
+bool gitops_plan_next(struct sync *sync, struct tt_buf *why)
 {
     struct gitops_rollout *rollout = sync->repository->rollout;
+    if (!find_unplanned(rollout)) {
+        return true;
+    }
     struct planner planner = {.sync = sync, .doc = tt_json_new(rollout->arena)};
     struct tt_err cause;
     tt_err_init(&cause);
-    rollout->changes = yyjson_mut_arr(planner.doc);
-    rollout->digest = TT_FNV_OFFSET_BASIS;
+    if (rollout->changes == NULL) {
+        rollout->changes = yyjson_mut_arr(planner.doc);
+        rollout->digest = TT_FNV_OFFSET_BASIS;
+    }
+    tt_pass_audit_restore(sync->pass, rollout->reads);
     if (gitops_identity(sync, &planner.identity, &cause) != TT_OK) {
         tt_buf_c(why, tt_err_cause(&cause));
         return false;
     }
-    bool ok = true;
     sync->pass->deputy = planner.identity.deputy;
-    for (size_t part = 0; ok && part < rollout->rendering.part_count; part++) {
-        ok = !rollout->needs_write[part] || plan_part(&planner, part, why);
-    }
+    bool ok = plan_part(&planner, rollout->planned_count, why);
     sync->pass->deputy = NULL;
-    rollout->summary = summarize(&planner, rollout->arena);
-    return ok;
+    if (!ok || sync->pass->is_pending) {
+        return sync->pass->is_pending;
+    }
+    rollout->planned_count++;
+    if (!find_unplanned(rollout)) {
+        rollout->summary = summarize(rollout);
+    } else if (!tt_pass_audit_save(sync->pass, rollout->arena, &rollout->reads)) {
+        tt_buf_c(why, "the plan is too large");
+        return false;
+    }
+    return true;
 }

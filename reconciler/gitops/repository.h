@@ -18,6 +18,7 @@
 #define GITOPS_PROGRESSING    "Progressing"
 
 enum { GITOPS_MESSAGE_SIZE = 1024, GITOPS_SHORT_HASH_SIZE = 12, GITOPS_NAME_SIZE = 96 };
+enum { GITOPS_ACTION_COUNT = 5 }; /* of a plan */
 
 /* A summary of one stored Stack, which saves decrypting and parsing it in every pass. */
 struct gitops_stack {
@@ -30,7 +31,8 @@ struct gitops_stack {
     char *message;      /* owned; set with `reason` */
 };
 
-/* The application of one fetched commit, which takes one pass for each Stack that changes. */
+/* The application of one fetched commit. Each Stack that changes is planned in a pass of its own,
+ * and then written in one. */
 struct gitops_rollout {
     struct tt_arena *arena; /* owned; holds this struct */
     uint64_t token;         /* random; marks the Stacks that have been written */
@@ -44,6 +46,9 @@ struct gitops_rollout {
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */
     uint64_t digest;                               /* of all changes, including unlisted ones */
+    size_t planned_count;                          /* parts that are planned or need no plan */
+    size_t action_counts[GITOPS_ACTION_COUNT];     /* of those parts */
+    struct tt_pass_read *reads;                    /* of Secrets by their plans */
 };
 
 struct repository {
@@ -108,9 +113,11 @@ bool gitops_check_namespaces(struct sync *sync, struct tt_buf *why) TT_MUST_USE;
 
 /* ---- plan.c ---- */
 
-/* Plans the Stacks that differ, with the permissions of the ServiceAccount, and stores the result
- * in repository->rollout. On failure, appends the reason to `why` and returns false. */
-bool gitops_plan(struct sync *sync, struct tt_buf *why) TT_MUST_USE;
+/* Plans the next Stack that differs, if any, with the permissions of the ServiceAccount, and adds
+ * the result to repository->rollout. The plan is complete once planned_count is the number of
+ * parts. Adds nothing if the pass becomes pending. On failure, appends the reason to `why` and
+ * returns false. */
+bool gitops_plan_next(struct sync *sync, struct tt_buf *why) TT_MUST_USE;
 
 /* ---- approval.c ---- */
 

@@ -169,7 +169,7 @@ static int conclude_applied(struct sync *sync, struct tt_err *err)
 
 /* ---- applying a commit ---- */
 
-/* Renders and plans the fetched commit. Leaves repository->rollout NULL if that fails. */
+/* Renders the fetched commit. Leaves repository->rollout NULL if that fails. */
 static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *err)
 {
     struct repository *repository = sync->repository;
@@ -191,18 +191,34 @@ static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *e
     if (!gitops_check_namespaces(sync, why)) { /* even if no Stack changes */
         return reject(sync, "PlanFailed", tt_buf_view(why), err);
     }
-    bool needs_plan = false;
-    for (size_t part = 0; part < rollout->rendering.part_count; part++) {
-        needs_plan |= rollout->needs_write[part];
+    return TT_OK;
+}
+
+static bool is_planning(const struct repository *repository)
+{
+    const struct gitops_rollout *rollout = repository->rollout;
+    return rollout != NULL && rollout->planned_count < rollout->rendering.part_count;
+}
+
+static bool is_timed_out(const struct gitops_rollout *rollout)
+{
+    return tt_clock_ms(tt_clock_real()) - rollout->started_ms > ROLLOUT_TIMEOUT_MS;
+}
+
+/* Plans one Stack, and requests another pass if more remain. Leaves repository->rollout NULL if
+ * that fails. */
+static int continue_plan(struct sync *sync, struct tt_buf *why, struct tt_err *err)
+{
+    if (is_timed_out(sync->repository->rollout)) {
+        return reject(sync, "PlanFailed", TT_STR("timed out planning the Stacks: retrying"), err);
     }
-    if (!needs_plan || gitops_plan(sync, why)) {
-        return TT_OK;
+    if (!gitops_plan_next(sync, why)) {
+        return reject(sync, "PlanFailed", tt_buf_view(why), err);
     }
-    if (sync->pass->is_pending) { /* the pass is repeated after a conversion webhook */
-        tt_arena_free(TT_TAKE(repository->rollout)->arena);
-        return TT_OK;
+    if (is_planning(sync->repository)) {
+        tt_pass_requeue_after(sync->pass, 1);
     }
-    return reject(sync, "PlanFailed", tt_buf_view(why), err);
+    return TT_OK;
 }
 
 /* Returns the first part that remains to be written, or SIZE_MAX. Sets *ret_is_stale if another
@@ -254,7 +270,10 @@ static int apply_commit(struct sync *sync, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf why;
     tt_buf_init(&why, WHY_SIZE_MAX);
     int r = repository->rollout == NULL ? begin_rollout(sync, &why, err) : TT_OK;
-    if (r != TT_OK || repository->rollout == NULL) {
+    if (r == TT_OK && is_planning(repository)) {
+        r = continue_plan(sync, &why, err);
+    }
+    if (r != TT_OK || repository->rollout == NULL || is_planning(repository)) {
         return r;
     }
     size_t part = next_part(sync, &is_stale);
@@ -264,7 +283,7 @@ static int apply_commit(struct sync *sync, struct tt_err *err)
     if (part == SIZE_MAX) {
         return conclude_applied(sync, err);
     }
-    if (tt_clock_ms(tt_clock_real()) - repository->rollout->started_ms > ROLLOUT_TIMEOUT_MS) {
+    if (is_timed_out(repository->rollout)) {
         return reject(sync, "ApplyFailed", TT_STR("timed out writing the Stacks: retrying"), err);
     }
     return apply_part(sync, part, &why, err);
@@ -393,7 +412,8 @@ static int reconcile_active(struct sync *sync, struct tt_err *err)
     struct gitops_fetch_owner *owner = &sync->repository->owner;
     if (owner->fetch != NULL && owner->fetch->state == FETCH_DONE) {
         int r = handle_result(sync, err);
-        if (r != TT_OK) {
+        /* Reporting progress would make the status of a failing commit change with each retry. */
+        if (r != TT_OK || is_planning(sync->repository)) {
             return r;
         }
     }

@@ -2,6 +2,7 @@
 """GitRepositories under faults: leader changes, large directories, rollbacks, and the situations of
 public bug reports of Flux and Argo CD."""
 import json
+import re
 import threading
 
 import restore_test
@@ -274,6 +275,29 @@ class FaultTest(Base):
                                         spec={**spec, "metrics": metrics})})  # fmt: skip
         self.assertEqual(self.get(path)["metadata"]["uid"], uid)
         self.assertEqual(self.push({"a.json": config("a")})["plan"]["summary"], "1 to add")
+
+    def pass_count(self):
+        pattern = r'tutti_reconcile_duration_seconds_count{controller="git-repository"} (\d+)'
+        return int(re.search(pattern, self.reader.call("GET", "/metrics").text)[1])
+
+    def test_each_stack_is_planned_in_its_own_pass(self):
+        """The limits of a plan apply to one Stack, so a pass over all could take minutes."""
+        wait_for("the audit log",
+                 lambda: "items" in self.cluster.call("GET", "/tutti/v1/audit", codes=(200, 404)))
+        self.post(f"{self.core}/secrets", "old")
+        self.start({"a.json": config("a")}, "AwaitingApproval", requireApproval=True, adopt=True)
+        large = {"value": "x" * 230_000}  # two exceed the size that fills a Stack
+        files = {f"{i}.json": manifest("Secret", f"z{i}", stringData=large) for i in range(16)}
+        before = self.pass_count()
+        status = self.push({**files, "s.json": manifest("Secret", "old")}, "AwaitingApproval")
+        self.assertEqual(status["plan"]["summary"], "17 to add, 1 to change")
+        self.assertGreaterEqual(self.pass_count() - before, 16)
+
+        def is_recorded():  # the first pass has read the Secret, but has written nothing
+            log = self.cluster.ctl("audit", "-n", self.ns, "--verb", "get")
+            return re.search("deployer.*old", log)
+
+        wait_for("the read in the audit log", is_recorded, HANG_S, 0.1)
 
     def test_an_invalid_secret_is_not_quoted(self):
         """argoproj/argo-cd#16193"""

@@ -86,6 +86,34 @@ void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str 
     }
 }
 
+bool tt_pass_audit_save(const struct tt_pass *pass, struct tt_arena *arena,
+                        struct tt_pass_read **ret_reads)
+{
+    *ret_reads = NULL;
+    for (const struct tt_pass_read *read = pass->reads; read != NULL; read = read->next) {
+        if (read->verb != NULL) {
+            continue;
+        }
+        struct tt_pass_read *copy = tt_arena_alloc(arena, sizeof *copy);
+        const char *key = tt_arena_printf(arena, "%.*s", TT_STR_ARG(read->key));
+        const char *user = tt_arena_printf(arena, "%.*s", TT_STR_ARG(read->user));
+        if (copy == NULL || key == NULL || user == NULL) {
+            return false;
+        }
+        *copy = (struct tt_pass_read){.key = tt_str_c(key), .user = tt_str_c(user)};
+        *ret_reads = copy;
+        ret_reads = &copy->next;
+    }
+    return true;
+}
+
+void tt_pass_audit_restore(struct tt_pass *pass, const struct tt_pass_read *reads)
+{
+    for (; reads != NULL; reads = reads->next) {
+        add_read(pass, reads->key, reads->user);
+    }
+}
+
 void tt_pass_audit_action(struct tt_pass *pass, const char *verb, struct tt_str key,
                           const char *detail)
 {
