@@ -134,6 +134,14 @@ class Refs(Case):
         self.fetch("TT_ENOTFOUND", "repository does not exist",
                    url=f"{self.server.url}/certificates.git")  # fmt: skip
 
+    def test_a_missing_ref_is_not_an_abbreviation_of_another(self):
+        for name in ("heads/refs/tags/v1", "tags/refs/heads/release", "tags/HEAD"):
+            self.repository.git("update-ref", f"refs/{name}", self.first)
+        self.repository.git("symbolic-ref", "HEAD", "refs/heads/unborn")
+        for ref in ({"tag": "v1"}, {"branch": "release"}, {}):
+            for known in ("", self.first):
+                self.fetch("TT_ENOTFOUND", "the branch or tag does not exist", known=known, **ref)
+
     def test_detects_a_force_push(self):
         for name in "bc":
             last = self.repository.commit({"deploy/a.yaml": manifest(name)})

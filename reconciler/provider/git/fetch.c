@@ -4,7 +4,7 @@
  *                                                                             │
  *          DONE ◀─ PARSING ◀─ READING ◀─ LISTING ◀─ TRACING ◀─ DEEPENING ◀────┘
  *
- * CHECKING_GIT is skipped once it has succeeded, and COMPARING without a known commit. DEEPENING
+ * CHECKING_GIT is skipped once it has succeeded, and COMPARING if the ref is a hash. DEEPENING
  * and TRACING search the history, and are skipped if the ancestor is a parent. An error, a
  * cancellation, an unchanged ref or a problem in the listing leads directly to DONE.
  *
@@ -285,18 +285,21 @@ static void set_unchanged(struct tt_git_fetch *fetch)
 }
 
 /* Looks for "HASH\tREF", or "HASH\tREF^{}" for an annotated tag. The output may also have other
- * refs whose names end in REF. */
+ * refs whose names end in REF. Fails if REF is missing, because git-fetch would then take it for an
+ * abbreviation, and download a ref such as the branch refs/heads/refs/tags/v1 instead of a tag. */
 static int parse_refs(struct tt_git_fetch *fetch)
 {
     struct tt_str rest = tt_buf_view(&fetch->output), ref = tt_str_c(fetch->ref), hash;
+    bool exists = false;
     for (struct tt_str name; tt_str_cut(&rest, '\n', &name) && tt_str_cut(&name, '\t', &hash);) {
         struct tt_str suffix = tt_str_skip(name, ref.len);
-        if (tt_str_eq_c(hash, fetch->known_commit) && tt_str_starts(name, ref) &&
-            (suffix.len == 0 || tt_str_eq_c(suffix, "^{}"))) {
+        bool is_ref = tt_str_starts(name, ref) && (suffix.len == 0 || tt_str_eq_c(suffix, "^{}"));
+        exists |= is_ref;
+        if (is_ref && hash.len > 0 && tt_str_eq_c(hash, fetch->known_commit)) {
             set_unchanged(fetch);
         }
     }
-    return TT_OK;
+    return exists ? TT_OK : git_remote_fail_missing(fetch->ref, &fetch->err);
 }
 
 static void copy_printable(struct tt_str text, char to[TT_GIT_TEXT_SIZE])
@@ -550,7 +553,7 @@ static enum state next_state(const struct tt_git_fetch *fetch)
     if (next == CHECKING_GIT && fetch->fetcher->is_git_checked) {
         next = COMPARING;
     }
-    if (next == COMPARING && (fetch->known_commit[0] == '\0' || fetch->ref_type == TT_GIT_COMMIT)) {
+    if (next == COMPARING && fetch->ref_type == TT_GIT_COMMIT) {
         next = ACQUIRING;
     }
     return next == DEEPENING && !fetch->outcome.is_rewritten ? LISTING : next;

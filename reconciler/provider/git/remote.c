@@ -314,6 +314,11 @@ static struct tt_str find_detail(const struct git_remote *remote, struct tt_str 
     return TT_STR("no error message");
 }
 
+int git_remote_fail_missing(const char *ref, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ENOTFOUND, "%s: %s", ref, NO_REF);
+}
+
 int git_remote_explain(const struct git_remote *remote, const char *ref, struct tt_str log,
                        struct tt_err *err)
 {

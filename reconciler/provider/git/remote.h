@@ -35,5 +35,7 @@ int git_remote_resolve(struct git_remote *remote, struct tt_err *err) TT_MUST_US
 /* Converts `log`, the stderr of a failed Git command for `ref`, to an error. Returns its code. */
 int git_remote_explain(const struct git_remote *remote, const char *ref, struct tt_str log,
                        struct tt_err *err) TT_MUST_USE;
+/* Reports that the remote has no branch or tag `ref`, and returns TT_ENOTFOUND. */
+int git_remote_fail_missing(const char *ref, struct tt_err *err) TT_MUST_USE;
 
 #endif
