@@ -6,6 +6,7 @@ Usage: views_test.py [unittest arguments]
 import contextlib
 import json
 import os
+import time
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
@@ -84,6 +85,23 @@ class Views(unittest.TestCase):
         self.cluster.call("PUT", f"{STACK}/why", {}, codes=(404,))
         for query in ("summary?namespace=a/b", "drift?stack=shop"):
             self.cluster.call("GET", f"/tutti/v1/{query}", codes=(400,))
+
+    def test_repetitive_names_do_not_slow_a_search(self):
+        client = self.enterContext(self.cluster.client())
+        for i in range(300):
+            body = {"metadata": {"name": f"{i:03}{'a' * 249}b"}}
+            client.call("POST", "/api/v1/namespaces/private/configmaps", body)
+
+        def duration(word):
+            durations = []
+            for _ in range(5):
+                began = time.monotonic()
+                response = client.call("GET", "/tutti/v1/search?q=" + "+".join([word] * 8))
+                durations.append(time.monotonic() - began)
+            self.assertEqual(len(response.json["items"]), 30)
+            return min(durations)
+
+        wait_for("a fast search", lambda: duration("AB") < 4 * duration("AA"), HANG_S)
 
     def test_summary_of_a_user_with_one_namespace(self):
         response = self.user("reader").call("GET", "/tutti/v1/summary")

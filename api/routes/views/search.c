@@ -1,8 +1,6 @@
 /* Serves GET /tutti/v1/search?q=WORDS, which finds objects of any kind by name. It reads only the
  * keys of lists that the caller may read, and skips the others whatever their size. After WORK_MAX
- * it stops and reports `truncated`. */
-#include <strings.h>
-
+ * or the time limit of views, it stops and reports `truncated`. */
 #include "api/routes/views/features.h"
 #include "api/routes/views/view.h"
 #include "model/object/keys.h"
@@ -22,7 +20,7 @@ struct match {
 };
 struct search {
     struct api_view_context *view;
-    struct tt_str words[WORDS_MAX];
+    struct tt_str words[WORDS_MAX]; /* in lower case */
     size_t word_count;
     struct match matches[RESULTS_MAX + 1]; /* closest first; the last is scratch space */
     size_t match_count, work;
@@ -42,16 +40,19 @@ static size_t split(struct tt_str text, struct tt_str words[WORDS_MAX])
     return count;
 }
 
-/* Returns the position of `word` in `text`, ignoring case, or -1. */
-static ptrdiff_t position_of(struct tt_str text, struct tt_str word)
+/* Returns a copy of `text` in `out`, with ASCII letters in lower case. */
+static struct tt_str to_lower(struct tt_str text, char *out)
 {
-    for (size_t i = 0; i + word.len <= text.len; i++) {
-        if ((text.ptr[i] | 0x20) == (word.ptr[0] | 0x20) &&
-            strncasecmp(text.ptr + i, word.ptr, word.len) == 0) {
-            return (ptrdiff_t)i;
-        }
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        out[i] = (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c);
     }
-    return -1;
+    return tt_str(out, text.len);
+}
+
+static bool starts_with(struct tt_str text, struct tt_str word)
+{
+    return tt_str_eq_nocase(tt_str_head(text, word.len), word);
 }
 
 /* Sets match->distance and returns true if the name contains a word, and each other word is also in
@@ -59,11 +60,13 @@ static ptrdiff_t position_of(struct tt_str text, struct tt_str word)
 static bool rate(const struct search *search, struct match *match)
 {
     bool is_named = false, is_prefix = false;
+    char copy[TT_OBJECT_KEY_SIZE_MAX];
+    struct tt_str name = to_lower(tt_str_head(match->name, sizeof copy), copy);
     for (size_t i = 0; i < search->word_count; i++) {
         struct tt_str word = search->words[i];
-        ptrdiff_t position = position_of(match->name, word);
-        if (position < 0 && position_of(match->kind->kind, word) != 0 &&
-            position_of(match->kind->plural, word) != 0 && position_of(match->ns, word) != 0) {
+        ptrdiff_t position = tt_str_find_str(name, word);
+        if (position < 0 && !starts_with(match->kind->kind, word) &&
+            !starts_with(match->kind->plural, word) && !starts_with(match->ns, word)) {
             return false;
         }
         is_named |= position >= 0;
@@ -117,6 +120,10 @@ static int search_range(struct search *search, const struct tt_kind *kind, struc
     for (const struct tt_item *item; r == TT_OK && search->work < WORK_MAX &&
                                      (item = tt_scan_next(scan)) != NULL &&
                                      tt_key_parse(item->key, &ref);) {
+        if (api_view_check_time(search->view, NULL) != TT_OK) {
+            search->work = WORK_MAX;
+            break;
+        }
         if (!tt_str_eq(ref.ns, allowed) && !may_list(search, kind, ref.ns)) {
             *ret_forbidden = ref.ns;
             break;
@@ -171,7 +178,9 @@ static int render(struct api_view_context *view, struct tt_buf *out, struct tt_e
 {
     const struct tt_kinds *kinds = view->reader.kinds;
     struct search search = {.view = view};
-    search.word_count = split(api_view_parameter(view, "q"), search.words);
+    struct tt_str query = api_view_parameter(view, "q");
+    TT_AUTO_FREE char *copy = tt_str_xdup(query);
+    search.word_count = split(to_lower(query, copy), search.words);
     if (search.word_count == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the parameter q must contain a part of a name");
     }
