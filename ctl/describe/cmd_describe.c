@@ -51,7 +51,9 @@ static int add_events(struct inspect *inspect, const struct ctl_description *d, 
     tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s",
                   TT_STR_ARG(tt_json_get_str(d->object, "kind")),
                   TT_STR_ARG(tt_json_get_str(d->object, "metadata.name")));
-    const struct ctl_event_query query = {.ns = tt_json_get_str(d->object, "metadata.namespace"),
+    /* The Events of cluster-scoped objects are in "default"; a tenant could forge others. */
+    struct tt_str ns = tt_json_get_str(d->object, "metadata.namespace");
+    const struct ctl_event_query query = {.ns = ns.len > 0 ? ns : TT_STR("default"),
                                           .fields = tt_buf_view(&fields)};
     int r = ctl_events_write(inspect->session, &query, &rows, NULL, err);
     if (r != TT_OK) {

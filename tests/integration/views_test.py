@@ -86,6 +86,19 @@ class Views(unittest.TestCase):
         for query in ("summary?namespace=a/b", "drift?stack=shop"):
             self.cluster.call("GET", f"/tutti/v1/{query}", codes=(400,))
 
+    def test_a_tenant_cannot_forge_the_events_of_a_cluster_scoped_object(self):
+        self.create("/api/v1/persistentvolumes", "forged", spec={
+            "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
+            "nfs": {"server": "nfs", "path": "/"}})  # fmt: skip
+        for ns, year in (("default", 2098), ("shop", 2099)):
+            self.create(f"/api/v1/namespaces/{ns}/events", "forged", type="Warning",
+                        involvedObject={"kind": "PersistentVolume", "name": "forged"},
+                        message=f"from {ns}", lastTimestamp=f"{year}-01-01T00:00:00Z")  # fmt: skip
+        for command in ("why", "describe"):
+            text = self.cluster.ctl(command, "persistentvolume/forged", code=None)
+            self.assertIn("from default", text)
+            self.assertNotIn("from shop", text)
+
     def test_repetitive_names_do_not_slow_a_search(self):
         client = self.enterContext(self.cluster.client())
         for i in range(300):

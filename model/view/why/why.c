@@ -172,11 +172,13 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct tt_o
     return TT_OK;
 }
 
-/* Returns the newest Event that matches `fields` and contains `mention`, or NULL. */
+/* Returns the newest Event that matches `fields` and contains `mention`, or NULL. The Events of
+ * cluster-scoped objects are in "default"; any tenant could forge one in its own namespace. */
 static yyjson_val *last_event(struct chain *chain, struct tt_str ns, const char *fields,
                               struct tt_str mention)
 {
-    const struct tt_view_list list = {TT_STR("v1"), TT_STR("events"), ns,
+    const struct tt_view_list list = {TT_STR("v1"), TT_STR("events"),
+                                      ns.len > 0 ? ns : TT_STR("default"),
                                       .fields = tt_str_c(fields), .mentions = mention};
     yyjson_val *events = NULL;
     return lookup_list(chain, &list, &events) ? tt_events_last(events) : NULL;
