@@ -90,7 +90,7 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
     int r = run_command(command, leading_count + rest, words, err);
     tt_free(words);
     if (r < 0) {
-        TT_AUTO_FREE char *text = tt_err_text(err);
+        TT_AUTO_FREE char *text = ctl_error_text(err);
         ctl_program_print(stderr, "tuttictl %s: %s\n", command->name, text);
         err->code = TT_OK; /* already reported */
     }

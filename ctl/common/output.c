@@ -99,9 +99,23 @@ bool ctl_is_interactive(void)
     return isatty(STDERR_FILENO) == 1;
 }
 
-void ctl_print_error(const char *prefix, const struct tt_err *err)
+char *ctl_error_text(const struct tt_err *err)
 {
     TT_AUTO_FREE char *text = tt_err_text(err);
+    TT_AUTO_BUF struct tt_buf shown;
+    tt_buf_init(&shown, VALUE_SIZE_MAX);
+    for (const char *at = text; *at != '\0';) {
+        size_t size = strcspn(at, "\n\t"), space_size = strspn(at + size, "\n\t");
+        (void)tt_buf_printable(&shown, tt_str(at, size));
+        tt_buf_append(&shown, at + size, space_size);
+        at += size + space_size;
+    }
+    return tt_str_xdup(tt_buf_view(&shown));
+}
+
+void ctl_print_error(const char *prefix, const struct tt_err *err)
+{
+    TT_AUTO_FREE char *text = ctl_error_text(err);
     (void)fflush(stdout); /* keeps the order if both streams go to one file */
     (void)fprintf(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
                   text);

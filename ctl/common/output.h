@@ -44,5 +44,8 @@ bool ctl_is_interactive(void);
 /* Writes "PREFIX: " unless `prefix` is NULL, the error's whole message and a newline to standard
  * error. */
 void ctl_print_error(const char *prefix, const struct tt_err *err);
+/* Returns the text of `err` with '?' for each control character except newline and tab, because an
+ * error may quote text that another user has stored. The caller frees it. */
+char *ctl_error_text(const struct tt_err *err);
 
 #endif

@@ -299,6 +299,12 @@ class FaultTest(Base):
 
         wait_for("the read in the audit log", is_recorded, HANG_S, 0.1)
 
+    def test_errors_do_not_control_the_terminal(self):
+        """CVE-2021-25743"""
+        self.start({"a.json": manifest("\x1b[2J\x9b", "a")}, "InvalidManifest")
+        with self.assertRaisesRegex(RuntimeError, r"unknown kind \?\[2J\? in"):
+            self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns)
+
     def test_an_invalid_secret_is_not_quoted(self):
         """argoproj/argo-cd#16193"""
         self.start({"a.json": config("a")})
