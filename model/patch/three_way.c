@@ -2,6 +2,7 @@
 #include "model/patch/three_way.h"
 
 #include "lib/json/members.h"
+#include "model/kinds/core/normalize.h"
 #include "model/object/renames.h"
 
 #include <stdlib.h>
@@ -321,11 +322,32 @@ static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mu
     tt_json_members_fini(&applied);
 }
 
+/* Merges a Pod, and keeps the tolerations that admission or another writer has added. Replacing the
+ * atomic list would remove them, which the API rejects. */
+static void merge_pod(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
+                      yyjson_mut_val *last, yyjson_mut_val *next)
+{
+    static const char path[] = "spec.tolerations";
+    yyjson_mut_val *added =
+        tt_tolerations_without(m->doc, tt_json_mut_get(live, path), tt_json_mut_get(last, path));
+    merge_objects(m, type, live, last, next);
+    yyjson_mut_val *list = tt_json_mut_get(live, path);
+    yyjson_mut_val *lost = added != NULL ? tt_tolerations_without(m->doc, added, list) : NULL;
+    m->is_full |= lost == NULL;
+    if (list == NULL && yyjson_mut_arr_size(lost) > 0) {
+        m->is_full |= !tt_json_set(m->doc, live, path, lost);
+    }
+    while (yyjson_mut_is_arr(list) && yyjson_mut_arr_size(lost) > 0) {
+        (void)yyjson_mut_arr_append(list, yyjson_mut_arr_remove_first(lost)); /* cannot fail */
+    }
+}
+
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err)
 {
     struct merge m = {.doc = doc};
-    merge_objects(&m, type, live, last, next);
+    bool is_pod = type != NULL && tt_str_eq_c(type->name, "io.k8s.api.core.v1.Pod");
+    (is_pod ? merge_pod : merge_objects)(&m, type, live, last, next);
     return m.is_full ? TT_FAIL(err, TT_ETOOLARGE, "the object is too large to merge") : TT_OK;
 }
 

@@ -136,22 +136,6 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
     return TT_FAIL(err, TT_EFORBIDDEN, "%s", text != NULL ? text : "the pod is too large");
 }
 
-/* Reports whether the update adds or changes an annotation that selects an AppArmor profile. */
-static bool changes_apparmor(const struct tt_object *pod, const struct tt_object *old)
-{
-    yyjson_mut_val *before = tt_json_mut_get(old->root, "metadata.annotations"), *key, *value;
-    size_t i, count;
-    yyjson_mut_obj_foreach(tt_json_mut_get(pod->root, "metadata.annotations"), i, count, key, value)
-    {
-        struct tt_str name = tt_json_mut_str_of(key);
-        if (tt_str_starts(name, TT_STR("container.apparmor.security.beta.kubernetes.io/")) &&
-            !tt_json_equal(value, tt_json_member(before, name))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Reports whether the update changes an image in the container list at the path `list`. */
 static bool changes_image(const struct tt_object *pod, const struct tt_object *old,
                           const char *list)
@@ -169,15 +153,15 @@ static bool changes_image(const struct tt_object *pod, const struct tt_object *o
     return false;
 }
 
-/* Checks the whole pod again if the update changes what it runs or how it is confined. As in
- * Kubernetes, other updates, such as a resize, succeed even if the pod violates the level. */
+/* Checks the whole pod again if the update changes what it runs. As in Kubernetes, other
+ * updates, such as a resize, succeed even if the pod violates the level. */
 static int pod_update(struct tt_admission *admission, struct tt_object *pod,
                       const struct tt_object *old, struct tt_err *err)
 {
     static const char added[] = "spec.ephemeralContainers";
     bool is_significant =
         changes_image(pod, old, "spec.containers") ||
-        changes_image(pod, old, "spec.initContainers") || changes_apparmor(pod, old) ||
+        changes_image(pod, old, "spec.initContainers") ||
         !tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added));
     return is_significant ? pod_security_create(admission, pod, err) : TT_OK;
 }

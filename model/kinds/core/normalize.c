@@ -1,5 +1,8 @@
 #include "model/kinds/core/normalize.h"
 
+#include <stdio.h>
+
+#include "base/map.h"
 #include "lib/json/patch.h"
 #include "model/object/decode.h"
 #include "model/object/strategy.h"
@@ -117,4 +120,38 @@ bool tt_object_equivalent(const struct tt_kind *kind, struct tt_arena *arena, yy
     yyjson_mut_val *second = doc != NULL ? tt_json_copy(doc, b) : NULL;
     return first != NULL && second != NULL && kinds_fill_defaults(doc, kind->type, first, false) &&
            kinds_fill_defaults(doc, kind->type, second, false) && tt_json_equal(first, second);
+}
+
+enum { TOLERATION_KEY_SIZE = 512 }; /* fits every valid toleration */
+
+/* Formats the fields that identify a toleration. Valid fields contain no spaces. */
+static struct tt_str toleration_key(yyjson_mut_val *toleration, char out[TOLERATION_KEY_SIZE])
+{
+    (void)snprintf(out, TOLERATION_KEY_SIZE, "%.*s %.*s %.*s %.*s",
+                   TT_STR_ARG(tt_json_mut_get_text(toleration, "key")),
+                   TT_STR_ARG(tt_json_mut_get_text(toleration, "operator")),
+                   TT_STR_ARG(tt_json_mut_get_text(toleration, "value")),
+                   TT_STR_ARG(tt_json_mut_get_text(toleration, "effect")));
+    return tt_str_c(out);
+}
+
+yyjson_mut_val *tt_tolerations_without(yyjson_mut_doc *doc, yyjson_mut_val *list,
+                                       yyjson_mut_val *others)
+{
+    struct tt_map *known = tt_map_new(yyjson_mut_arr_size(others) + 1, NULL);
+    yyjson_mut_val *result = yyjson_mut_arr(doc), *item;
+    char key[TOLERATION_KEY_SIZE];
+    size_t i, n;
+    bool ok = result != NULL;
+    yyjson_mut_arr_foreach(others, i, n, item)
+    {
+        ok = ok && tt_map_set(known, toleration_key(item, key), item, NULL) == TT_OK;
+    }
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        ok = ok && (tt_map_get(known, toleration_key(item, key)) != NULL ||
+                    yyjson_mut_arr_append(result, tt_json_copy(doc, item)));
+    }
+    tt_map_free(known);
+    return ok ? result : NULL;
 }

@@ -25,6 +25,11 @@ bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
  * serviceAccountName is already present. Returns false if the arena is full. */
 bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
 
+/* Returns a new array with copies of the tolerations in `list` that `others` lacks, ignoring
+ * tolerationSeconds. Either list may be NULL. Returns NULL if the arena is full. */
+yyjson_mut_val *tt_tolerations_without(yyjson_mut_doc *doc, yyjson_mut_val *list,
+                                       yyjson_mut_val *others);
+
 /* Sets each missing request in a container's `resources`, which may be NULL, to its limit. Returns
  * false if the arena is full. */
 bool kinds_default_requests(yyjson_mut_doc *doc, yyjson_mut_val *resources);

@@ -1,6 +1,7 @@
 /* Defaulting and validation of pods and pod templates as a whole: references between their parts,
  * and which fields may change after creation. The parts are validated in validate_container.c,
  * validate_volume.c, validate_resources.c and validate_scheduling.c. Source: Kubernetes 1.32. */
+#include "lib/json/members.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
@@ -290,11 +291,11 @@ static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
     check_creation_fields(ctx, val, path);
 }
 
-/* Resets the mutable fields of spec, which must be a copy, to their old values. */
+/* Resets the mutable fields of spec, which must be a copy, to their old values. Kubernetes also
+ * lets a negative terminationGracePeriodSeconds be corrected, but the schema rejects those. */
 static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_val *old)
 {
-    static const char *const fields[] = {"activeDeadlineSeconds", "terminationGracePeriodSeconds",
-                                         "tolerations", "schedulingGates"};
+    static const char *const fields[] = {"activeDeadlineSeconds", "tolerations", "schedulingGates"};
     static const char *const lists[] = {"containers", "initContainers"};
     bool ok = true;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
@@ -337,14 +338,86 @@ static void check_deadline_update(struct rule_check *ctx, yyjson_mut_val *spec, 
     }
 }
 
+/* Rejects an update that removes a toleration or changes more than its tolerationSeconds. */
+static void check_tolerations_update(struct rule_check *ctx, yyjson_mut_val *spec,
+                                     yyjson_mut_val *old)
+{
+    static const char field[] = "tolerations";
+    struct tt_field_path path = {.name = TT_STR("spec")};
+    yyjson_mut_val *removed = tt_tolerations_without(
+        tt_json_new(ctx->arena), yyjson_mut_obj_get(old, field), yyjson_mut_obj_get(spec, field));
+    if (removed == NULL || yyjson_mut_arr_size(removed) > 0) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, &path, field,
+                   "Forbidden: existing toleration can not be modified except its "
+                   "tolerationSeconds");
+    }
+}
+
+/* Rejects an update that adds a scheduling gate. */
+static void check_gates_update(struct rule_check *ctx, yyjson_mut_val *spec, yyjson_mut_val *old)
+{
+    static const char field[] = "schedulingGates";
+    struct tt_field_path path = {.name = TT_STR("spec")};
+    struct tt_field_path list = {.parent = &path, .name = tt_str_c(field)};
+    struct tt_field_path here = {.parent = &list};
+    struct name_set names;
+    yyjson_mut_val *gate;
+    size_t i, n;
+    name_set_init(&names, ctx->arena, size_of(old, field));
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(old, field), i, n, gate)
+    {
+        (void)name_set_add(&names, tt_json_mut_get_text(gate, "name")); /* may be a duplicate */
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, field), here.index, n, gate)
+    {
+        struct tt_str name = tt_json_mut_get_text(gate, "name");
+        if (names.slots == NULL || !name_set_has(&names, name)) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, &here, "name",
+                       "Forbidden: only deletion is allowed, but found new scheduling gate '%.*s'",
+                       TT_STR_ARG(tt_str_head(name, 128)));
+        }
+    }
+}
+
+/* Rejects each AppArmor annotation of `pod` that `other` lacks or has with another value. `change`
+ * names that difference in the message. */
+static void check_apparmor_update(struct rule_check *ctx, yyjson_mut_val *pod,
+                                  yyjson_mut_val *other, const char *change)
+{
+    struct tt_field_path path = {.name = TT_STR("metadata")};
+    struct tt_json_members others =
+        tt_json_members_of(tt_json_mut_get(other, "metadata.annotations"));
+    yyjson_mut_val *key, *value;
+    size_t i, n;
+    yyjson_mut_obj_foreach(tt_json_mut_get(pod, "metadata.annotations"), i, n, key, value)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (tt_str_starts(name, TT_STR("container.apparmor.security.beta.kubernetes.io/")) &&
+            !tt_json_equal(value, tt_json_members_get(&others, name))) {
+            struct tt_field_path map = {.parent = &path, .name = TT_STR("annotations")};
+            struct tt_field_path here = {.parent = &map, .name = name, .is_key = true};
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, &here, "",
+                       "Forbidden: may not %s AppArmor annotations", change);
+        }
+    }
+    tt_json_members_fini(&others);
+}
+
 static void validate_pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
+    size_t count = tt_issues_total(ctx->causes);
+    check_apparmor_update(ctx, old, val, "remove or update");
+    if (tt_issues_total(ctx->causes) == count) { /* an updated value is reported only once */
+        check_apparmor_update(ctx, val, old, "add");
+    }
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     yyjson_mut_val *was = yyjson_mut_obj_get(old, "spec");
     if (tt_json_equal(spec, was)) {
         return;
     }
     check_deadline_update(ctx, spec, was);
+    check_tolerations_update(ctx, spec, was);
+    check_gates_update(ctx, spec, was);
     yyjson_mut_doc *doc = tt_json_new(ctx->arena);
     yyjson_mut_val *masked = doc != NULL ? tt_json_copy(doc, spec) : NULL;
     if (masked == NULL || !mask_mutable(doc, masked, was) || !tt_json_equal(masked, was)) {

@@ -71,6 +71,35 @@ static void assert_merge(struct fixture *fixture, const char *const in[3], const
 
 #define POD(containers) "{\"spec\":{\"template\":{\"spec\":{\"containers\":[" containers "]}}}}"
 
+static yyjson_mut_val *tolerating(struct fixture *fixture, const char *keys)
+{
+    yyjson_mut_doc *doc = read(fixture, "{\"spec\":{}}");
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc), *list = yyjson_mut_arr(doc);
+    for (const char *key = keys; *key != '\0'; key++) {
+        assert_true(yyjson_mut_obj_add_strn(doc, yyjson_mut_arr_add_obj(doc, list), "key", key, 1));
+    }
+    assert_true(*keys == '\0' || tt_json_set(doc, root, "spec.tolerations", list));
+    return root;
+}
+
+static void pod_keeps_tolerations_that_others_added(void **state)
+{
+    /* Live, last applied, next and expected, with one letter for each toleration. */
+    static const char *const cases[][4] = {{"ax", "a", "a", "ax"},  {"ax", "a", "ab", "abx"},
+                                           {"ax", "a", "ax", "ax"}, {"ax", "a", "b", "bx"},
+                                           {"ax", "a", "", "x"},    {"x", "", "", "x"}};
+    struct fixture *fixture = *state;
+    const struct tt_kind *kind = tt_kinds_kind(fixture->kinds, TT_STR("v1"), TT_STR("Pod"));
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        yyjson_mut_val *live = tolerating(fixture, cases[i][0]);
+        assert_int_equal(tt_applied_merge(kind->type, tt_json_new(fixture->arena), live,
+                                          tolerating(fixture, cases[i][1]),
+                                          tolerating(fixture, cases[i][2]), NULL),
+                         0);
+        assert_true(tt_json_equal(live, tolerating(fixture, cases[i][3])));
+    }
+}
+
 static void manifest_wins_and_unmanaged_fields_are_kept(void **state)
 {
     const char *const in[3] = {"{\"spec\":{\"replicas\":5,\"paused\":true}}", NULL,
@@ -282,6 +311,7 @@ int main(void)
         TEST(containers_merge_by_name_and_keep_defaults),
         TEST(container_dropped_from_manifest_is_removed),
         TEST(lists_without_a_key_are_replaced),
+        TEST(pod_keeps_tolerations_that_others_added),
         TEST(finalizers_are_a_set),
         TEST(changing_strategy_drops_old_fields),
         TEST(the_same_strategy_keeps_its_defaults),

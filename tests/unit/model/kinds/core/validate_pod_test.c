@@ -152,6 +152,44 @@ static void deadline_can_only_be_set_or_decreased(void **state)
     assert_true(has_issue(&f->issues, field, TT_STR("from a positive integer to nil value")));
 }
 
+#define TOLERATIONS(list)     "\"tolerations\":[" list "]"
+#define TOLERATION(key, more) "{\"key\":\"" key "\",\"effect\":\"NoExecute\"" more "}"
+
+static void tolerations_can_only_be_added(void **state)
+{
+    struct fixture *f = *state;
+    const char *old = TOLERATIONS(TOLERATION("a", ",\"tolerationSeconds\":5"));
+    const char *rejected[] = {"", TOLERATIONS(TOLERATION("b", "")), TOLERATIONS("{\"key\":\"a\"}"),
+                              TOLERATIONS(TOLERATION("a", ",\"value\":\"v\"")),
+                              TOLERATIONS(TOLERATION("a", ",\"operator\":\"Exists\""))};
+    assert_int_equal(
+        update(f, TT_PART_MAIN, old, TOLERATIONS(TOLERATION("b", "") "," TOLERATION("a", ""))),
+        TT_OK);
+    for (size_t i = 0; i < sizeof rejected / sizeof rejected[0]; i++) {
+        assert_int_equal(update(f, TT_PART_MAIN, old, rejected[i]), TT_EINVALID);
+        assert_true(has_issue(&f->issues, TT_STR("spec.tolerations"), TT_STR("not be modified")));
+    }
+}
+
+static void gates_can_only_be_removed(void **state)
+{
+    struct fixture *f = *state;
+    const char *one = "\"schedulingGates\":[{\"name\":\"b\"}]";
+    const char *two = "\"schedulingGates\":[{\"name\":\"a\"},{\"name\":\"b\"}]";
+    assert_int_equal(update(f, TT_PART_MAIN, two, one), TT_OK);
+    assert_int_equal(update(f, TT_PART_MAIN, one, ""), TT_OK);
+    assert_int_equal(update(f, TT_PART_MAIN, "", one), TT_EINVALID);
+    assert_int_equal(update(f, TT_PART_MAIN, one, two), TT_EINVALID);
+    assert_true(has_issue(&f->issues, TT_STR("spec.schedulingGates[0].name"), TT_STR("gate 'a'")));
+}
+
+static void grace_period_is_immutable(void **state)
+{
+    assert_int_equal(update(*state, TT_PART_MAIN, "\"terminationGracePeriodSeconds\":30",
+                            "\"terminationGracePeriodSeconds\":1"),
+                     TT_EINVALID);
+}
+
 #define EPHEMERAL(image, volume)                                                                   \
     "\"ephemeralContainers\":[{\"name\":\"e\",\"image\":\"" image "\","                            \
     "\"volumeMounts\":[{\"name\":\"" volume "\",\"mountPath\":\"/m\"}]}]"
@@ -177,6 +215,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(valid_pods_are_accepted, setup, teardown),
         cmocka_unit_test_setup_teardown(deadline_can_only_be_set_or_decreased, setup, teardown),
+        cmocka_unit_test_setup_teardown(tolerations_can_only_be_added, setup, teardown),
+        cmocka_unit_test_setup_teardown(gates_can_only_be_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(grace_period_is_immutable, setup, teardown),
         cmocka_unit_test_setup_teardown(new_ephemeral_container_needs_valid_image_and_volumes,
                                         setup, teardown),
     };
