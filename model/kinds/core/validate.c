@@ -271,10 +271,19 @@ static void validate_service_update(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_str old_value = tt_json_mut_get_str(old, "spec.clusterIP");
     struct tt_str new_value = tt_json_mut_get_str(val, "spec.clusterIP");
     bool external = tt_str_eq(tt_json_mut_get_str(val, "spec.type"), TT_STR("ExternalName"));
+    struct tt_field_path spec = {.name = TT_STR("spec")};
     if (old_value.len > 0 && !external && !tt_str_eq(old_value, new_value)) {
-        struct tt_field_path spec = {.name = TT_STR("spec")};
         rule_cause(ctx, TT_ISSUE_INVALID, &spec, "clusterIP",
                    "Invalid value: \"%.*s\": field is immutable", TT_STR_ARG(new_value));
+    }
+    /* The address in the status would outlive its allocation by the former class's controller. */
+    yyjson_mut_val *now = yyjson_mut_obj_get(val, "spec"), *was = yyjson_mut_obj_get(old, "spec");
+    yyjson_mut_val *class = yyjson_mut_obj_get(now, "loadBalancerClass");
+    if (is_str(now, "type", "LoadBalancer") && is_str(was, "type", "LoadBalancer") &&
+        !tt_json_equal(class, yyjson_mut_obj_get(was, "loadBalancerClass"))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &spec, "loadBalancerClass",
+                   "Invalid value: %s: may not change once set",
+                   class != NULL ? rule_format_value(ctx, class) : "\"null\"");
     }
 }
 

@@ -159,6 +159,35 @@ static bool is_elastic(yyjson_mut_val *spec)
                          yyjson_mut_obj_get(spec, "parallelism"));
 }
 
+/* Returns a copy of a Job's template without the fields that may change before the Job first runs,
+ * or NULL if the arena is full. */
+static yyjson_mut_val *without_directives(struct tt_arena *arena, yyjson_mut_val *spec)
+{
+    static const char *const directives[] = {"metadata.labels",   "metadata.annotations",
+                                             "spec.nodeSelector", "spec.affinity.nodeAffinity",
+                                             "spec.tolerations",  "spec.schedulingGates"};
+    static const char *const parents[] = {"metadata", "spec.affinity"};
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *template = yyjson_mut_obj_get(spec, "template");
+    yyjson_mut_val *copy = doc != NULL && template != NULL ? tt_json_copy(doc, template) : NULL;
+    for (size_t i = 0; copy != NULL && i < sizeof directives / sizeof directives[0]; i++) {
+        (void)tt_json_remove_path(copy, directives[i]); /* may be absent */
+    }
+    for (size_t i = 0; copy != NULL && i < sizeof parents / sizeof parents[0]; i++) {
+        if (yyjson_mut_obj_size(tt_json_mut_get(copy, parents[i])) == 0) {
+            (void)tt_json_remove_path(copy, parents[i]); /* may be absent */
+        }
+    }
+    return copy;
+}
+
+/* Reports whether the templates of two Job specs differ at most in their scheduling directives. */
+static bool has_same_pods(struct tt_arena *arena, yyjson_mut_val *spec, yyjson_mut_val *old)
+{
+    yyjson_mut_val *template = without_directives(arena, spec);
+    return template != NULL && tt_json_equal(template, without_directives(arena, old));
+}
+
 static void validate_job_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     static const char *const fixed[] = {"completions",          "selector",         "template",
@@ -171,7 +200,8 @@ static void validate_job_update(struct rule_check *ctx, yyjson_mut_val *val, yyj
                      tt_json_mut_get(old, "status.startTime") == NULL;
     for (size_t i = is_elastic(spec_now) && is_elastic(spec_old) ? 1 : 0;
          i < sizeof fixed / sizeof fixed[0]; i++) {
-        bool may_change = never_ran && strcmp(fixed[i], "template") == 0;
+        bool may_change = never_ran && strcmp(fixed[i], "template") == 0 &&
+                          has_same_pods(ctx->arena, spec_now, spec_old);
         if (!may_change && !tt_json_equal(yyjson_mut_obj_get(spec_now, fixed[i]),
                                           yyjson_mut_obj_get(spec_old, fixed[i]))) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, fixed[i], "Invalid value: field is immutable");
