@@ -284,6 +284,69 @@ class Reserved(unittest.TestCase):
         annotation = "container.apparmor.security.beta.kubernetes.io/c=unconfined"
         self.assertIn("AppArmor", rejected("annotate", "pod", name, "-n", "test", annotation))
 
+    def patch(self, path, body, user="admin", **headers):
+        return call("PATCH", path, body, user, Content_Type="application/merge-patch+json",
+                    **headers)  # fmt: skip
+
+    def test_update_cannot_change_what_only_a_creation_chooses(self):
+        def created(path, spec, **metadata):
+            body = {"metadata": {"name": "fixed", **metadata}, "spec": spec}
+            self.expect(call("POST", path, body, "admin"), 201)
+            return lambda **body: self.patch(f"{path}/fixed", body)
+
+        run("create", "namespace", "fixed")
+        pod = {"containers": [{"name": "c", "image": "i"}], "restartPolicy": "Never"}
+        key = "container.apparmor.security.beta.kubernetes.io/"
+        profile = {key + "c": "localhost/a"}
+        patch = created("/api/v1/namespaces/fixed/pods", pod, annotations=profile)
+        for name, value in (("c", None), ("c", "localhost/b"), ("d", "runtime/default")):
+            self.expect(patch(metadata={"annotations": {key + name: value}}), 422, "AppArmor")
+        self.expect(patch(metadata={"annotations": {"other": "a"}}), 200)
+
+        spec = {"type": "LoadBalancer", "loadBalancerClass": "a.b/c", "ports": [{"port": 8080}]}
+        patch = created("/api/v1/namespaces/fixed/services", spec)
+        for value in (None, "a.b/d"):
+            self.expect(patch(spec={"loadBalancerClass": value}), 422, "may not change once set")
+        self.expect(patch(spec={"type": "NodePort"}), 200)
+        self.expect(patch(spec={"type": "LoadBalancer", "loadBalancerClass": "a.b/d"}), 200)
+
+        spec = {"suspend": True, "template": {"spec": pod}}
+        patch = created("/apis/batch/v1/namespaces/fixed/jobs", spec)
+        self.expect(patch(spec={"template": {"spec": {"hostPID": True}}}), 422, "immutable")
+        exists = {"key": "a", "operator": "Exists"}
+        term = {"weight": 1, "preference": {"matchExpressions": [exists]}}
+        affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}
+        template = {"metadata": {"annotations": {"a": "b"}},
+                    "spec": {"nodeSelector": {"a": "b"}, "affinity": affinity}}  # fmt: skip
+        self.expect(patch(spec={"template": template}), 200)
+
+    def test_deadline_cannot_leave_the_quota_that_grants_a_feature(self):
+        def check(path, spec, change, message):
+            body = {"metadata": {"generateName": "a"}, "spec": spec}
+            created = call("POST", path, body, "admin", Impersonate_User="tess")
+            self.expect(created, 201)
+            path += "/" + created.json["metadata"]["name"]
+            self.expect(self.patch(path, {"spec": change}, Impersonate_User="tess"), 403, message)
+
+        run("create", "namespace", "scopes")
+        run("create", "role", "w", "--verb=create,patch", "--resource=pods,cj", "-n", "scopes")
+        run("create", "rolebinding", "w", "--role=w", "--user=tess", "-n", "scopes")
+        run("create", "priorityclass", "scoped", "--value=10")
+        for scope in ("PriorityClass", "CrossNamespacePodAffinity"):
+            spec = {"scopes": [scope, "NotTerminating"]}
+            self.expect(self.create("scopes", "resourcequotas", scope.lower(), spec), 201)
+        pods, deadline = "/api/v1/namespaces/scopes/pods", {"activeDeadlineSeconds": 10**9}
+        pod = {"containers": [{"name": "c", "image": "i"}], "restartPolicy": "Never"}
+        raised = {**pod, "priorityClassName": "scoped"}
+        check(pods, raised, deadline, "is not granted")
+        check("/apis/batch/v1/namespaces/scopes/cronjobs",
+              {"schedule": "@yearly", "jobTemplate": {"spec": {"template": {"spec": raised}}}},
+              {"jobTemplate": {"spec": {"template": {"spec": deadline}}}},
+              "is not granted")  # fmt: skip
+        terms = {"requiredDuringSchedulingIgnoredDuringExecution": [
+            {"topologyKey": "a", "namespaces": ["other"]}]}  # fmt: skip
+        check(pods, {**pod, "affinity": {"podAffinity": terms}}, deadline, "insufficient quota")
+
     def test_system_priority_needs_a_quota_for_the_class(self):
         def quota(name, operator, value):
             scope = {"scopeName": "PriorityClass", "operator": operator, "values": [value]}

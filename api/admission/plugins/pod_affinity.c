@@ -95,8 +95,21 @@ static int pod_affinity_create(struct tt_admission *admission, struct tt_object 
                    admission_title(pod, admission->arena));
 }
 
+/* Checks a pod that gains a deadline again, because it leaves quotas with the scope
+ * NotTerminating. */
+static int pod_affinity_update(struct tt_admission *admission, struct tt_object *pod,
+                               const struct tt_object *old, struct tt_err *err)
+{
+    static const char deadline[] = "spec.activeDeadlineSeconds";
+    return tt_json_mut_get(old->root, deadline) == NULL &&
+                   tt_json_mut_get(pod->root, deadline) != NULL
+               ? pod_affinity_create(admission, pod, err)
+               : TT_OK;
+}
+
 const struct tt_admission_plugin admission_pod_affinity_plugin = {
     .name = "CrossNamespacePodAffinity",
     .resources = {ADMISSION_RESOURCE("", "pods")},
     .on_create = pod_affinity_create,
+    .on_update = pod_affinity_update,
 };

@@ -193,10 +193,41 @@ static int priority_create(struct tt_admission *admission, struct tt_object *pod
                   : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large to set its priority");
 }
 
+/* Sets *ret_has_left to whether an update takes `pod`, a pod or a pod template, out of every quota
+ * that granted its class. A quota can have further scopes, such as NotTerminating. */
+static int leaves_quota(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *pod,
+                        yyjson_mut_val *old, bool *ret_has_left, struct tt_err *err)
+{
+    static const char deadline[] = "spec.activeDeadlineSeconds", affinity[] = "spec.affinity";
+    bool was_covered = false, is_covered = false;
+    *ret_has_left = false;
+    if (tt_json_mut_get_str(pod, "spec.priorityClassName").len == 0 ||
+        (tt_json_equal(tt_json_mut_get(pod, deadline), tt_json_mut_get(old, deadline)) &&
+         tt_json_equal(tt_json_mut_get(pod, affinity), tt_json_mut_get(old, affinity)))) {
+        return TT_OK;
+    }
+    int r = find_quota(admission, ns, old, &was_covered, err);
+    if (r != TT_OK || !was_covered) {
+        return r;
+    }
+    r = find_quota(admission, ns, pod, &is_covered, err);
+    *ret_has_left = !is_covered;
+    return r;
+}
+
+static int priority_update(struct tt_admission *admission, struct tt_object *pod,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    bool has_left = false;
+    int r = leaves_quota(admission, tt_object_namespace(pod), pod->root, old->root, &has_left, err);
+    return r == TT_OK && has_left ? check_class(admission, pod, err) : r;
+}
+
 const struct tt_admission_plugin admission_priority_plugin = {
     .name = "Priority",
     .resources = {ADMISSION_RESOURCE("", "pods")},
     .on_create = priority_create,
+    .on_update = priority_update,
 };
 
 /* Returns the pod template of a workload, or NULL. */
@@ -216,10 +247,14 @@ static int template_create(struct tt_admission *admission, struct tt_object *obj
 static int template_update(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object *old, struct tt_err *err)
 {
-    return tt_str_eq(tt_json_mut_get_str(template_of(object), "spec.priorityClassName"),
-                     tt_json_mut_get_str(template_of(old), "spec.priorityClassName"))
-               ? TT_OK
-               : template_create(admission, object, err);
+    yyjson_mut_val *pod = template_of(object), *was = template_of(old);
+    if (!tt_str_eq(tt_json_mut_get_str(pod, "spec.priorityClassName"),
+                   tt_json_mut_get_str(was, "spec.priorityClassName"))) {
+        return template_create(admission, object, err);
+    }
+    bool has_left = false;
+    int r = leaves_quota(admission, tt_object_namespace(object), pod, was, &has_left, err);
+    return r == TT_OK && has_left ? template_create(admission, object, err) : r;
 }
 
 const struct tt_admission_plugin admission_template_priority_plugin = {
