@@ -17,7 +17,9 @@ enum {
     NAME_SIZE = 128,
     SIDES = 2,
     ARENA_MAX = 64 << 20,
-    POLICIES_MAX = 1 << 14
+    POLICIES_MAX = 1 << 14,
+    SETS_MAX = 1024, /* anonymous sets of a namespace; adding one searches all sets of the table */
+    POLICIES_TEXT_MAX = 6 << 20
 };
 
 static const struct side {
@@ -43,6 +45,7 @@ struct section {
     struct tt_buf pods;                   /* commands that add pod chains and elements */
     struct tt_buf remove;                 /* commands that delete elements and pod chains */
     struct tt_buf remove_policies;        /* commands that delete policy chains; run last */
+    size_t set_count;                     /* anonymous sets in `policies` */
     uint8_t is_used[SIDES][POLICIES_MAX]; /* a local pod needs the policy */
 };
 
@@ -68,21 +71,19 @@ static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_la
            tt_ipv4_parse(text, ret_last) && *ret_first <= *ret_last;
 }
 
-/* Appends a match such as " ip saddr { 10.0.0.1, 10.1.0.0-10.1.0.9 }", or nothing if `list` covers
- * all addresses. Returns false if it covers none. */
-static bool write_addresses(yyjson_val *list, const char *field, struct tt_buf *out)
+/* Appends a match such as " ip saddr { 10.0.0.1, 10.1.0.0-10.1.0.9 }" for `count` consecutive
+ * strings of a list, or nothing if they cover all addresses. Returns false if they cover none. */
+static bool write_addresses(yyjson_arr_iter items, size_t count, const char *field,
+                            struct tt_buf *out)
 {
-    size_t i, n;
-    yyjson_val *item;
-    size_t count = 0;
+    size_t written = 0;
     size_t before = out->len;
     tt_buf_printf(out, " ip %s {", field);
-    yyjson_arr_foreach(list, i, n, item)
-    {
+    for (size_t i = 0; i < count; i++) {
         uint32_t first;
         uint32_t last;
         char text[TT_IPV4_TEXT_SIZE];
-        if (!read_range(tt_json_str_of(item), &first, &last)) {
+        if (!read_range(tt_json_str_of(yyjson_arr_iter_next(&items)), &first, &last)) {
             continue;
         }
         if (first == 0 && last == UINT32_MAX) {
@@ -90,14 +91,14 @@ static bool write_addresses(yyjson_val *list, const char *field, struct tt_buf *
             return true;
         }
         tt_ipv4_format(first, text);
-        tt_buf_printf(out, "%s%s", count++ > 0 ? ", " : " ", text);
+        tt_buf_printf(out, "%s%s", written++ > 0 ? ", " : " ", text);
         tt_ipv4_format(last, text);
         if (last != first) {
             tt_buf_printf(out, "-%s", text);
         }
     }
     tt_buf_c(out, " }");
-    return count > 0;
+    return written > 0;
 }
 
 /* Appends a match such as " tcp dport 80-90". Returns false if `ports` is invalid. */
@@ -127,23 +128,49 @@ static bool write_ports(yyjson_val *ports, struct tt_buf *out)
     return false;
 }
 
+/* Returns how many addresses of `list` one rule matches: all of them while the namespace may add a
+ * set, and then one, for which nftables needs no set. */
+static size_t take_set(struct section *section, yyjson_val *list)
+{
+    size_t count = yyjson_arr_size(list);
+    return count > 1 && section->set_count++ < SETS_MAX ? count : 1;
+}
+
+/* Appends the rules that accept `peers` on one entry of a policy's ports. */
+static void write_accepts(struct section *section, size_t side, const char *chain,
+                          yyjson_val *peers, yyjson_val *ports)
+{
+    struct tt_buf *out = &section->policies;
+    yyjson_val *pods = yyjson_obj_get(ports, "pods");
+    size_t peer_step = take_set(section, peers), pod_step = take_set(section, pods);
+    size_t pod_count = pods != NULL ? yyjson_arr_size(pods) : 1;
+    yyjson_arr_iter peer = yyjson_arr_iter_with(peers);
+    for (size_t i = 0; i < yyjson_arr_size(peers) && tt_buf_ok(out); i += peer_step) {
+        yyjson_arr_iter pod = yyjson_arr_iter_with(pods);
+        for (size_t j = 0; j < pod_count; j += pod_step) {
+            size_t before = out->len;
+            tt_buf_printf(out, "add rule ip %s %s", section->to->table, chain);
+            if (write_addresses(peer, peer_step, sides[side].peer, out) &&
+                (pods == NULL || write_addresses(pod, pod_step, "daddr", out)) &&
+                write_ports(ports, out)) {
+                tt_buf_c(out, " accept\n");
+            } else {
+                out->len = before;
+            }
+            (void)yyjson_arr_iter_next(&pod); /* a larger step ends the loop */
+        }
+        (void)yyjson_arr_iter_next(&peer); /* likewise */
+    }
+}
+
 static void write_traffic(struct section *section, size_t side, const char *chain,
                           yyjson_val *traffic)
 {
     size_t i, n;
     yyjson_val *ports;
-    struct tt_buf *out = &section->policies;
     yyjson_arr_foreach(yyjson_obj_get(traffic, "ports"), i, n, ports)
     {
-        size_t before = out->len;
-        yyjson_val *pods = yyjson_obj_get(ports, "pods");
-        tt_buf_printf(out, "add rule ip %s %s", section->to->table, chain);
-        if (write_addresses(yyjson_obj_get(traffic, "peers"), sides[side].peer, out) &&
-            (pods == NULL || write_addresses(pods, "daddr", out)) && write_ports(ports, out)) {
-            tt_buf_c(out, " accept\n");
-        } else {
-            out->len = before;
-        }
+        write_accepts(section, side, chain, yyjson_obj_get(traffic, "peers"), ports);
     }
 }
 
@@ -263,7 +290,7 @@ static struct section *section_new(struct tt_str ns, yyjson_val *root,
     section->to = to;
     section->ns = ns;
     section->root = root;
-    tt_buf_init(&section->policies, TEXT_MAX);
+    tt_buf_init(&section->policies, POLICIES_TEXT_MAX);
     tt_buf_init(&section->pods, TEXT_MAX);
     tt_buf_init(&section->remove, TEXT_MAX);
     tt_buf_init(&section->remove_policies, TEXT_MAX);
@@ -291,6 +318,7 @@ static int put_section(struct tt_str ns, yyjson_val *root, const struct isolatio
     const struct ruleset_scripts fallback = {tt_buf_view(&closed->policies),
                                              tt_buf_view(&closed->remove)};
     bool fits = tt_buf_ok(&open->policies) && tt_buf_ok(&open->remove);
+    pacer_add(to->pacer, ns, open->policies.len);
     int r = ruleset_put_guarded(to->rules, "isolation", ns, fits ? &desired : &fallback, &fallback,
                                 err);
     section_free(open);
@@ -320,7 +348,7 @@ int isolation_apply(struct isolation *isolation, const struct isolation_target *
     int r = TT_OK;
     while (r == TT_OK && tt_map_next(isolation->namespaces, &cursor, &ns, &value)) {
         struct ns_state *state = value;
-        if (!state->is_changed && !target->is_new) {
+        if (!target->is_new && (!state->is_changed || !pacer_has_time(target->pacer, ns))) {
             continue;
         }
         r = apply_namespace(ns, state, target, err);

@@ -11,6 +11,7 @@
 #define AGENT_NETWORK_ISOLATION_H
 
 #include "agent/network/attachments.h"
+#include "agent/network/proxy/pacer.h"
 #include "agent/network/ruleset.h"
 
 struct isolation;
@@ -30,6 +31,7 @@ struct isolation_target {
     const struct attachment *removed; /* pod to exclude; NULL = none */
     struct ruleset *rules;            /* the caller commits */
     const char *table;                /* nftables table name */
+    struct pacer *pacer;              /* may defer namespaces; NULL = none */
     bool is_new;                      /* the ruleset is empty; apply everything */
 };
 /* Writes the nftables rules of changed namespaces, or of all if target->is_new is set, to

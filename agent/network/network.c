@@ -66,6 +66,7 @@ struct network {
     struct services *services;                /* owned */
     struct service_proxy *proxy;              /* owned */
     struct isolation *isolation;              /* owned */
+    struct pacer *pacer;                      /* owned */
     struct throttle *throttle;                /* owned */
     struct activators *activators;            /* closed before the loop exits; NULL = not open */
     bool lacks_activators;      /* their watch has failed, as it does with older servers */
@@ -74,7 +75,7 @@ struct network {
     struct overlay_node own;    /* this node; address 0 = no overlay */
     uint32_t mtu;               /* MTU of pod interfaces */
     bool has_range;             /* own.range is set from the podCIDR */
-    bool is_dirty;              /* changes of peers or limits are not yet applied */
+    bool is_dirty;              /* peers, limits or deferred rules are not yet applied */
     bool is_set_up;             /* the kernel is configured for the CIDR */
     bool is_listening;          /* the CNI socket is open */
     bool is_installed;          /* the CNI configuration is installed */
@@ -117,14 +118,15 @@ static void write_result(const struct cni_request *request, const struct pod_lin
 }
 
 /* Applies network policies and namespace limits to `rules`, excluding the pod `removed` unless
- * NULL. The caller commits. */
-static int apply_policies(struct network *network, struct ruleset *rules,
+ * NULL. A `pacer` may defer policies. The caller commits. */
+static int apply_policies(struct network *network, struct ruleset *rules, struct pacer *pacer,
                           const struct attachment *removed, struct tt_err *err)
 {
     const struct isolation_target target = {.pods = network->attachments,
                                             .removed = removed,
                                             .rules = rules,
                                             .table = network->table,
+                                            .pacer = pacer,
                                             .is_new = rules != network->rules};
     int r = throttle_apply(network->throttle, rules, target.is_new, err);
     return r != TT_OK ? r : isolation_apply(network->isolation, &target, err);
@@ -140,7 +142,7 @@ static int detach(struct network *network, struct tt_str sandbox, struct tt_err 
         pod_rules_drop(network->rules, sandbox);
         throttle_remove_pod(network->throttle, pod->address);
         isolation_touch(network->isolation, tt_str_c(pod->name));
-        r = apply_policies(network, network->rules, pod, err);
+        r = apply_policies(network, network->rules, NULL, pod, err);
         r = r != TT_OK ? r : ruleset_commit(network->rules, err);
         service_proxy_sync_pod(network->proxy, pod);
     }
@@ -158,7 +160,7 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     throttle_add_pod(network->throttle, pod->address, tt_str_c(pod->name));
     isolation_touch(network->isolation, tt_str_c(pod->name));
     int r = pod_rules_put(network->rules, network->table, pod, err);
-    r = r != TT_OK ? r : apply_policies(network, network->rules, NULL, err);
+    r = r != TT_OK ? r : apply_policies(network, network->rules, NULL, NULL, err);
     r = r != TT_OK ? r : ruleset_commit(network->rules, err);
     r = r != TT_OK ? r : pod_link_remove(link->name, err); /* left by an interrupted attempt */
     return r != TT_OK ? r : pod_link_add(link, err);
@@ -314,10 +316,16 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
                                     .table = network->table};
     peers_apply(network->peers, &own, is_new);
     services_set_node(network->services, network->config.node_name, own.node.address, own.gateway);
+    uint64_t began_ns = tt_clock_thread_ns();
     int r = services_apply(network->services, rules, network->table, is_new, err);
-    r = r != TT_OK ? r : apply_policies(network, rules, NULL, err);
+    r = r != TT_OK ? r : apply_policies(network, rules, network->pacer, NULL, err);
     r = r != TT_OK ? r : ruleset_commit(rules, err);
-    network->is_dirty = r != TT_OK;
+    uint64_t cpu_ms = is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
+    uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
+    network->is_dirty = r != TT_OK || delay_ms > 0;
+    if (delay_ms > 0 && !uv_is_closing((uv_handle_t *)&network->batch.uv)) {
+        tt_timer_start(&network->batch, delay_ms, 0);
+    }
     if (r == TT_OK) {
         service_proxy_sync(network->proxy);
     }
@@ -745,7 +753,8 @@ int network_new(const struct network_config *config, struct network **ret_networ
     network->mtu = node_link_mtu(network->own.address);
     network->peers = peers_new();
     tt_list_init(&network->draining);
-    network->services = services_new();
+    network->pacer = pacer_new(tt_clock_real());
+    network->services = services_new(network->pacer);
     services_set_node(network->services, config->node_name, network->own.address, 0);
     network->isolation = isolation_new();
     network->throttle = throttle_new();
@@ -783,5 +792,6 @@ void network_free(struct network *network)
     services_free(network->services);
     isolation_free(network->isolation);
     throttle_free(network->throttle);
+    pacer_free(network->pacer);
     tt_free(network);
 }

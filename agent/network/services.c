@@ -125,6 +125,7 @@ static uint32_t read_affinity(yyjson_val *spec)
 static void service_free(void *value)
 {
     struct service *service = value;
+    tt_list_remove(&service->changed);
     tt_free(service->key);
     tt_free(service->ports.all);
     tt_free(service->external_name);
@@ -151,6 +152,7 @@ static struct service *ensure_service(struct services *services, struct tt_str k
         service = TT_NEW(struct service);
         service->key = tt_str_xdup(key);
         tt_list_init(&service->slices);
+        tt_list_init(&service->changed);
         if (tt_map_set(services->all, key, service, NULL) != TT_OK) {
             service_free(service); /* more Services than cluster IPs */
             return NULL;
@@ -161,7 +163,9 @@ static struct service *ensure_service(struct services *services, struct tt_str k
 
 static void mark_changed(struct services *services, struct service *service)
 {
-    service->is_changed = true;
+    if (tt_list_empty(&service->changed)) {
+        tt_list_push_back(&services->changed, &service->changed);
+    }
     services->is_dirty = true;
 }
 
@@ -636,7 +640,9 @@ static int put_rules(struct services *services, struct service *service, struct 
     int r = TT_OK;
     service_rules_write(services, service, table, true, &all);
     bool is_complete = tt_buf_ok(&all.add) && tt_buf_ok(&all.remove);
-    if (!charge_rules(services, service, is_complete ? all.add.len : 2 * RULES_SIZE_MAX) ||
+    pacer_add(services->pacer, namespace_of(service), all.size);
+    service->frontends = service_rules_frontends(service);
+    if (!charge_rules(services, service, is_complete ? all.size : 2 * RULES_SIZE_MAX) ||
         all.add.len == 0) {
         ruleset_drop(rules, "service", tt_str_c(service->key));
     } else {
@@ -660,40 +666,61 @@ bool services_are_dirty(const struct services *services)
     return services->is_dirty;
 }
 
-/* Rewrites the sections of the Services that have changed or that now fit. */
-static int apply_once(struct services *services, struct ruleset *rules, const char *table,
-                      bool is_new, bool *ret_has_shrunk, struct tt_err *err)
+/* Rewrites the Service's section, and frees a Service of which nothing remains. */
+static int apply_service(struct services *services, struct service *service, struct ruleset *rules,
+                         const char *table, struct tt_err *err)
 {
-    size_t cursor = 0;
-    struct tt_str key;
-    void *value;
-    int r = TT_OK;
-    while (r == TT_OK && tt_map_next(services->all, &cursor, &key, &value)) {
-        struct service *service = value;
-        bool has_room =
-            service->refused_size > 0 && rules_fit(services, service, service->refused_size);
-        if (!service->is_changed && !is_new && !has_room) {
-            continue;
-        }
-        size_t size = service->rules_size;
-        r = put_rules(services, service, rules, table, err);
-        *ret_has_shrunk = *ret_has_shrunk || service->rules_size < size;
-        service->is_changed = r != TT_OK;
-        if (r == TT_OK && !service->exists && tt_list_empty(&service->slices) &&
-            service->mode == SERVICES_HOLD_NONE) {
-            (void)tt_map_remove(services->all, key); /* safe during iteration */
-        }
+    int r = put_rules(services, service, rules, table, err);
+    if (r != TT_OK) {
+        mark_changed(services, service);
+        return r;
     }
-    return r;
+    tt_list_remove(&service->changed);
+    if (!service->exists && tt_list_empty(&service->slices) &&
+        service->mode == SERVICES_HOLD_NONE) {
+        TT_AUTO_FREE char *key = TT_TAKE(service->key);    /* the map reads it while freeing */
+        (void)tt_map_remove(services->all, tt_str_c(key)); /* safe during iteration */
+    }
+    return TT_OK;
+}
+
+/* Applies the Service if the pacer allows it. Otherwise removes at once a section with outdated
+ * addresses or ports, because another Service may receive them. */
+static int apply_paced(struct services *services, struct service *service, struct ruleset *rules,
+                       const char *table, struct tt_err *err)
+{
+    if (pacer_has_room(services->pacer, namespace_of(service))) {
+        pacer_add(services->pacer, namespace_of(service), service->rules_size);
+        return apply_service(services, service, rules, table, err);
+    }
+    if (service->rules_size > 0 && service->frontends != service_rules_frontends(service)) {
+        pacer_add(services->pacer, namespace_of(service), service->rules_size);
+        ruleset_drop(rules, "service", tt_str_c(service->key));
+        set_rules_size(services, service, 0);
+    }
+    return TT_OK;
 }
 
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err)
 {
-    bool has_shrunk = false;
-    int r = apply_once(services, rules, table, is_new, &has_shrunk, err);
-    if (r == TT_OK && has_shrunk) { /* a Service visited earlier may fit now */
-        r = apply_once(services, rules, table, false, &has_shrunk, err);
+    struct tt_list *head = &services->changed, *next;
+    struct tt_str key;
+    void *value;
+    int r = TT_OK;
+    for (size_t i = 0; is_new && r == TT_OK && tt_map_next(services->all, &i, &key, &value);) {
+        r = apply_service(services, value, rules, table, err);
+    }
+    for (struct tt_list *node = head->next; r == TT_OK && node != head; node = next) {
+        next = node->next;
+        r = apply_paced(services, TT_CONTAINER_OF(node, struct service, changed), rules, table,
+                        err);
+    }
+    for (size_t i = 0; r == TT_OK && tt_map_next(services->all, &i, &key, &value);) {
+        struct service *service = value;
+        if (service->refused_size > 0 && rules_fit(services, service, service->refused_size)) {
+            r = apply_paced(services, service, rules, table, err);
+        }
     }
     services->is_dirty = r != TT_OK;
     return r;
@@ -708,9 +735,11 @@ size_t services_rules_size(const struct services *services, struct tt_str ns, st
 
 /* ---- lifecycle ---- */
 
-struct services *services_new(void)
+struct services *services_new(struct pacer *pacer)
 {
     struct services *services = TT_NEW(struct services);
+    services->pacer = pacer;
+    tt_list_init(&services->changed);
     services->all = tt_map_new(SERVICES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
     services->usage = tt_map_new(SERVICES_MAX, tt_free);

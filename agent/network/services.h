@@ -12,12 +12,14 @@
 
 #include <netinet/in.h>
 
+#include "agent/network/proxy/pacer.h"
 #include "agent/network/ruleset.h"
 #include "base/cidr.h"
 #include "lib/json/json.h"
 
 struct services;
-struct services *services_new(void);
+/* Creates an empty table. `pacer` is borrowed, and may be NULL. */
+struct services *services_new(struct pacer *pacer);
 void services_free(struct services *services); /* accepts NULL */
 /* Adds or updates a Service in the node's table. A NULL `object` deletes it. Silently skips invalid
  * ports and those after the first 64. Treats the cluster IP as absent if it is the API or DNS
@@ -114,7 +116,8 @@ const char *services_owner(const struct services *services, uint32_t address);
 bool services_are_dirty(const struct services *services);
 /* Writes the nftables rules of changed Services to `rules`, or of all Services if `is_new` is set.
  * The caller must then call ruleset_commit. A Service that exceeds its namespace's share of the
- * ruleset gets no rules, which is not an error. */
+ * ruleset gets no rules, which is not an error. Unless `is_new` is set, leaves the changes that the
+ * pacer defers for a later call; they do not count for services_are_dirty. */
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err) TT_MUST_USE;
 /* Returns the size in bytes of a Service's rules as of the last services_apply, or 0 if it has

@@ -20,7 +20,7 @@ static const char ALIAS_QUERY[] =
 static struct services *new_services(void)
 {
     static const char *const names[] = {"web", "db", "ring", "outer"};
-    struct services *services = services_new();
+    struct services *services = services_new(NULL);
     struct tt_arena *arena = tt_arena_new(4096, 1 << 20);
     yyjson_doc *doc = NULL;
     int r = tt_json_read(arena, TT_STR(OBJECTS), &doc, NULL);

@@ -7,17 +7,27 @@
  *
  * A chain uses terminating endpoints only if it has no ready one. For session affinity, the shared
  * set `affinity` holds pairs of a client and an endpoint's mark. It is not part of the section, so
- * clients keep their endpoints when the section is rewritten. */
+ * clients keep their endpoints when the section is rewritten.
+ *
+ * The kernel searches all sets of the table to add an anonymous map, and validates all chains in
+ * each commit. A few endpoints therefore get a rule each, and maps and chains count as more than
+ * their text. */
 #include "agent/network/proxy/rules.h"
 
 #include <stdio.h>
 
 #include "agent/network/packets.h"
+#include "base/hash.h"
+#include "base/siphash.h"
 #include "model/kinds/network/service_address.h"
 
 enum {
     HOLDS_PER_S = 5000, /* logged for each port, so that one Service cannot flood the agent */
     STICKY_MAX = 256,   /* endpoints; each needs two rules, so more are chosen by a hash alone */
+    STICKY_TOTAL_MAX = 2048, /* the same, for the product of a Service's ports and endpoints */
+    UNMAPPED_MAX = 8,        /* endpoints that are chosen without a map */
+    MAP_COST = 8 << 10,      /* in bytes of commands */
+    CHAIN_COST = 512,
     TEXT_MAX = 16 << 20,
     CHAIN_SIZE = SERVICE_KEY_SIZE + 48,
     ELEMENT_SIZE = 64
@@ -91,6 +101,7 @@ static void add_chain(struct writer *w, const char *suffix, char out[CHAIN_SIZE]
     (void)snprintf(out, CHAIN_SIZE, "service/%s/%zu%s", w->service->key,
                    (size_t)(w->port - w->service->ports.all), suffix);
     tt_buf_printf(&w->out->add, "add chain ip %s %s\n", w->table, out);
+    w->out->size += CHAIN_COST;
     tt_buf_printf(&w->chains, "delete chain ip %s %s\n", w->table, out);
     /* A chain cannot be deleted while another chain jumps to it. */
     tt_buf_printf(&w->out->remove, "flush chain ip %s %s\n", w->table, out);
@@ -160,6 +171,23 @@ static void write_affinity(const struct writer *w, const char *chain, const stru
     tt_buf_c(begin_rule(w, chain), "ct mark set 0\n");
 }
 
+/* Appends one rule per target. Each jhash expression has its own seed, so that the choices are
+ * independent, like those of numgen. */
+static void write_choices(const struct writer *w, const char *chain, const char *chooser,
+                          const struct targets *targets)
+{
+    for (size_t i = 0; i < targets->count; i++) {
+        char address[TT_IPV4_TEXT_SIZE];
+        tt_ipv4_format(targets->all[i].address, address);
+        struct tt_buf *rule = begin_rule(w, chain);
+        if (i + 1 < targets->count) {
+            tt_buf_printf(rule, "%s mod %zu == 0 ", chooser, targets->count - i);
+        }
+        tt_buf_printf(rule, "meta l4proto %s dnat to %s:%u\n", w->port->protocol, address,
+                      targets->all[i].port);
+    }
+}
+
 static void write_endpoints(struct writer *w, bool is_local, char chain[CHAIN_SIZE])
 {
     struct targets targets;
@@ -174,12 +202,19 @@ static void write_endpoints(struct writer *w, bool is_local, char chain[CHAIN_SI
         tt_buf_c(begin_rule(w, chain), "drop\n");
         return;
     }
-    if (is_sticky && targets.count <= STICKY_MAX) {
+    if (is_sticky && targets.count <= STICKY_MAX &&
+        targets.count * w->service->ports.count <= STICKY_TOTAL_MAX) {
         write_affinity(w, chain, &targets);
     }
+    const char *chooser = is_sticky ? "jhash ip saddr" : "numgen random";
+    if (targets.count <= UNMAPPED_MAX) {
+        write_choices(w, chain, chooser, &targets);
+        return;
+    }
+    w->out->size += MAP_COST;
     struct tt_buf *rule = begin_rule(w, chain);
     tt_buf_printf(rule, "meta l4proto %s dnat ip addr . port to %s mod %zu map { ",
-                  w->port->protocol, is_sticky ? "jhash ip saddr" : "numgen random", targets.count);
+                  w->port->protocol, chooser, targets.count);
     for (size_t i = 0; i < targets.count; i++) {
         char address[TT_IPV4_TEXT_SIZE];
         tt_ipv4_format(targets.all[i].address, address);
@@ -274,6 +309,7 @@ void service_rules_write(const struct services *services, const struct service *
                        .with_addresses = with_addresses};
     tt_buf_init(&out->add, TEXT_MAX);
     tt_buf_init(&out->remove, TEXT_MAX);
+    out->size = 0;
     if (service->address == 0 || service->is_ignored) {
         return;
     }
@@ -287,6 +323,22 @@ void service_rules_write(const struct services *services, const struct service *
     }
     tt_buf_str(&out->remove, tt_buf_view(&w.chains));
     tt_buf_fini(&w.chains);
+    out->size += out->add.len;
+}
+
+uint64_t service_rules_frontends(const struct service *service)
+{
+    const struct external *external = &service->external;
+    const uint32_t own[] = {service->address, external->health_port};
+    uint64_t hash = tt_fnv1a(tt_keyed_hash(tt_str_c(service->key)), own, sizeof own);
+    hash = tt_fnv1a(hash, external->addresses, external->count * sizeof *external->addresses);
+    for (size_t i = 0; i < service->ports.count; i++) {
+        const struct port *port = &service->ports.all[i];
+        const uint16_t numbers[] = {port->number, port->node_port, port->is_on_nodes,
+                                    (uint8_t)port->protocol[0]};
+        hash = tt_fnv1a(hash, numbers, sizeof numbers);
+    }
+    return hash;
 }
 
 void service_scripts_fini(struct service_scripts *scripts)

@@ -59,6 +59,7 @@ struct external {
 struct service {
     char *key; /* owned; namespace/name */
     struct tt_list slices;
+    struct tt_list changed; /* in services->changed until it is applied to the ruleset */
     struct ports ports;
     struct external external;
     uint32_t address;    /* cluster IP; 0 = none */
@@ -66,11 +67,11 @@ struct service {
     char *external_name; /* owned; NULL unless type is ExternalName */
     size_t rules_size;   /* bytes of its section in the ruleset */
     size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
+    uint64_t frontends;  /* hash of the addresses and ports of its section */
     enum services_mode mode;
     bool exists;     /* false if known only from its slices */
     bool is_ignored; /* a label leaves its routing to another proxy */
     bool is_local;   /* internalTrafficPolicy is Local */
-    bool is_changed; /* not yet applied to the ruleset */
 };
 struct services {
     struct tt_map *all;    /* owned; key -> struct service */
@@ -78,11 +79,13 @@ struct services {
     struct tt_map *usage;  /* owned; namespace -> size_t, the sum of its rules_size */
     /* Owned; struct udp_frontend -> key of its Service. Their flows may be stale (flows.h). */
     struct tt_map *udp_frontends;
-    uint64_t node;     /* tt_str_hash of this node's name */
-    uint32_t address;  /* of this node; 0 = unknown */
-    uint32_t gateway;  /* of this node's pods */
-    size_t rules_size; /* of all Services */
-    bool is_dirty;     /* at least one Service has changed */
+    struct tt_list changed; /* of Services, oldest change first */
+    struct pacer *pacer;    /* borrowed; may be NULL */
+    uint64_t node;          /* tt_str_hash of this node's name */
+    uint32_t address;       /* of this node; 0 = unknown */
+    uint32_t gateway;       /* of this node's pods */
+    size_t rules_size;      /* of all Services */
+    bool is_dirty;          /* at least one Service has changed */
 };
 
 /* Iterates over a Service's endpoints. Initialize `service` and, optionally, `port`. */

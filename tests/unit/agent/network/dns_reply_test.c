@@ -24,7 +24,7 @@ static yyjson_val *parse(struct fixture *fixture, const char *json)
 static int set_up(void **state)
 {
     struct fixture *fixture = TT_NEW(struct fixture);
-    fixture->services = services_new();
+    fixture->services = services_new(NULL);
     fixture->arena = tt_arena_new(4096, 1 << 20);
     services_set(fixture->services, TT_STR("shop"), TT_STR("web"),
                  parse(fixture, "{\"spec\":{\"clusterIP\":\"10.96.1.2\",\"type\":\"ClusterIP\","

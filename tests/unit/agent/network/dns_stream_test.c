@@ -40,7 +40,7 @@ static int set_up(void **state)
     socklen_t size = sizeof any;
     int length = sizeof any;
     harness->loop = tt_loop_new(&config, NULL);
-    harness->services = services_new();
+    harness->services = services_new(NULL);
     harness->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     assert_int_equal(bind(harness->listener, (const struct sockaddr *)&any, size), 0);
     assert_int_equal(listen(harness->listener, UPSTREAMS_MAX), 0);

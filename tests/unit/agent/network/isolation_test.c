@@ -180,9 +180,43 @@ static void departing_pod_rules_are_removed_first(void **state)
     assert_false(isolation_is_dirty(fixture->isolation));
 }
 
+static size_t count_of(const char *text, const char *part)
+{
+    size_t count = 0;
+    for (const char *line = text; *line != '\0'; line = strchr(line, '\n') + 1) {
+        count +=
+            tt_str_find_str(tt_str(line, (size_t)(strchr(line, '\n') - line)), tt_str_c(part)) >= 0;
+    }
+    return count;
+}
+
+static void rules_beyond_the_limit_on_sets_match_one_address_each(void **state)
+{
+    struct fixture *fixture = *state;
+    TT_AUTO_BUF struct tt_buf object;
+    (void)attach(fixture, "default/web", "u1");
+    tt_buf_init(&object, 1 << 20);
+    tt_buf_c(&object, "{\"pods\":[{\"name\":\"web\",\"uid\":\"u1\",\"address\":\"10.244.3.2\","
+                      "\"ingress\":[0]}],\"policies\":[{\"ingress\":[{\"peers\":[\"10.0.0.1\",\"10."
+                      "0.0.9\"],\"ports\":[");
+    for (int i = 0; i < 1024; i++) {
+        tt_buf_c(&object, "{\"protocol\":\"All\"},");
+    }
+    tt_buf_c(&object, "{\"protocol\":\"All\",\"pods\":[\"10.1.0.1\",\"10.1.0.9\"]}]}]}]}");
+    isolation_set(fixture->isolation, TT_STR("default"), tt_buf_view(&object));
+    apply(fixture, NULL);
+    const char *rules = fixture->rules.add.ptr;
+    assert_int_equal(count_of(rules, ", "), 1024);
+    assert_int_equal(count_of(rules, " accept"), 1024 + 4);
+    assert_int_equal(count_of(rules, "saddr { 10.0.0.1 } ip daddr { 10.1.0.9 } accept"), 1);
+    assert_int_equal(count_of(rules, "saddr { 10.0.0.9 } ip daddr { 10.1.0.1 } accept"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rules_beyond_the_limit_on_sets_match_one_address_each,
+                                        set_up, tear_down),
         cmocka_unit_test(rules_match_golden_cases),
         cmocka_unit_test_setup_teardown(malformed_object_denies_all_traffic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(departing_pod_rules_are_removed_first, set_up, tear_down),

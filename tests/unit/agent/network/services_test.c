@@ -1,4 +1,4 @@
-/* Tests the Service environment variables that containers receive. */
+/* Tests the Service environment variables that containers receive, and the limits on rules. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include <stdio.h>
 
+#include "agent/network/proxy/rules.h"
 #include "agent/network/services.h"
 #include "base/buf.h"
 
@@ -42,7 +43,7 @@ static void put(struct fixture *f, const char *ns, const char *name, const char 
 static int set_up(void **state)
 {
     struct fixture *f = TT_NEW(struct fixture);
-    f->services = services_new();
+    f->services = services_new(NULL);
     tt_buf_init(&f->out, TEXT_MAX);
     put(f, "default", "kubernetes", "\"clusterIP\":\"10.96.0.1\",\"ports\":[{\"port\":443}]");
     *state = f;
@@ -145,8 +146,9 @@ static void stored_services_cannot_have_reserved_addresses(void **state)
     assert_string_equal(services_owner(f->services, 0x0a60000a), "kube-system/dns");
 }
 
-/* Adds a Service with 64 ports and 1,000 endpoints, which needs about 1.5 MB of rules. */
-static void put_large(struct fixture *f, const char *ns, const char *name)
+/* Adds a Service with 64 ports and `count` endpoints. `extra` holds further members of its spec. */
+static void put_wide(struct fixture *f, const char *ns, const char *name, int count,
+                     const char *extra)
 {
     TT_AUTO_BUF struct tt_buf ports;
     TT_AUTO_BUF struct tt_buf slice;
@@ -155,17 +157,98 @@ static void put_large(struct fixture *f, const char *ns, const char *name)
     for (int i = 1; i <= 64; i++) {
         tt_buf_printf(&ports, "%s{\"name\":\"p%d\",\"port\":%d}", i > 1 ? "," : "", i, i);
     }
-    TT_AUTO_FREE char *spec = tt_xasprintf("\"clusterIP\":\"10.96.1.2\",\"ports\":[%s]", ports.ptr);
+    TT_AUTO_FREE char *spec =
+        tt_xasprintf("\"clusterIP\":\"10.96.1.2\",\"ports\":[%s]%s", ports.ptr, extra);
     put(f, ns, name, spec);
     tt_buf_printf(&slice,
                   "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
                   "\"addressType\":\"IPv4\",\"ports\":[%s],\"endpoints\":[",
                   name, ports.ptr);
-    for (int i = 0; i < 1000; i++) {
+    for (int i = 0; i < count; i++) {
         tt_buf_printf(&slice, "%s{\"addresses\":[\"10.244.100.100\"]}", i > 0 ? "," : "");
     }
     tt_buf_c(&slice, "]}");
     set(f, services_set_slice, ns, name, slice.ptr);
+}
+
+/* Adds a Service that needs about 2 MB of rules. */
+static void put_large(struct fixture *f, const char *ns, const char *name)
+{
+    put_wide(f, ns, name, 1000, "");
+}
+
+static bool rules_contain(const struct fixture *f, const char *key, const char *text)
+{
+    struct service_scripts scripts;
+    service_rules_write(f->services, tt_map_get(f->services->all, tt_str_c(key)), "t", true,
+                        &scripts);
+    bool is_found = strstr(scripts.add.ptr, text) != NULL;
+    service_scripts_fini(&scripts);
+    return is_found;
+}
+
+static void anonymous_maps_and_affinity_rules_are_limited(void **state)
+{
+    struct fixture *f = *state;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    put_wide(f, "shop", "few", 8, "");
+    put_wide(f, "shop", "many", 9, "");
+    put_wide(f, "shop", "sticky", 32, ",\"sessionAffinity\":\"ClientIP\"");
+    put_wide(f, "shop", "hashed", 33, ",\"sessionAffinity\":\"ClientIP\"");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_false(rules_contain(f, "shop/few", " map {"));
+    assert_true(rules_contain(f, "shop/few", "/0 numgen random mod 8 == 0 meta l4proto tcp dnat"));
+    assert_true(rules_contain(f, "shop/few", "/0 meta l4proto tcp dnat to 10.244.100.100:1\n"));
+    assert_true(services_rules_size(f->services, TT_STR("shop"), TT_STR("many")) > 64 * 8192);
+    assert_true(rules_contain(f, "shop/sticky", "@affinity"));
+    assert_false(rules_contain(f, "shop/hashed", "@affinity"));
+    ruleset_free(rules);
+}
+
+static uint64_t fake_ns(void *ctx)
+{
+    return *(const uint64_t *)ctx * 1000000;
+}
+
+static bool has_rules(const struct fixture *f, const char *ns, const char *name)
+{
+    return services_rules_size(f->services, tt_str_c(ns), tt_str_c(name)) > 0;
+}
+
+static void changes_of_a_namespace_are_paced(void **state)
+{
+    uint64_t now_ms = 100000;
+    const struct tt_clock clock = {.monotonic_ns = fake_ns, .ctx = &now_ms};
+    struct pacer *pacer = pacer_new(&clock);
+    struct fixture own = {.services = services_new(pacer)}, *f = &own;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    (void)state;
+    put_wide(f, "flood", "a", 9, "");
+    put_wide(f, "flood", "b", 9, "");
+    put_wide(f, "shop", "a", 1, "");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(has_rules(f, "flood", "a") && has_rules(f, "shop", "a"));
+    assert_false(has_rules(f, "flood", "b"));
+    assert_int_equal(pacer_commit(pacer, 10000), PACER_PAUSE_MS);
+
+    put_wide(f, "shop", "b", 1, "");
+    put_wide(f, "flood", "a", 10, "");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(has_rules(f, "flood", "a") && has_rules(f, "shop", "b"));
+    assert_false(has_rules(f, "flood", "b"));
+    /* Another Service may receive the address, so its release is never deferred. */
+    services_set(f->services, TT_STR("flood"), TT_STR("a"), NULL);
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_false(has_rules(f, "flood", "a"));
+
+    uint64_t delay_ms = pacer_commit(pacer, 0);
+    assert_true(delay_ms > 1000);
+    now_ms += delay_ms;
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(has_rules(f, "flood", "b"));
+    ruleset_free(rules);
+    services_free(f->services);
+    pacer_free(pacer);
 }
 
 static void one_namespace_cannot_fill_the_ruleset(void **state)
@@ -179,8 +262,7 @@ static void one_namespace_cannot_fill_the_ruleset(void **state)
     }
     assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
     for (name[0] = 'a'; name[0] < 'a' + COUNT; name[0]++) {
-        bool has_rules = services_rules_size(f->services, TT_STR("flood"), tt_str_c(name)) > 0;
-        (has_rules ? served : refused)[0] = name[0];
+        (has_rules(f, "flood", name) ? served : refused)[0] = name[0];
     }
     assert_true(served[0] != '\0' && refused[0] != '\0');
     put_large(f, "shop", "db");
@@ -199,6 +281,9 @@ static void one_namespace_cannot_fill_the_ruleset(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
+                                        tear_down),
+        cmocka_unit_test(changes_of_a_namespace_are_paced),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_ruleset, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stored_services_cannot_have_reserved_addresses, set_up,
                                         tear_down),
