@@ -193,12 +193,17 @@ static void runtime_condition(void *ctx, bool ready, const char *reason)
     }
 }
 
-static void refs_changed(void *ctx)
+static void refs_changed(void *ctx, const char *ns)
 {
     struct agent *agent = ctx;
     if (agent->sync != NULL) {
-        sync_refs_changed(agent->sync);
+        sync_refs_changed(agent->sync, ns);
     }
+}
+
+static void claims_changed(void *ctx)
+{
+    refs_changed(ctx, "");
 }
 
 static void token_changed(void *ctx, struct tt_str pod_uid)
@@ -439,7 +444,7 @@ static void open_sources(struct agent *agent)
                                          .root = agent->options.root,
                                          .node_name = agent->options.name,
                                          .options = &agent->options.eviction,
-                                         .changed = refs_changed,
+                                         .changed = claims_changed,
                                          .ctx = agent};
     agent->refs = refs_new(agent->loop, agent->client, refs_changed, agent);
     agent->tokens = tokens_new(&tokens);

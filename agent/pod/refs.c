@@ -19,11 +19,11 @@ static const struct {
 };
 
 struct refs {
-    struct tt_loop *loop;         /* borrowed */
-    struct tt_api_client *client; /* borrowed */
-    struct tt_map *entries;       /* key -> struct entry; entries free themselves */
-    struct tt_share_pool *shares; /* owned; one unit per entry in the map */
-    void (*changed)(void *ctx);   /* called when an object is fetched or changes */
+    struct tt_loop *loop;                       /* borrowed */
+    struct tt_api_client *client;               /* borrowed */
+    struct tt_map *entries;                     /* key -> struct entry; entries free themselves */
+    struct tt_share_pool *shares;               /* owned; one unit per entry in the map */
+    void (*changed)(void *ctx, const char *ns); /* an object was fetched or changed */
     void *ctx;
     uint64_t round;            /* current mark; older entries are swept */
     size_t open;               /* live entries, including swept ones */
@@ -35,6 +35,7 @@ struct refs {
 struct entry {
     struct refs *refs;            /* borrowed; outlives its entries */
     struct tt_share *share;       /* of its namespace; held while in the map */
+    char *namespace;              /* owned; "" for a cluster-scoped kind */
     struct tt_informer *informer; /* owned; watches this one object */
     struct tt_arena *arena;       /* holds the object; NULL if absent */
     yyjson_val *object;           /* in the arena; NULL if absent */
@@ -43,7 +44,7 @@ struct entry {
 };
 
 struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
-                      void (*changed)(void *ctx), void *ctx)
+                      void (*changed)(void *ctx, const char *ns), void *ctx)
 {
     struct refs *refs = TT_NEW(struct refs);
     refs->loop = loop;
@@ -77,7 +78,7 @@ static void entry_changed(void *ctx, enum tt_informer_change change,
         }
     }
     if (entry->is_synced) {
-        entry->refs->changed(entry->refs->ctx);
+        entry->refs->changed(entry->refs->ctx, entry->namespace);
     }
 }
 
@@ -85,7 +86,7 @@ static void entry_synced(void *ctx)
 {
     struct entry *entry = ctx;
     entry->is_synced = true;
-    entry->refs->changed(entry->refs->ctx);
+    entry->refs->changed(entry->refs->ctx, entry->namespace);
 }
 
 static void refs_free_when_done(struct refs *refs)
@@ -105,6 +106,7 @@ static void entry_closed(void *ctx)
     struct entry *entry = ctx;
     struct refs *refs = entry->refs;
     entry_clear(entry);
+    tt_free(entry->namespace);
     tt_free(entry);
     refs->open--;
     refs_free_when_done(refs);
@@ -145,6 +147,7 @@ static int entry_new(struct refs *refs, enum pod_object_kind kind, struct tt_str
         tt_free(entry);
         return r;
     }
+    entry->namespace = tt_str_xdup(namespace_of(kind, ns));
     refs->open++;
     *ret_entry = entry;
     return TT_OK;

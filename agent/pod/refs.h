@@ -45,8 +45,9 @@ int ref_handler(const struct ref_source *source, const struct pod *pod, struct t
                 const char **ret_handler, struct tt_err *err) TT_MUST_USE;
 
 struct refs;
+/* Creates the set of watches. `changed` receives the object's namespace, or "" if it has none. */
 struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
-                      void (*changed)(void *ctx), void *ctx);
+                      void (*changed)(void *ctx, const char *ns), void *ctx);
 /* Starts a mark-and-sweep round over the watched objects that pods reference. Call refs_mark for
  * each pod next, and then refs_end, which stops the watches of unmarked objects. */
 void refs_begin(struct refs *refs);

@@ -64,11 +64,6 @@ struct rt_pod sync_observed(const struct sync *sync, const struct sync_pod *sp)
     return rt_snapshot_pod(sync->snapshot, tt_str_c(sp->uid));
 }
 
-bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot)
-{
-    return slot->running || slot->visible_seq > sync->snapshot_seq;
-}
-
 struct env_context sync_env_context(const struct sync_pod *sp)
 {
     const struct sync_config *config = &sp->sync->config;
@@ -160,6 +155,7 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     }
     if (pod != NULL) {
         sync_keep_sizes(sp, pod);
+        (void)snprintf(sp->namespace, sizeof sp->namespace, "%s", pod->namespace);
     }
     pod_unref(sp->pod);
     sp->pod = pod;
@@ -315,15 +311,17 @@ void sync_pods_complete(struct sync *sync)
     sync_requeue_all(sync);
 }
 
-void sync_refs_changed(struct sync *sync)
+void sync_refs_changed(struct sync *sync, const char *ns)
 {
     size_t cursor = 0;
     struct tt_str uid;
     void *value;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
-        inputs_changed(value);
+        if (ns[0] == '\0' || strcmp(((const struct sync_pod *)value)->namespace, ns) == 0) {
+            inputs_changed(value);
+            sync_requeue(value, 0);
+        }
     }
-    sync_requeue_all(sync);
 }
 
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid)
@@ -703,7 +701,7 @@ static void pass_fired(struct tt_timer *timer)
     struct sync *sync = TT_CONTAINER_OF(timer, struct sync, pass);
     bool all = sync->syncs_all;
     sync->pass_due_ms = 0;
-    sync->pass_work = 0;
+    sync_reset_volume_time(sync);
     if (sync->list_pending) {
         sync_request_list(sync);
     }
@@ -715,10 +713,6 @@ static void pass_fired(struct tt_timer *timer)
     }
     sync->syncs_all = false;
     sync_due_pods(sync, all);
-    if (sync_is_over_budget(sync)) {
-        sync->syncs_all = true; /* for the deferred work */
-        schedule_pass(sync, 1);
-    }
 }
 
 size_t sync_pod_count(const struct sync *sync)
@@ -741,6 +735,9 @@ struct sync *sync_new(const struct sync_config *config)
     sync->cpu = tt_cpu_share_new(config->clock, TT_CPU_ALWAYS_CONTENDED);
     tt_list_init(&sync->checks);
     tt_list_init(&sync->hooks);
+    tt_list_init(&sync->heavy);
+    tt_list_init(&sync->refreshes);
+    sync->pass_ns = tt_map_new(PODS_MAX, tt_free);
     tt_timer_init(&sync->pass, config->loop, pass_fired);
     tt_timer_init(&sync->resync, config->loop, resync_fired);
     tt_timer_init(&sync->settle, config->loop, settle_fired);
@@ -758,6 +755,7 @@ void sync_free_when_done(struct sync *sync)
     void (*closed)(void *) = sync->closed;
     void *closed_ctx = sync->closed_ctx;
     tt_map_free(sync->pods);
+    tt_map_free(sync->pass_ns);
     tt_share_pool_free(sync->shares);
     tt_cpu_share_free(sync->cpu);
     rt_snapshot_free(sync->snapshot);

@@ -71,10 +71,11 @@ void sync_pods_complete(struct sync *sync);
  * are synced. Call when the runtime reports a change. The list is repeated several times over 2.5
  * s, because it may lag behind the report. */
 void sync_runtime_changed(struct sync *sync);
-/* Schedules all pods to be synced because an object that pods reference, such as a ConfigMap or
- * Secret, changed. Also marks their volumes for a refresh and clears the backoff of configuration
- * and mount failures, except for pods that are too large. */
-void sync_refs_changed(struct sync *sync);
+/* Schedules the pods of the namespace `ns`, or all pods if it is "", to be synced because an object
+ * that pods reference, such as a ConfigMap or Secret, changed. Also marks their volumes for a
+ * refresh and clears the backoff of configuration and mount failures, except for pods that are too
+ * large. */
+void sync_refs_changed(struct sync *sync, const char *ns);
 /* Requeues a pod because one of its service account tokens changed. Also marks its volumes for a
  * refresh and clears the backoff of its configuration and mount failures, unless it is too large.
  * Ignores an unknown pod. */

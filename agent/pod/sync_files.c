@@ -1,5 +1,5 @@
 /* File operations outside of steps: refreshing volume contents and cleaning up after a pod. */
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 
 #include <stdio.h>
 
@@ -8,12 +8,18 @@
 #include "agent/volumes/unmount.h"
 #include "base/log.h"
 
-enum { CLEAN_RETRY_MS = 10000, PROJECT_RETRY_MS = 10000, PASS_WORK_MAX = BUDGET_WORK / 4 };
+enum {
+    CLEAN_RETRY_MS = 10000,
+    PROJECT_RETRY_MS = 10000,
+    PASS_NS_MAX = 5000000, /* per namespace, for planning volumes */
+    REFRESHES_MAX = 4,     /* per namespace; each holds the content of a pod's volumes */
+};
 
 struct work {
     struct files_job job;    /* applies the volumes, or removes all files */
     struct sync_pod *sp;     /* pinned: counted in sp->steps */
     struct volumes *volumes; /* owned; NULL for removal */
+    struct tt_list link;     /* in sync->refreshes if it is a refresh */
 };
 
 static struct work *work_new(struct sync_pod *sp)
@@ -22,6 +28,7 @@ static struct work *work_new(struct sync_pod *sp)
     work->sp = sp;
     work->job.ctx = work;
     (void)snprintf(work->job.pod, sizeof work->job.pod, "%s", sp->uid);
+    (void)snprintf(work->job.namespace, sizeof work->job.namespace, "%s", sp->namespace);
     sp->steps++;
     sp->sync->requests++;
     return work;
@@ -71,6 +78,17 @@ void sync_report_volumes(const struct sync_pod *sp, const struct volumes *volume
     }
 }
 
+static size_t count_refreshes(const struct sync_pod *sp)
+{
+    size_t count = 0;
+    const struct tt_list *head = &sp->sync->refreshes;
+    for (const struct tt_list *node = head->next; node != head; node = node->next) {
+        const struct work *work = TT_CONTAINER_OF(node, const struct work, link);
+        count += strcmp(work->sp->namespace, sp->namespace) == 0;
+    }
+    return count;
+}
+
 static void applied(struct files_job *job, const struct tt_err *err)
 {
     struct work *work = job->ctx;
@@ -80,24 +98,46 @@ static void applied(struct files_job *job, const struct tt_err *err)
         sp->volumes_stale = true;
         sp->volumes_retry_ms = sync_mono_ms(sp->sync) + PROJECT_RETRY_MS;
     }
+    if (count_refreshes(sp) >= REFRESHES_MAX) {
+        sync_requeue_all(sp->sync); /* another pod may be waiting */
+    }
+    tt_list_remove(&work->link);
+    sp->is_refreshing = false;
     work_free(work);
 }
 
-bool sync_is_over_budget(const struct sync *sync)
+void sync_reset_volume_time(struct sync *sync)
 {
-    return sync->pass_work > PASS_WORK_MAX;
+    struct tt_str ns;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sync->pass_ns, &cursor, &ns, &value);) {
+        (void)tt_map_remove(sync->pass_ns, ns); /* safe during iteration */
+    }
+}
+
+bool sync_defer_volumes(struct sync_pod *sp)
+{
+    const uint64_t *spent_ns = tt_map_get(sp->sync->pass_ns, tt_str_c(sp->namespace));
+    if (spent_ns == NULL || *spent_ns < PASS_NS_MAX) {
+        return false;
+    }
+    sync_requeue(sp, 1);
+    return true;
 }
 
 int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
                       struct volumes **ret_volumes, struct tt_err *err)
 {
-    struct budget budget;
-    struct env_context budgeted = *context;
-    budget_init(&budget);
-    budgeted.budget = &budget;
-    int r = volumes_plan(sp->sync->root, &budgeted, ret_volumes, err);
-    sp->sync->pass_work += BUDGET_WORK - budget.left;
-    budget_fini(&budget);
+    struct sync *sync = sp->sync;
+    uint64_t *spent_ns = tt_map_get(sync->pass_ns, tt_str_c(sp->namespace));
+    if (spent_ns == NULL) {
+        spent_ns = TT_NEW(uint64_t);
+        int r = tt_map_set(sync->pass_ns, tt_str_c(sp->namespace), spent_ns, NULL);
+        TT_ASSERT(r == TT_OK); /* it holds as many entries as sync->pods */
+    }
+    uint64_t began_ns = tt_clock_ns(sync->config.clock);
+    int r = volumes_plan(sync->root, context, ret_volumes, err);
+    *spent_ns += tt_clock_ns(sync->config.clock) - began_ns;
     return r;
 }
 
@@ -108,7 +148,8 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct env_context context = sync_env_context(sp);
     uint64_t now_ms = sync_mono_ms(sp->sync);
     tt_err_init(&err);
-    if (sp->is_unmounted) {
+    /* An object can change faster than its files are written, so the updates must not queue up. */
+    if (sp->is_unmounted || sp->is_refreshing || count_refreshes(sp) >= REFRESHES_MAX) {
         return;
     }
     if (now_ms < sp->volumes_retry_ms) {
@@ -116,7 +157,7 @@ void sync_refresh_volumes(struct sync_pod *sp)
         return;
     }
     /* One object may be mounted by every pod, so yield to the loop when over budget. */
-    if (sync_is_over_budget(sp->sync)) {
+    if (sync_defer_volumes(sp)) {
         return;
     }
     /* A failed plan is not retried, since it depends only on the pod and its objects. */
@@ -126,6 +167,8 @@ void sync_refresh_volumes(struct sync_pod *sp)
         return;
     }
     struct work *work = work_new(sp);
+    sp->is_refreshing = true;
+    tt_list_push_back(&sp->sync->refreshes, &work->link);
     work->volumes = volumes;
     work->job.work = apply;
     work->job.done = applied;

@@ -17,7 +17,6 @@
 
 #define SYNC_REASON_CONFIG "CreateContainerConfigError"
 #define SYNC_REASON_MOUNT  "FailedMount"
-enum { SYNC_HEAVY_MAX = 6 }; /* concurrent heavy steps; more only adds latency */
 
 enum sync_check_kind { SYNC_CHECK_STARTUP, SYNC_CHECK_LIVENESS, SYNC_CHECK_READINESS };
 enum { SYNC_CHECKS = 3 };
@@ -59,6 +58,7 @@ struct sync_slot {
 struct sync_pod {
     struct sync *sync;            /* owner */
     char uid[64];                 /* key in sync->pods; never changes */
+    char namespace[64];           /* "" for an orphan */
     struct tt_share *share;       /* its namespace's unit of sync->shares; NULL = none */
     struct pod *pod;              /* desired state; NULL if deleted or orphaned */
     struct sync_slot sandbox;     /* for pod-level steps */
@@ -76,6 +76,7 @@ struct sync_pod {
     uint64_t clean_retry_ms;      /* monotonic; earliest cleanup retry */
     uint64_t object_changes;      /* counts possible changes to referenced objects */
     bool volumes_stale;           /* volumes need to be refreshed */
+    bool is_refreshing;           /* a refresh is in sync->refreshes */
     uint64_t volumes_retry_ms;    /* monotonic; earliest refresh retry */
     bool is_admitted;             /* admission has run, with either result */
     char rejected_reason[128];    /* e.g. "OutOfcpu"; "" if admitted */
@@ -126,11 +127,12 @@ struct sync {
     size_t settle_step;        /* relists since that event */
     uint64_t pass_due_ms;      /* monotonic deadline of `pass`; 0 = not armed */
     bool syncs_all;            /* the next pass syncs all pods */
-    uint64_t pass_work;        /* budget spent on volumes in this pass */
+    struct tt_map *pass_ns;    /* namespace -> uint64_t, time spent on volumes in this pass */
+    struct tt_list refreshes;  /* unfinished updates of volumes */
     struct tt_list checks;     /* running probes */
     struct tt_list hooks;      /* steps that are running a hook */
     size_t steps;              /* running steps */
-    size_t heavy_steps;        /* those that load the runtime; see SYNC_HEAVY_MAX */
+    struct tt_list heavy;      /* of struct sync_heavy: those that load the runtime */
     size_t requests;           /* running API requests, probes and other file jobs */
     bool closing;              /* starts no steps; freed once all have finished */
     int timers_open;           /* timers not yet closed */
@@ -167,13 +169,13 @@ bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *er
                            uint64_t mono_ms);
 /* Starts `action` asynchronously, or skips it for a later pass to plan again. A container or
  * sandbox runs one action at a time, and a failed stop or removal delays only further stops and
- * removals. PLAN_PREPARE, PLAN_START and PLAN_REMOVE_SANDBOX are also skipped if SYNC_HEAVY_MAX of
- * them are running or the pass is over budget. PLAN_CLEAN and PLAN_DELETE have their own backoff.
- * Only PLAN_DELETE starts while the sync loop is closing. */
+ * removals. PLAN_PREPARE, PLAN_START and PLAN_REMOVE_SANDBOX are also skipped without
+ * sync_heavy_has_room, or after sync_defer_volumes. PLAN_CLEAN and PLAN_DELETE have their own
+ * backoff. Only PLAN_DELETE starts while the sync loop is closing. */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
 /* Starts the postStart hook of the instance `id` of container `index`, whose start a previous agent
- * did not complete. Does nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are
- * running; a later pass retries. */
+ * did not complete. Does nothing if the sync loop is closing or has no room for a heavy step; a
+ * later pass retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
@@ -181,17 +183,15 @@ void sync_hooks_cancel(struct sync *sync);
  * stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
 /* Starts updating the content of the pod's volumes on the thread pool. `sp` is not freed until that
- * is done. Defers the update during a retry backoff or if the pass is over budget. A failure to
- * compute the content is logged and not retried. */
+ * is done. Defers the update during a retry backoff, another update of the pod or several of its
+ * namespace, or after sync_defer_volumes. A failure to compute the content is not retried. */
 void sync_refresh_volumes(struct sync_pod *sp);
-/* Computes the desired content of the pod's volumes (volumes_plan), and counts the cost towards the
- * work limit of the current sync pass. */
+/* Computes the desired content of the pod's volumes (volumes_plan), and counts the time towards the
+ * limit of its namespace in the current sync pass. */
 int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
                       struct volumes **ret_volumes, struct tt_err *err) TT_MUST_USE;
 /* Records a warning if volumes_apply had to create a volume without a size limit. */
 void sync_report_volumes(const struct sync_pod *sp, const struct volumes *volumes);
-/* Reports whether the current sync pass has reached its limit of work on volumes. */
-bool sync_is_over_budget(const struct sync *sync);
 void sync_clean(struct sync_pod *sp);
 /* Initializes `request` and requests the Service environment variables for a container of `pod`;
  * only those of the API Service if enableServiceLinks is false. Later calls `done` with them in

@@ -1,4 +1,5 @@
-/* The parts of a sync pass that concern log links, extended resources and shutdown.
+/* The parts of a sync pass that concern log links, extended resources, shutdown and the limits
+ * that namespaces share.
  *
  * Ownership: as in sync.h.
  * Thread: the loop thread.
@@ -25,5 +26,22 @@ void sync_apply_shutdown(struct sync_pod *sp);
 /* Returns `grace_s`, limited to the seconds left until sync->shutdown.end_ms if the node is
  * shutting down. */
 uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s);
+
+enum { SYNC_HEAVY_MAX = 6 }; /* concurrent heavy steps; more only adds latency */
+/* The place of a step in sync->heavy. */
+struct sync_heavy {
+    struct tt_list link; /* unlinked if the step is not heavy */
+    const struct sync_pod *sp;
+    bool is_reserved; /* started beyond SYNC_HEAVY_MAX */
+};
+/* Requeues the pod and returns true if its namespace has used its time for volumes in this pass. */
+bool sync_defer_volumes(struct sync_pod *sp);
+void sync_reset_volume_time(struct sync *sync);
+/* Reports whether the pod may start a heavy step. */
+bool sync_heavy_has_room(const struct sync_pod *sp);
+/* Counts a step as heavy, even without room. Does nothing if it already counts. */
+void sync_heavy_take(struct sync_pod *sp, struct sync_heavy *heavy);
+/* Stops counting a step as heavy. Does nothing if it does not count. */
+void sync_heavy_release(struct sync_heavy *heavy);
 
 #endif

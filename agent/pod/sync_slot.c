@@ -2,12 +2,21 @@
  *
  * If a dependency has not been fetched yet, the start is retried every second and reported only
  * after 5 s, because most such waits are brief. Any other failure is reported immediately and
- * retried with exponential backoff. */
+ * retried with exponential backoff.
+ *
+ * This file also limits the steps that load the runtime to SYNC_HEAVY_MAX. A pass visits the pods
+ * in a fixed order, and a tenant determines how long its steps take, so one namespace could keep
+ * all of these places. As many further places are reserved for namespaces without a heavy step. */
 #include <stdio.h>
 
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 
 enum { UNKNOWN_RETRY_MS = 1000, UNKNOWN_REPORT_MS = 5000 };
+
+bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot)
+{
+    return slot->running || slot->visible_seq > sync->snapshot_seq;
+}
 
 static uint64_t retry_delay_ms(uint32_t fails)
 {
@@ -63,4 +72,47 @@ void sync_slot_succeed(struct sync_slot *slot)
     slot->retry_ms = 0;
     slot->reason[0] = '\0';
     slot->message[0] = '\0';
+}
+
+/* ---- heavy steps ---- */
+
+struct usage {
+    size_t all, own, reserved;
+};
+
+static struct usage usage_of(const struct sync_pod *sp)
+{
+    struct usage usage = {.all = 0};
+    const struct tt_list *head = &sp->sync->heavy;
+    for (const struct tt_list *node = head->next; node != head; node = node->next) {
+        const struct sync_heavy *heavy = TT_CONTAINER_OF(node, const struct sync_heavy, link);
+        usage.all++;
+        usage.own += strcmp(heavy->sp->namespace, sp->namespace) == 0;
+        usage.reserved += heavy->is_reserved;
+    }
+    return usage;
+}
+
+bool sync_heavy_has_room(const struct sync_pod *sp)
+{
+    const struct usage usage = usage_of(sp);
+    return usage.all < SYNC_HEAVY_MAX || (usage.own == 0 && usage.reserved < SYNC_HEAVY_MAX);
+}
+
+void sync_heavy_take(struct sync_pod *sp, struct sync_heavy *heavy)
+{
+    if (tt_list_empty(&heavy->link)) {
+        const struct usage usage = usage_of(sp);
+        heavy->sp = sp;
+        heavy->is_reserved = usage.all >= SYNC_HEAVY_MAX && usage.own == 0;
+        tt_list_push_back(&sp->sync->heavy, &heavy->link);
+    }
+}
+
+void sync_heavy_release(struct sync_heavy *heavy)
+{
+    if (!tt_list_empty(&heavy->link)) {
+        tt_list_remove(&heavy->link);
+        sync_requeue_all(heavy->sp->sync); /* another heavy step may start */
+    }
 }

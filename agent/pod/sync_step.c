@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "agent/pod/guards.h"
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 #include "agent/probes/hook.h"
 #include "agent/runtime/pull_secrets.h"
 #include "agent/volumes/mounts.h"
@@ -46,7 +46,7 @@ struct step {
     struct tt_list hook_link; /* in sync->hooks while it runs */
     uint64_t began_ms;        /* monotonic start of preStop or draining */
     uint64_t object_changes;  /* sp->object_changes at the start */
-    bool is_heavy;            /* counted in sync->heavy_steps */
+    struct sync_heavy heavy;  /* in sync->heavy, except while it waits */
     bool is_detached;         /* slot released; the hook's result is ignored */
     struct tt_arena *arena;   /* owned; holds the environment and mounts */
 };
@@ -76,24 +76,6 @@ static void log_step(const struct step *step, enum tt_log_level level, const cha
     }
 }
 
-static void release_heavy(struct step *step)
-{
-    struct sync *sync = step->sp->sync;
-    if (step->is_heavy) {
-        TT_ASSERT(sync->heavy_steps > 0);
-        step->is_heavy = false;
-        sync->heavy_steps--;
-        sync_requeue_all(sync); /* another heavy step may start */
-    }
-}
-
-/* Counts a step as heavy again after it has waited, even if that exceeds the limit. */
-static void resume_heavy(struct step *step)
-{
-    step->sp->sync->heavy_steps += step->is_heavy ? 0 : 1;
-    step->is_heavy = true;
-}
-
 /* Releases the slot, which becomes free once a snapshot reflects this step's work. */
 static void release_slot(struct step *step)
 {
@@ -107,7 +89,7 @@ static void step_free(struct step *step)
 {
     struct sync_pod *sp = step->sp;
     struct sync *sync = sp->sync;
-    release_heavy(step);
+    sync_heavy_release(&step->heavy);
     if (!step->is_detached) {
         release_slot(step);
     }
@@ -240,7 +222,7 @@ static int provision_volume(struct files_job *job, struct tt_err *err)
 
 static void job_deferred(struct files_job *job)
 {
-    release_heavy(job->ctx);
+    sync_heavy_release(&((struct step *)job->ctx)->heavy);
 }
 
 /* Runs `work` on the file queue. `done` continues the step. */
@@ -396,7 +378,7 @@ static void run_post_start(struct step *step)
     }
     step->hook.timeout_ms = POST_START_MS + hook_sleep_ms(step->hook.action);
     slot_of(step)->hook = step;
-    release_heavy(step);
+    sync_heavy_release(&step->heavy);
     start_hook(step, "PostStartHookError");
 }
 
@@ -446,7 +428,7 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
         config_failed(step, err);
         return;
     }
-    resume_heavy(step);
+    sync_heavy_take(step->sp, &step->heavy);
     step->call = (struct rt_call){
         .verb = RT_START, .container = &step->container, .done = container_started, .ctx = step};
     start_call(step, "CreateContainerError");
@@ -519,13 +501,13 @@ static void services_ready(struct network_request *request)
 
 static void image_pulling(struct rt_call *call)
 {
-    release_heavy(call->ctx);
+    sync_heavy_release(&((struct step *)call->ctx)->heavy);
 }
 
 static void image_ready(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
-    resume_heavy(step);
+    sync_heavy_take(step->sp, &step->heavy);
     record_image(step, call, err);
     if (step->sp->rejected_reason[0] != '\0') { /* the pod has failed during the pull */
         step_free(step);
@@ -599,7 +581,7 @@ static void volumes_ready(struct files_job *job, const struct tt_err *err)
     if (err != NULL) {
         mount_failed(step, err);
     } else {
-        resume_heavy(step);
+        sync_heavy_take(step->sp, &step->heavy);
         start_call(step, "CreatePodSandboxError");
     }
 }
@@ -733,11 +715,13 @@ static struct step *step_new(struct sync_pod *sp, const struct plan_action *acti
     (void)snprintf(step->id, sizeof step->id, "%s", action->id != NULL ? action->id : "");
     step->object_changes = sp->object_changes;
     step->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    step->is_heavy = is_heavy(action->verb);
+    tt_list_init(&step->heavy.link);
     slot_of(step)->running = true;
     sp->steps++;
     sp->sync->steps++;
-    sp->sync->heavy_steps += step->is_heavy ? 1 : 0;
+    if (is_heavy(action->verb)) {
+        sync_heavy_take(sp, &step->heavy);
+    }
     return step;
 }
 
@@ -762,8 +746,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
     size_t index = action->index;
     const struct sync_slot *slot =
         index != SIZE_MAX && index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
-    bool full = is_heavy(action->verb) &&
-                (sp->sync->heavy_steps >= SYNC_HEAVY_MAX || sync_is_over_budget(sp->sync));
+    bool full = is_heavy(action->verb) && (!sync_heavy_has_room(sp) || sync_defer_volumes(sp));
     bool is_start = action->verb == PLAN_PREPARE || action->verb == PLAN_START;
     uint64_t now_ms = sync_mono_ms(sp->sync);
     if (!is_start && now_ms < slot->end_retry_ms) {
@@ -786,7 +769,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id)
 {
     const struct plan_action action = {.verb = PLAN_START, .id = id, .index = index};
-    if (!sp->sync->closing && sp->sync->heavy_steps < SYNC_HEAVY_MAX) {
+    if (!sp->sync->closing && sync_heavy_has_room(sp)) {
         run_post_start(step_new(sp, &action)); /* otherwise retried when a step ends */
     }
 }

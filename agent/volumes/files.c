@@ -1,16 +1,32 @@
-/* Jobs are either waiting or running. When one finishes, the first waiting job whose pod has no
- * running job starts. A job in the lane counts as running, and then returns to the front of the
- * waiting jobs. */
+/* Jobs are either waiting or running. When one finishes, the first waiting job starts whose pod has
+ * no running job and whose namespace leaves a thread for others. A job in the lane counts as
+ * running, and then returns to the front of the waiting jobs. */
 #include "agent/volumes/files.h"
 
 #include <string.h>
 
 #include "base/mem.h"
 
-enum { RUNNING_MAX = 3 };
-
 static void start_next(struct files *files);
 static void start_lane(struct files_lane *lane);
+
+/* Returns the index of `job` in files->threads, or FILES_THREADS. A NULL `job` finds a free one. */
+static size_t find_thread(const struct files *files, const struct files_job *job)
+{
+    size_t i = 0;
+    while (i < FILES_THREADS && files->threads[i] != job) {
+        i++;
+    }
+    return i;
+}
+
+static void replace_job(struct files *files, const struct files_job *old,
+                        const struct files_job *job)
+{
+    size_t i = find_thread(files, old);
+    TT_ASSERT(i < FILES_THREADS);
+    files->threads[i] = job;
+}
 
 static void work(uv_work_t *uv)
 {
@@ -30,7 +46,7 @@ static void after(uv_work_t *uv, int status)
     struct files_job *job = TT_CONTAINER_OF(uv, struct files_job, uv);
     struct files *files = job->files;
     TT_ASSERT(status == 0); /* jobs are never canceled */
-    files->running_count--;
+    replace_job(files, job, NULL);
     if (job->result != TT_EPENDING || job->lane_work == NULL) {
         finish(job);
         return;
@@ -111,19 +127,29 @@ static bool pod_is_free(const struct files *files, const struct files_job *job)
     return true;
 }
 
+static bool namespace_has_room(const struct files *files, const struct files_job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < FILES_THREADS; i++) {
+        const struct files_job *other = files->threads[i];
+        count += other != NULL && strcmp(other->namespace, job->namespace) == 0;
+    }
+    return job->namespace[0] == '\0' || count < FILES_THREADS - 1;
+}
+
 static void start_next(struct files *files)
 {
     struct tt_list *next;
     for (struct tt_list *node = files->waiting.next;
-         node != &files->waiting && files->running_count < RUNNING_MAX; node = next) {
+         node != &files->waiting && find_thread(files, NULL) < FILES_THREADS; node = next) {
         struct files_job *job = TT_CONTAINER_OF(node, struct files_job, link);
         next = node->next;
-        if (!pod_is_free(files, job)) {
+        if (!namespace_has_room(files, job) || !pod_is_free(files, job)) {
             continue;
         }
         tt_list_remove(&job->link);
         tt_list_push_back(&files->running, &job->link);
-        files->running_count++;
+        replace_job(files, NULL, job);
         int r = uv_queue_work(tt_loop_uv(files->loop), &job->uv, work, after);
         TT_ASSERT(r == 0); /* fails only without a callback */
     }
@@ -137,9 +163,7 @@ void files_lane_init(struct files_lane *lane)
 
 void files_init(struct files *files, struct tt_loop *loop, struct files_lane *lane)
 {
-    files->lane = lane;
-    files->loop = loop;
-    files->running_count = 0;
+    *files = (struct files){.lane = lane, .loop = loop};
     tt_list_init(&files->waiting);
     tt_list_init(&files->running);
 }

@@ -1,5 +1,5 @@
 /* Runs file jobs on libuv's thread pool. Jobs of one pod run sequentially, in order; jobs of
- * different pods run concurrently.
+ * different pods run concurrently. The jobs of one namespace never occupy all threads.
  *
  * Work that must be serialized on the whole node, such as changing a volume's image, runs in a
  * lane, which occupies at most one thread and serves the namespaces round-robin. A job that waits
@@ -16,6 +16,8 @@
 
 #include "base/loop.h"
 
+enum { FILES_THREADS = 3 };
+
 struct files_job {
     char pod[64];                                                  /* pod UID; serializes jobs */
     int (*work)(struct files_job *job, struct tt_err *err);        /* runs on a pool thread */
@@ -25,7 +27,7 @@ struct files_job {
      * again. */
     int (*lane_work)(struct files_job *job, struct tt_err *err);
     void (*deferred)(struct files_job *job); /* optional; the job starts to wait for the lane */
-    char namespace[64];                      /* whose turn the lane work uses */
+    char namespace[64];                      /* whose threads and turn it uses; "" = none */
     /* Internal state: */
     struct tt_list link, lane_link;
     struct files *files;
@@ -42,7 +44,7 @@ struct files {
     struct tt_loop *loop;    /* borrowed */
     struct tt_list waiting;  /* in submission order */
     struct tt_list running;  /* at most one job per pod; includes those in the lane */
-    unsigned running_count;  /* at most RUNNING_MAX; excludes those in the lane */
+    const struct files_job *threads[FILES_THREADS]; /* running outside the lane; NULL = free */
 };
 void files_lane_init(struct files_lane *lane);
 /* Initializes a queue. Several queues of one loop can share `lane`. */

@@ -139,7 +139,7 @@ static void poll_fired(struct tt_timer *timer)
     volume_path(test, volume);
     (void)snprintf(aside, sizeof aside, "%s/aside", test->root);
     if (test->phase == 0) {
-        sync_refs_changed(test->sync);
+        sync_refs_changed(test->sync, "");
         test->phase = 1;
     } else if (test->phase == 1 && file_equals(test, "v/word", "one") &&
                file_equals(test, "own/labels", "colour=\"red\"")) {
@@ -149,7 +149,7 @@ static void poll_fired(struct tt_timer *timer)
         test->word = "two";
         test->lookups = 0;
         test->began_ms = tt_clock_ms(&fast_clock);
-        sync_refs_changed(test->sync);
+        sync_refs_changed(test->sync, "");
         test->phase = 2;
     } else if (test->phase == 2 && test->lookups >= 2) {
         /* Backoff, not a busy loop. */

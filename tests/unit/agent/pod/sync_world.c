@@ -192,6 +192,7 @@ static void sim_run(struct sim *sim, struct rt_call *call)
 void sim_end_hanging(struct sim *sim)
 {
     sim->execs_hang = false;
+    sim->stalled = NULL;
     while (sim->hanging_count > 0) {
         fail_call(sim->hanging[--sim->hanging_count], "killed");
     }
@@ -205,7 +206,12 @@ static void sim_fired(struct tt_timer *timer)
     memcpy(calls, sim->queue, count * sizeof *calls);
     sim->queued = 0;
     for (size_t i = 0; i < count; i++) {
-        sim_run(sim, calls[i]);
+        if (calls[i]->verb == RT_PREPARE && sim->stalled != NULL &&
+            strcmp(calls[i]->namespace, sim->stalled) == 0) {
+            sim->hanging[sim->hanging_count++] = calls[i];
+        } else {
+            sim_run(sim, calls[i]);
+        }
     }
 }
 
@@ -240,6 +246,7 @@ static enum ref_state find_ref(void *ctx, enum pod_object_kind kind, struct tt_s
 {
     struct test *test = ctx;
     (void)ns;
+    test->lookups += kind != POD_RUNTIME_CLASS;
     if (kind != POD_RUNTIME_CLASS || !tt_str_eq_c(name, "boxed")) {
         return REF_ABSENT;
     }

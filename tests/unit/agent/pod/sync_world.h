@@ -49,6 +49,7 @@ struct sim {
     unsigned execs_at_stop; /* value of execs at the last container stop */
     int exec_code;          /* exit code of subsequent execs */
     bool execs_hang;        /* subsequent execs never complete */
+    const char *stalled;    /* namespace whose sandboxes are never created; may be NULL */
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
     unsigned removals;     /* removal calls received */
@@ -71,7 +72,8 @@ struct test {
     int phase;
     bool failed;
     uint64_t began_ms;
-    unsigned polls; /* poll counter, maintained by the steps */
+    unsigned lookups; /* of ConfigMaps and Secrets */
+    unsigned polls;   /* poll counter, maintained by the steps */
 };
 
 /* Returns the sandbox or container with this ID, or NULL. */

@@ -179,9 +179,60 @@ static void blocked_lane_delays_no_other_pod_and_namespaces_take_turns(void **st
     tt_free(test);
 }
 
+/* Jobs 0 to 2 are one tenant's, and block until job 3, which is another's, has run. */
+static int wait_for_other_tenant(struct files_job *job, struct tt_err *err)
+{
+    struct lane_test *test = job->ctx;
+    (void)err;
+    if (job != &test->job[FILES_THREADS]) {
+        (void)sem_wait(&test->proceed);
+    }
+    (void)sem_post(&test->proceed);
+    return TT_OK;
+}
+
+static void tenant_job_done(struct files_job *job, const struct tt_err *err)
+{
+    struct lane_test *test = job->ctx;
+    assert_null(err);
+    if (++test->done_count == FILES_THREADS + 1) {
+        tt_loop_stop(test->loop);
+    }
+}
+
+static void start_tenant_test(void *ctx)
+{
+    struct lane_test *test = ctx;
+    files_init(&test->files[0], test->loop, NULL);
+    for (int i = 0; i <= FILES_THREADS; i++) {
+        struct files_job *job = &test->job[i];
+        *job =
+            (struct files_job){.work = wait_for_other_tenant, .done = tenant_job_done, .ctx = test};
+        (void)snprintf(job->pod, sizeof job->pod, "pod-%d", i);
+        (void)snprintf(job->namespace, sizeof job->namespace, "ns-%d", i == FILES_THREADS);
+        files_run(&test->files[0], job);
+    }
+    assert_ptr_equal(test->files[0].waiting.next, &test->job[FILES_THREADS - 1].link);
+}
+
+static void one_namespace_cannot_occupy_all_threads(void **state)
+{
+    struct lane_test *test = TT_NEW(struct lane_test);
+    (void)state;
+    assert_int_equal(sem_init(&test->proceed, 0, 0), 0);
+    const struct tt_loop_config config = {
+        .name = "test", .mailbox_max = 16, .on_start = start_tenant_test, .ctx = test};
+    test->loop = tt_loop_new(&config, NULL);
+    tt_loop_run_here(test->loop);
+    tt_loop_free(test->loop);
+    (void)sem_destroy(&test->proceed);
+    tt_free(test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_namespace_cannot_occupy_all_threads),
         cmocka_unit_test(jobs_of_a_pod_keep_their_order),
         cmocka_unit_test(blocked_lane_delays_no_other_pod_and_namespaces_take_turns),
     };

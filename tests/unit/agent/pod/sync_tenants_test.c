@@ -1,0 +1,103 @@
+/* Tests that the pods of one namespace cannot occupy what the sync loop shares among namespaces. */
+#include "tests/unit/agent/pod/sync_world.h"
+
+#include <semaphore.h>
+#include <stdio.h>
+
+enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
+
+/* Adds a pod that mounts an optional ConfigMap. */
+static void add_pod(struct test *test, const char *ns, int number)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"%s\",\"uid\":\"%s%d\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}],"
+        "\"volumes\":[{\"name\":\"v\",\"configMap\":{\"name\":\"m\",\"optional\":true}}]}}",
+        number, ns, ns, number);
+    sync_pod_changed(test->sync, tt_str_c(json));
+}
+
+static void add_flood(struct test *test)
+{
+    for (int i = 0; i < FLOOD_PODS; i++) {
+        add_pod(test, "flood", i);
+    }
+    sync_pods_complete(test->sync);
+}
+
+static void step_stalled(struct test *test)
+{
+    if (test->phase == 0) {
+        test->sim.stalled = "flood";
+        add_flood(test);
+        test->phase++;
+    } else if (test->phase == 1 && test->sim.hanging_count == HEAVY_MAX) {
+        add_pod(test, "shop", 0);
+        test->phase++;
+    } else if (test->phase == 2 && running(test, "shop0") != NULL) {
+        assert_int_equal(test->sim.hanging_count, HEAVY_MAX);
+        sync_world_end(test);
+    }
+}
+
+static void slow_starts_do_not_block_another_namespace(void **state)
+{
+    (void)state;
+    sync_world_run(step_stalled);
+}
+
+/* Occupies the threads of libuv's pool, so that no file job finishes. */
+static struct {
+    sem_t proceed;
+    uv_work_t work[THREADS + 1];
+} blocker;
+
+static void block(uv_work_t *work)
+{
+    (void)work;
+    while (sem_wait(&blocker.proceed) != 0) {
+    }
+}
+
+static void step_refreshes(struct test *test)
+{
+    if (test->phase == 0) {
+        add_flood(test);
+        add_pod(test, "shop", 0);
+        test->phase++;
+    } else if (test->phase == 1 && test->sim.starts == FLOOD_PODS + 1) {
+        for (size_t i = 0; i <= THREADS; i++) {
+            assert_int_equal(uv_queue_work(tt_loop_uv(test->loop), &blocker.work[i], block, NULL),
+                             0);
+        }
+        test->lookups = 0;
+        test->phase++;
+    } else if (test->phase == 2 && (++test->polls < POLLS || test->lookups < REFRESHES_MAX)) {
+        sync_refs_changed(test->sync, "flood");
+    } else if (test->phase == 2) {
+        test->failed |= test->lookups != REFRESHES_MAX;
+        for (size_t i = 0; i <= THREADS; i++) {
+            assert_int_equal(sem_post(&blocker.proceed), 0);
+        }
+        test->phase++;
+    } else if (test->phase == 3 && test->lookups >= FLOOD_PODS) {
+        sync_world_end(test); /* the waiting pods have had their turn */
+    }
+}
+
+static void volume_updates_do_not_queue_up(void **state)
+{
+    (void)state;
+    assert_int_equal(sem_init(&blocker.proceed, 0, 0), 0);
+    sync_world_run(step_refreshes);
+    (void)sem_destroy(&blocker.proceed);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(slow_starts_do_not_block_another_namespace),
+        cmocka_unit_test(volume_updates_do_not_queue_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
