@@ -10,6 +10,9 @@
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
+/* The identities that tuttictl site join creates for a site agent. */
+#define SITE_AGENT_USER    "site"
+#define SITE_AGENT_ACCOUNT TT_SERVICE_ACCOUNT_PREFIX "tutti-site:tutti-site"
 
 struct tt_str api_throttle_client(const struct api_request *rq)
 {
@@ -54,11 +57,51 @@ static bool is_heartbeat(const struct api_request *rq)
            tt_str_ends(rq->http->path, TT_STR("/status"));
 }
 
+/* Reports whether the path names a stored Delivery, so that a site cannot invent accounts. */
+static bool is_existing_delivery(const struct api_request *rq, const struct api_path *path)
+{
+    const struct tt_object_ref ref = {path->group, path->resource, path->ns, path->name};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    if (!tt_str_eq_c(path->group, "site.tutti.dev") || !tt_str_eq_c(path->resource, "deliveries") ||
+        path->name.len == 0 || tt_key_object(&key, &ref, NULL) != TT_OK) {
+        return false;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    return tt_version_get(version, tt_buf_view(&key)) != NULL;
+}
+
+/* Returns the namespace of the tenant for which a site agent sends the request, or "". The agent
+ * acts for all tenants of its hub, and one of them must not exhaust the share of the others. */
+static struct tt_str delivered_namespace(struct api_request *rq)
+{
+    struct tt_str user = rq->subject.user, ns = TT_STR("");
+    struct api_path path;
+    bool is_at_hub = rq->subject.kind == TT_SUBJECT_SITE;
+    bool is_at_site = tt_str_eq_c(user, SITE_AGENT_USER) || tt_str_eq_c(user, SITE_AGENT_ACCOUNT);
+    if ((!is_at_hub && !is_at_site) || rq->http->impersonation != NULL ||
+        api_path_parse(&rq->worker->api->routing, rq->arena, rq->http->method, rq->http->path,
+                       &path, NULL) != TT_OK) {
+        return ns;
+    }
+    if (!is_at_hub) {
+        return path.ns;
+    }
+    if (is_existing_delivery(rq, &path)) {
+        (void)tt_str_cut(&path.name, '.', &ns); /* NAMESPACE.TYPE.NAME */
+    }
+    return ns;
+}
+
 int api_throttle_admit(struct api_request *rq, struct tt_err *err)
 {
     rq->account = account_of(&rq->subject);
     if (is_heartbeat(rq)) {
         rq->account ^= HEARTBEAT_ACCOUNT_BIT;
+    }
+    struct tt_str ns = rq->account != TT_CPU_EXEMPT ? delivered_namespace(rq) : TT_STR("");
+    if (ns.len > 0) {
+        rq->account = (rq->account ^ tt_cpu_account(ns)) | 1; /* never TT_CPU_EXEMPT */
     }
     return check(rq, 0, err);
 }

@@ -120,6 +120,28 @@ class CpuShare(unittest.TestCase):
             self.assertEqual(agent.call("GET", "/version").code, 200)
             self.assertEqual(agent.call("GET", "/version", headers=alice).code, 200)
 
+    def test_a_site_agent_has_an_account_for_each_namespace(self):
+        self.cluster.issue("user", "site")
+        binding = {"metadata": {"name": "site"}, "subjects": [{"kind": "User", "name": "site"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "edit"}}  # fmt: skip
+        bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+        self.cluster.call("POST", bindings, binding, codes=(201,))
+        admin, agent = (self.enterContext(self.cluster.client(user=u)) for u in ("admin", "site"))
+        other = "/api/v1/namespaces/kube-public/secrets"
+        wait_for("the permission", lambda: agent.call("GET", other).code == 200)
+        manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n"
+        manifest += "".join(f"  k{i}: v\n" for i in range(60000))
+        headers = {"Content-Type": "application/yaml"}
+        deadline = time.monotonic() + 30
+        code = 201
+        while code != 429:
+            if time.monotonic() > deadline:
+                self.skipTest("the server gets too little CPU time to exceed a share")
+            admin.call("GET", "/version")
+            code = agent.call("POST", f"{NS}/configmaps?dryRun=All", manifest, headers).code
+            self.assertIn(code, (201, 429))
+            self.assertEqual(agent.call("GET", other).code, 200)
+
     def test_anonymous_webhook_requests_are_throttled_per_namespace(self):
         large = {"name": "app", "annotations": {f"{i:x}": "" for i in range(60000)}}
         spec = {"url": "https://example.com/app.git", "serviceAccountName": "planner",
@@ -151,6 +173,8 @@ class CpuShare(unittest.TestCase):
                  lambda: self.cluster.call("GET", f"/api/v1/{space}", codes=(200, 404)).get("spec"))
         delivery = {"metadata": {"name": "wide"}, "spec": {"object": wide("a")}}
         self.cluster.call("POST", f"{group}/{space}/deliveries", delivery, codes=(201,))
+        delivery = {"metadata": {"name": "shop.configmap.a"}, "spec": {"object": {"kind": "A"}}}
+        self.cluster.call("POST", f"{group}/{space}/deliveries", delivery, codes=(201,))
         site, bob = map(self.enterContext, (link.client(), self.cluster.client(user="bob")))
         headers = {"Content-Type": "application/merge-patch+json",
                    "Accept": "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"}
@@ -172,6 +196,7 @@ class CpuShare(unittest.TestCase):
         for _ in range(5):
             wait_for("a 429", lambda: report_delivery() == 429, HANG_S, step_s=0)
             self.assertEqual(report("sites/north", "heartbeat"), 200)
+            self.assertEqual(report(f"{space}/deliveries/shop.configmap.a", "replicas"), 200)
 
     def test_large_secrets_are_not_read_for_unauthenticated_requests(self):
         self.assertEqual(self.signer.call("ListStateMachines")[0], 200)
