@@ -4,11 +4,13 @@
 
 #include "base/elided.h"
 #include "lib/json/build.h"
+#include "lib/json/members.h"
 
 enum {
     TEXT_SIZE_MAX = 64,
     NAME_SHOWN_MAX = 200,
     SET_PAIRS_MAX = 1 << 22, /* the prior items of a set of blocks times the configured ones */
+    SET_COMPARISONS_MAX = 1 << 24, /* the same, times the arguments of a block */
 };
 
 /* ---- building the configuration ---- */
@@ -258,10 +260,13 @@ static bool items_could_match(const struct tf_type *item_type, yyjson_mut_val *p
     {
         ok = ok && could_match(item_type, yyjson_mut_arr_iter_next(&was), item);
     }
+    struct tt_json_members members = tt_json_members_of(ok ? prior : NULL);
     yyjson_mut_obj_foreach(set, i, n, key, item)
     {
-        ok = ok && could_match(item_type, tt_json_member(prior, tt_json_mut_str_of(key)), item);
+        ok = ok &&
+             could_match(item_type, tt_json_members_get(&members, tt_json_mut_str_of(key)), item);
     }
+    tt_json_members_fini(&members);
     return ok;
 }
 
@@ -279,11 +284,14 @@ static bool could_match(const struct tf_type *type, yyjson_mut_val *prior, yyjso
     if (ruled != type) {
         return items_could_match(ruled, prior, set);
     }
+    /* An iterator continues from its last match, and the members are mostly in the type's order. */
+    yyjson_mut_obj_iter before = yyjson_mut_obj_iter_with(prior),
+                        after = yyjson_mut_obj_iter_with(set);
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
-        yyjson_mut_val *now = tt_json_member(set, field->name);
-        if (!(field->is_computed && is_null(now)) &&
-            !could_match(field->type, tt_json_member(prior, field->name), now)) {
+        yyjson_mut_val *was = yyjson_mut_obj_iter_getn(&before, field->name.ptr, field->name.len);
+        yyjson_mut_val *now = yyjson_mut_obj_iter_getn(&after, field->name.ptr, field->name.len);
+        if (!(field->is_computed && is_null(now)) && !could_match(field->type, was, now)) {
             return false;
         }
     }
@@ -343,7 +351,8 @@ static yyjson_mut_val *propose_items(yyjson_mut_doc *doc, const struct tf_type *
     yyjson_mut_val *left = type->kind == TF_SET ? tt_json_copy(doc, prior) : NULL;
     yyjson_mut_arr_iter before = yyjson_mut_arr_iter_with(prior);
     bool ok = all != NULL;
-    if (yyjson_mut_arr_size(left) * yyjson_mut_arr_size(settings) > SET_PAIRS_MAX) {
+    size_t pairs = yyjson_mut_arr_size(left) * yyjson_mut_arr_size(settings);
+    if (pairs > SET_PAIRS_MAX || pairs * type->item->field_count > SET_COMPARISONS_MAX) {
         return NULL;
     }
     yyjson_mut_arr_foreach(settings, i, n, item)
@@ -352,12 +361,14 @@ static yyjson_mut_val *propose_items(yyjson_mut_doc *doc, const struct tf_type *
                                                    : yyjson_mut_arr_iter_next(&before);
         ok = ok && yyjson_mut_arr_append(all, tf_propose(doc, type->item, was, item));
     }
+    struct tt_json_members members = tt_json_members_of(prior);
     yyjson_mut_obj_foreach(settings, i, n, key, item)
     {
-        struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *was = yyjson_mut_is_obj(prior) ? tt_json_member(prior, name) : NULL;
-        ok = ok && tt_json_put(doc, all, name, tf_propose(doc, type->item, was, item));
+        yyjson_mut_val *was = tt_json_members_get(&members, tt_json_mut_str_of(key));
+        ok = ok && yyjson_mut_obj_add(all, tt_json_copy(doc, key),
+                                      tf_propose(doc, type->item, was, item));
     }
+    tt_json_members_fini(&members);
     return ok ? all : NULL;
 }
 
