@@ -3,12 +3,42 @@
 #include "reconciler/containers/workloads/retention.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "lib/json/build.h"
 
 enum { NEEDLE_SIZE_MAX = 1024 };
 
-void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set)
+static int by_text(const void *a, const void *b)
+{
+    return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
+}
+
+static bool index_templates(struct retention *retention)
+{
+    yyjson_val *list = tt_json_get(retention->set->root, "spec.volumeClaimTemplates"), *template;
+    size_t i, n;
+    retention->templates =
+        tt_arena_alloc(retention->pass->arena, (yyjson_arr_size(list) + 1) * sizeof(struct tt_str));
+    if (retention->templates == NULL) {
+        return false;
+    }
+    yyjson_arr_foreach(list, i, n, template)
+    {
+        retention->templates[retention->template_count++] =
+            tt_json_get_str(template, "metadata.name");
+    }
+    qsort(retention->templates, retention->template_count, sizeof(struct tt_str), by_text);
+    return true;
+}
+
+bool retention_has_template(const struct retention *retention, struct tt_str name)
+{
+    return bsearch(&name, retention->templates, retention->template_count, sizeof name, by_text) !=
+           NULL;
+}
+
+bool retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set)
 {
     struct tt_str deleted =
         tt_view_str(set, "spec.persistentVolumeClaimRetentionPolicy.whenDeleted");
@@ -21,6 +51,7 @@ void retention_init(struct retention *retention, struct tt_pass *pass, const str
                                     .deletes_with_pod = tt_str_eq_c(scaled, "Delete"),
                                     .first = first,
                                     .end = first + tt_view_i64(set, "spec.replicas", 1)};
+    return index_templates(retention);
 }
 
 static yyjson_mut_val *reference(const struct tt_pass *pass, yyjson_mut_doc *doc,
@@ -44,24 +75,17 @@ bool retention_init_claim(const struct retention *retention, yyjson_mut_doc *cla
 static bool read_name(const struct retention *retention, struct tt_str name, struct tt_str *ret_pod,
                       int64_t *ret_ordinal)
 {
-    struct tt_str set = retention->set->ref.name;
-    yyjson_val *template;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(retention->set->root, "spec.volumeClaimTemplates"), i, n,
-                       template)
-    {
-        struct tt_str own = tt_json_get_str(template, "metadata.name");
-        struct tt_str pod = tt_str_skip(name, own.len + 1);
-        bool is_own = tt_str_starts(name, own) && name.len > own.len + set.len + 2 &&
-                      name.ptr[own.len] == '-' && tt_str_starts(pod, set) &&
-                      pod.ptr[set.len] == '-';
-        if (is_own && tt_str_to_i64(tt_str_skip(pod, set.len + 1), ret_ordinal) &&
-            *ret_ordinal >= 0) {
-            *ret_pod = pod;
-            return true;
-        }
+    struct tt_str set = retention->set->ref.name, head = name;
+    while (head.len > 0 && head.ptr[head.len - 1] != '-') {
+        head.len--;
     }
-    return false;
+    if (head.len < set.len + 2 || !tt_str_to_i64(tt_str_skip(name, head.len), ret_ordinal)) {
+        return false;
+    }
+    struct tt_str template = tt_str_head(name, head.len - set.len - 2);
+    *ret_pod = tt_str_skip(name, template.len + 1);
+    return name.ptr[template.len] == '-' && tt_str_starts(*ret_pod, set) &&
+           retention_has_template(retention, template);
 }
 
 /* Reports whether an owner reference points to the set or to the claim's pod. */
@@ -183,6 +207,5 @@ int retention_reconcile(struct retention *retention, struct tt_err *err)
                                                                     : TT_STR("\"ownerReferences\""),
                                           .each = reconcile_claim,
                                           .ctx = retention};
-    yyjson_val *templates = tt_json_get(retention->set->root, "spec.volumeClaimTemplates");
-    return yyjson_arr_size(templates) > 0 ? tt_pass_search(retention->pass, &search, err) : TT_OK;
+    return retention->template_count > 0 ? tt_pass_search(retention->pass, &search, err) : TT_OK;
 }

@@ -16,8 +16,13 @@ struct retention {
     bool deletes_with_set;     /* whenDeleted: Delete */
     bool deletes_with_pod;     /* whenScaled: Delete */
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
+    struct tt_str *templates;  /* the names of the claim templates, sorted; in the arena */
+    size_t template_count;
 };
-void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);
+/* Reads the policy and the claim templates of `set`. Returns false if the arena is full. */
+bool retention_init(struct retention *retention, struct tt_pass *pass,
+                    const struct tt_view *set) TT_MUST_USE;
+bool retention_has_template(const struct retention *retention, struct tt_str name);
 /* Adds writes that make the owner references of a StatefulSet's PersistentVolumeClaims match its
  * persistentVolumeClaimRetentionPolicy. Skips claims that are being deleted. A claim outside the
  * desired ordinals gets a new owner only while the set has its pod. Returns TT_EBUSY if the pass is

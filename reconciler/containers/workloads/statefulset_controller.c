@@ -166,7 +166,6 @@ static int ensure_claims(struct statefulset_pass *rec, struct tt_str pod_name, b
 {
     yyjson_val *template;
     size_t i, n;
-    int r = TT_OK;
     *ret_ready = true;
     yyjson_arr_foreach(tt_json_get(rec->set.root, "spec.volumeClaimTemplates"), i, n, template)
     {
@@ -175,27 +174,28 @@ static int ensure_claims(struct statefulset_pass *rec, struct tt_str pod_name, b
                                           .ns = rec->set.ref.ns,
                                           .name = tt_str_c(name != NULL ? name : "")};
         struct tt_view claim = {.item = NULL};
-        if (r == TT_OK) {
-            r = name != NULL
+        int r = name != NULL
                     ? tt_pass_get(rec->pass, &ref, &claim, err)
                     : TT_FAIL(err, TT_ETOOLARGE, "build claim name: memory limit exceeded");
-        }
         if (r == TT_OK && claim.item == NULL) {
             r = create_claim(rec, template, name, err);
         } else if (r == TT_OK && tt_view_is_deleting(&claim)) {
             *ret_ready = false;
             rec->pass->requeue_after_ms = RETRY_MS;
         }
+        if (r != TT_OK) {
+            return r;
+        }
     }
-    return r;
+    return TT_OK;
 }
 
-static void drop_volume(yyjson_mut_val *volumes, struct tt_str name)
+static void drop_replaced_volumes(const struct statefulset_pass *rec, yyjson_mut_val *volumes)
 {
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(volumes);
     yyjson_mut_val *volume;
     while ((volume = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (tt_str_eq(tt_json_mut_get_str(volume, "name"), name)) {
+        if (retention_has_template(&rec->retention, tt_json_mut_get_str(volume, "name"))) {
             tt_json_remove_item(&iter);
         }
     }
@@ -210,6 +210,7 @@ static bool add_claims(const struct statefulset_pass *rec, yyjson_mut_doc *pod,
     yyjson_val *claim;
     size_t i, n;
     bool ok = true;
+    drop_replaced_volumes(rec, volumes);
     yyjson_arr_foreach(tt_json_get(rec->set.root, "spec.volumeClaimTemplates"), i, n, claim)
     {
         struct tt_str name = tt_json_get_str(claim, "metadata.name");
@@ -218,7 +219,6 @@ static bool add_claims(const struct statefulset_pass *rec, yyjson_mut_doc *pod,
             volumes = yyjson_mut_arr(pod);
             ok = ok && tt_json_set(pod, root, "spec.volumes", volumes);
         }
-        drop_volume(volumes, name);
         yyjson_mut_val *volume =
             TT_JSON_BUILD(pod, "{name: %, persistentVolumeClaim: {claimName: %}}", TT_IN(name),
                           TT_IN(own != NULL ? own : ""));
@@ -524,7 +524,9 @@ static int read_set(struct statefulset_pass *rec, struct tt_err *err)
                        (long long)replicas);
     }
     memset(rec->pods, 0, (rec->pod_count + 1) * sizeof *rec->pods);
-    retention_init(&rec->retention, rec->pass, &rec->set);
+    if (!retention_init(&rec->retention, rec->pass, &rec->set)) {
+        return TT_TOO_LARGE(err, "the list of claim templates");
+    }
     return tt_label_selector_ifrom(arena, tt_json_get(rec->set.root, "spec.selector"),
                                    &rec->selector, err);
 }

@@ -482,6 +482,30 @@ static void claims_of_foreign_ordinals_are_not_adopted(void **state)
     assert_string_equal(owner_of(world, "data-s-2"), "");
 }
 
+static void only_names_of_templates_identify_claims(void **state)
+{
+    static const char *const names[] = {"a-s-s-0", "a-s-0",   "s-0", "a-s-t-0",
+                                        "a-sxs-0", "a-s-s-x", "0"};
+    struct world *world = *state;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+            "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}",
+            names[i]);
+        world_create(world, "v1", "PersistentVolumeClaim", NS, json);
+    }
+    world_create(
+        world, "apps/v1", "StatefulSet", NS,
+        "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\","
+        "\"persistentVolumeClaimRetentionPolicy\":{\"whenDeleted\":\"Delete\"},"
+        "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"a-s\"},\"spec\":{\"accessModes\":["
+        "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}]," TEMPLATE "}}");
+    settle_all(world);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        assert_string_equal(owner_of(world, names[i]), i == 0 ? "set" : "");
+    }
+}
+
 static void claim_of_a_deleted_pod_can_still_be_retained(void **state)
 {
     struct world *world = *state;
@@ -634,6 +658,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(claim_owners_follow_the_retention_policy, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_of_foreign_ordinals_are_not_adopted, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(only_names_of_templates_identify_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(claim_of_a_deleted_pod_can_still_be_retained, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(daemon_set_creates_as_many_pods_as_quota_allows, setup,
