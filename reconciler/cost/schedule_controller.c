@@ -242,7 +242,14 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
                                             .now_ms = pass->now_ms,
                                             .text = open_item,
                                             .ctx = pass->seal};
-    return tt_schedule_find_targets(&query, &rec->targets, err);
+    r = tt_schedule_find_targets(&query, &rec->targets, err);
+    if (r == TT_ETOOLARGE) {
+        rec->ready = (struct tt_condition){"Ready", "False", "LimitExceeded",
+                                           bounds_text(pass, "%s", tt_err_cause(err))};
+        tt_err_init(err);
+        return TT_OK;
+    }
+    return r;
 }
 
 static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass,

@@ -2,6 +2,7 @@
  * keeps those that a selector or a selected Stack covers. */
 #include "api/admission/cost/schedule_targets.h"
 
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "model/stack/inventory.h"
@@ -10,6 +11,7 @@
 
 enum { KEY_SIZE_MAX = 512, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, NESTING_MAX = 32 };
 enum { SUMMARY_SIZE_MAX = 512, INITIAL_CAPACITY = 16, LISTED_MAX = 50 };
+enum { STEPS_MAX = 1 << 25, BISECTION_STEPS = 8, TERM_STEPS = 4 };
 
 struct search {
     const struct tt_schedule_query *query;
@@ -17,17 +19,30 @@ struct search {
     const struct tt_label_selector **selectors; /* parallel to spec.targets; NULL: it has none */
     struct tt_schedule_targets found;
     size_t capacity;
+    size_t steps; /* spent on selectors */
 };
 
-static bool is_selected(const struct search *search, const char *kind, yyjson_val *object)
+/* Estimates the comparisons of tt_label_selector_imatch. */
+static size_t match_steps(yyjson_val *selector, yyjson_val *labels)
+{
+    size_t terms = yyjson_obj_size(yyjson_obj_get(selector, "matchLabels")) +
+                   yyjson_arr_size(yyjson_obj_get(selector, "matchExpressions"));
+    return yyjson_obj_size(labels) * tt_size_min(terms, BISECTION_STEPS) + terms * TERM_STEPS;
+}
+
+static bool is_selected(struct search *search, const char *kind, yyjson_val *object)
 {
     yyjson_val *targets = yyjson_obj_get(search->query->spec, "targets"), *target;
+    yyjson_val *labels = tt_json_get(object, "metadata.labels");
     size_t i, count;
     yyjson_arr_foreach(targets, i, count, target)
     {
-        if (search->selectors[i] != NULL && tt_schedule_selects_kind(target, kind) &&
-            tt_label_selector_imatch(search->selectors[i],
-                                     tt_json_get(object, "metadata.labels"))) {
+        if (search->selectors[i] == NULL || !tt_schedule_selects_kind(target, kind)) {
+            continue;
+        }
+        /* One selector costs no more than parsing the object. */
+        search->steps += i > 0 ? match_steps(yyjson_obj_get(target, "selector"), labels) : 0;
+        if (tt_label_selector_imatch(search->selectors[i], labels)) {
             return true;
         }
     }
@@ -81,7 +96,10 @@ static int summarize(struct search *search, const struct tt_scaling_kind *kind, 
         target->priced = tt_price_object(query->prices, object, query->now_ms, &target->rate);
         target->rate = tt_money_scale(target->rate, tt_json_get_i64(object, "spec.replicas", 1), 1);
     }
-    return TT_OK;
+    return search->steps <= STEPS_MAX ? TT_OK
+                                      : TT_FAIL(err, TT_ETOOLARGE,
+                                                "the selectors are too complex for the namespace's "
+                                                "objects: use fewer targets or requirements");
 }
 
 static int read_item(struct search *search, const struct tt_scaling_kind *kind,

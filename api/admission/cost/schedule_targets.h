@@ -42,7 +42,8 @@ struct tt_schedule_targets {
 };
 /* Lists the objects in query->ns that the Schedule's selectors match, and those that selected
  * Stacks manage, directly or through nested Stacks. Considers only the kinds in tt_scaling_kinds,
- * such as Deployments and Servers. Omits the members of a ServerPool, which the pool stops. */
+ * such as Deployments and Servers. Omits the members of a ServerPool, which the pool stops. Returns
+ * TT_ETOOLARGE if matching the selectors takes too many steps. */
 int tt_schedule_find_targets(const struct tt_schedule_query *query,
                              struct tt_schedule_targets *ret_targets,
                              struct tt_err *err) TT_MUST_USE;
