@@ -148,6 +148,22 @@ class KubernetesSite(contextlib.ExitStack):
         return response.json if response.text.startswith("{") else response.text
 
     def start_api_server(self):
+        """Starts kube-apiserver until it is ready. It exits if a busy machine delays its hooks."""
+
+        def is_ready():
+            if self.api_server is None or self.api_server.poll() is not None:
+                self.spawn_api_server()
+            with contextlib.suppress(Unknown), self.client() as client:
+                return client.try_call("GET", "/readyz").code == 200
+            return False
+
+        try:
+            wait_for("kube-apiserver is ready", is_ready, timeout_s=90, step_s=0.2)
+        except AssertionError as error:
+            with open(f"{self.dir}/kube-apiserver.log", errors="replace", encoding="utf-8") as log:
+                raise AssertionError(f"{error}\n{log.read()[-4000:]}") from None
+
+    def spawn_api_server(self):
         self.api_server = self.spawn(
             f"{self.programs}/kube-apiserver", f"--etcd-servers=http://127.0.0.1:{self.etcd_port}",
             f"--secure-port={self.port}", "--bind-address=127.0.0.1", "--permit-address-sharing",
@@ -157,7 +173,6 @@ class KubernetesSite(contextlib.ExitStack):
             "--service-account-key-file=server.crt", "--authorization-mode=RBAC",
             "--service-account-signing-key-file=server.key",
             "--service-cluster-ip-range=10.200.0.0/16", *self.options)  # fmt: skip
-        self.call("GET", "/readyz")
 
     def stop_api_server(self):
         self.api_server.kill()
