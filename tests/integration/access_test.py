@@ -327,6 +327,7 @@ class Reserved(unittest.TestCase):
             self.expect(created, 201)
             path += "/" + created.json["metadata"]["name"]
             self.expect(self.patch(path, {"spec": change}, Impersonate_User="tess"), 403, message)
+            return path
 
         run("create", "namespace", "scopes")
         run("create", "role", "w", "--verb=create,patch", "--resource=pods,cj", "-n", "scopes")
@@ -345,7 +346,10 @@ class Reserved(unittest.TestCase):
               "is not granted")  # fmt: skip
         terms = {"requiredDuringSchedulingIgnoredDuringExecution": [
             {"topologyKey": "a", "namespaces": ["other"]}]}  # fmt: skip
-        check(pods, {**pod, "affinity": {"podAffinity": terms}}, deadline, "insufficient quota")
+        affine = {**pod, "affinity": {"podAffinity": terms}}
+        path = check(pods, affine, deadline, "insufficient quota")
+        run("delete", "resourcequota", "crossnamespacepodaffinity", "-n", "scopes")
+        self.expect(self.patch(path, {"spec": deadline}, Impersonate_User="tess"), 200)
 
     def test_system_priority_needs_a_quota_for_the_class(self):
         def quota(name, operator, value):

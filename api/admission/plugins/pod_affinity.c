@@ -73,19 +73,30 @@ static int visit_quota(void *ctx, const struct tt_item *item, struct tt_err *err
     return r;
 }
 
-static int pod_affinity_create(struct tt_admission *admission, struct tt_object *pod,
-                               struct tt_err *err)
+/* Sets *ret_is_granted to whether `pod` needs no quota, or a quota with the scope selects it. */
+static int find_grant(struct tt_admission *admission, const struct tt_object *pod,
+                      bool *ret_is_granted, struct tt_err *err)
 {
     const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"),
                                          .ns = tt_object_namespace(pod)};
-    if (!selects_other_namespaces(pod) || tt_namespace_is_system(quotas.ns)) {
+    *ret_is_granted = !selects_other_namespaces(pod) || tt_namespace_is_system(quotas.ns);
+    if (*ret_is_granted) {
         return TT_OK;
     }
     struct quota_search search = {
         .admission = admission,
         .pod = {.resource = TT_STR("pods"), .root = admission_freeze(admission, pod->root)}};
     int r = admission_each(admission, &quotas, visit_quota, &search, err);
-    if (r != TT_OK || search.is_covered) {
+    *ret_is_granted = search.is_covered;
+    return r;
+}
+
+static int pod_affinity_create(struct tt_admission *admission, struct tt_object *pod,
+                               struct tt_err *err)
+{
+    bool is_granted = false;
+    int r = find_grant(admission, pod, &is_granted, err);
+    if (r != TT_OK || is_granted) {
         return r;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
@@ -96,15 +107,18 @@ static int pod_affinity_create(struct tt_admission *admission, struct tt_object 
 }
 
 /* Checks a pod that gains a deadline again, because it leaves quotas with the scope
- * NotTerminating. */
+ * NotTerminating. A pod whose quota has been removed has none to leave. */
 static int pod_affinity_update(struct tt_admission *admission, struct tt_object *pod,
                                const struct tt_object *old, struct tt_err *err)
 {
     static const char deadline[] = "spec.activeDeadlineSeconds";
-    return tt_json_mut_get(old->root, deadline) == NULL &&
-                   tt_json_mut_get(pod->root, deadline) != NULL
-               ? pod_affinity_create(admission, pod, err)
-               : TT_OK;
+    if (tt_json_mut_get(old->root, deadline) != NULL ||
+        tt_json_mut_get(pod->root, deadline) == NULL) {
+        return TT_OK;
+    }
+    bool was_granted = false;
+    int r = find_grant(admission, old, &was_granted, err);
+    return r == TT_OK && was_granted ? pod_affinity_create(admission, pod, err) : r;
 }
 
 const struct tt_admission_plugin admission_pod_affinity_plugin = {
