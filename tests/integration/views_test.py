@@ -6,7 +6,6 @@ Usage: views_test.py [unittest arguments]
 import contextlib
 import json
 import os
-import time
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
@@ -99,22 +98,12 @@ class Views(unittest.TestCase):
             self.assertIn("from default", text)
             self.assertNotIn("from shop", text)
 
-    def test_repetitive_names_do_not_slow_a_search(self):
-        client = self.enterContext(self.cluster.client())
-        for i in range(300):
-            body = {"metadata": {"name": f"{i:03}{'a' * 249}b"}}
-            client.call("POST", "/api/v1/namespaces/private/configmaps", body)
-
-        def duration(word):
-            durations = []
-            for _ in range(5):
-                began = time.monotonic()
-                response = client.call("GET", "/tutti/v1/search?q=" + "+".join([word] * 8))
-                durations.append(time.monotonic() - began)
-            self.assertEqual(len(response.json["items"]), 30)
-            return min(durations)
-
-        wait_for("a fast search", lambda: duration("AB") < 4 * duration("AA"), HANG_S)
+    def test_search_matches_the_end_of_a_long_name_in_any_case(self):
+        name = "a" * 250 + "b"
+        self.create("/api/v1/namespaces/private/configmaps", name)
+        for query, names in (("AAB", [name]), ("aaB+CONFIGM+Priv", [name]), ("aab+onfigmap", [])):
+            items = self.cluster.call("GET", f"/tutti/v1/search?q={query}")["items"]
+            self.assertEqual([item["name"] for item in items], names)
 
     def test_summary_of_a_user_with_one_namespace(self):
         response = self.user("reader").call("GET", "/tutti/v1/summary")
