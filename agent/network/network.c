@@ -264,7 +264,8 @@ static void complete_drained(struct network *network, bool is_tick)
         bool is_late = is_tick && request->is_old;
         next = node->next;
         request->is_old = is_tick || request->is_old;
-        if (is_late || !services_route_to(network->services, request->address)) {
+        if (is_late ||
+            !services_route_to(network->services, tt_str_c(request->namespace), request->address)) {
             tt_list_remove(node);
             respond(request);
         }

@@ -34,7 +34,7 @@ void network_set_cni_dirs(struct network *network, const char *plugin_dir, const
 struct network_request {
     struct tt_loop *loop;                          /* borrowed; the caller's loop */
     void (*done)(struct network_request *request); /* once, on that loop, never synchronously */
-    const char *namespace;   /* borrowed; for network_get_env; "" = API Service only */
+    const char *namespace;   /* borrowed; of the requesting pod; "" = API Service only */
     uint32_t address;        /* for network_wait_drained; host byte order */
     struct tt_buf variables; /* result of services_variables; caller frees */
     size_t omitted;          /* result: Services over the limit */
@@ -53,7 +53,7 @@ void network_get_env(struct network *network, struct network_request *request);
 enum { NETWORK_DRAIN_S = 4 };
 /* Calls request->done once no Service routes to the pod IP request->address any more, or after at
  * most NETWORK_DRAIN_S seconds. Does not block. Does not wait if the network thread's mailbox is
- * full. Set request->loop, done and address first. */
+ * full. Set request->loop, done, namespace and address first. */
 void network_wait_drained(struct network *network, struct network_request *request);
 /* Appends the counters of the namespaces' network limits in the Prometheus text format. */
 void network_write_metrics(struct network *network, struct tt_buf *out);

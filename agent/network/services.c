@@ -426,23 +426,6 @@ const char *services_owner(const struct services *services, uint32_t address)
     return NULL;
 }
 
-bool services_route_to(const struct services *services, uint32_t address)
-{
-    size_t cursor = 0;
-    struct tt_str key;
-    void *value;
-    while (tt_map_next(services->slices, &cursor, &key, &value)) {
-        const struct slice *slice = value;
-        bool has_cluster_ip = slice->service->exists && slice->service->address != 0;
-        for (size_t i = 0; has_cluster_ip && i < slice->endpoint_count; i++) {
-            if (slice->endpoints[i].is_ready && slice->endpoints[i].address == address) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 /* ---- environment variables ---- */
 
 /* Converts a name to its variable form, as Kubernetes does: "my-db" becomes MY_DB. */
@@ -559,7 +542,9 @@ enum services_route services_route(const struct services *services, struct tt_st
 {
     const struct service *service = tt_map_get(services->all, key);
     const struct port *own = tcp_port(service, address, port);
-    return own != NULL ? service_rules_route(service, own) : SERVICES_REFUSE;
+    enum services_route route = own != NULL ? service_rules_route(service, own) : SERVICES_REFUSE;
+    /* Outdated rules would log a replayed packet again, in a loop, or reject it. */
+    return route == SERVICES_FORWARD && !tt_list_empty(&service->changed) ? SERVICES_HOLD : route;
 }
 
 bool services_backend(const struct services *services, struct tt_str key, uint32_t address,

@@ -51,7 +51,8 @@ enum services_route { SERVICES_REFUSE, SERVICES_HOLD, SERVICES_FORWARD };
 /* Returns whether the Service `key` (namespace/name) forwards, holds or refuses a new TCP
  * connection to `address` and `port`, according to the table (service_rules_route). Any address
  * other than the cluster IP counts as a node or external address. Returns SERVICES_REFUSE for an
- * unknown Service or port. */
+ * unknown Service or port, and SERVICES_HOLD in place of SERVICES_FORWARD until the Service's
+ * changes are applied. */
 enum services_route services_route(const struct services *services, struct tt_str key,
                                    uint32_t address, uint16_t port);
 /* Sets *ret_endpoint to the first ready endpoint, on any node, for a TCP connection to `address`
@@ -107,8 +108,9 @@ enum { SERVICES_VARIABLES_MAX = 2048 };
  * limit. */
 size_t services_variables(const struct services *services, struct tt_str ns, struct tt_buf *out);
 /* Reports whether `address` is a ready endpoint of any Service with a cluster IP, according to the
- * table. The kernel's rules may not reflect the table yet. */
-bool services_route_to(const struct services *services, uint32_t address);
+ * table. Also returns true while a Service of the pod's namespace `ns` has outdated rules, which
+ * may still lead to the address. */
+bool services_route_to(const struct services *services, struct tt_str ns, uint32_t address);
 /* Returns the borrowed "namespace/name" of the Service with this cluster IP, or NULL. */
 const char *services_owner(const struct services *services, uint32_t address);
 /* Reports whether a Service, its EndpointSlices, its mode or the use of its ports by the node's

@@ -40,7 +40,8 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
         !tt_ipv4_parse(tt_str_c(sync_env_context(sp).pod_ip), &address)) {
         return false;
     }
-    *request = (struct network_request){.loop = config->loop, .done = done, .address = address};
+    *request = (struct network_request){
+        .loop = config->loop, .done = done, .namespace = pod->namespace, .address = address};
     network_wait_drained(config->network, request);
     return true;
 }

@@ -73,6 +73,31 @@ enum services_route service_rules_route(const struct service *service, const str
     return is_serving ? SERVICES_FORWARD : SERVICES_REFUSE;
 }
 
+bool services_route_to(const struct services *services, struct tt_str ns, uint32_t address)
+{
+    size_t cursor = 0;
+    struct tt_str key;
+    void *value;
+    const struct tt_list *head = &services->changed;
+    for (const struct tt_list *node = head->next; node != head; node = node->next) {
+        const struct service *service = TT_CONTAINER_OF(node, const struct service, changed);
+        if (service->rules_size > 0 && tt_str_starts(tt_str_c(service->key), ns) &&
+            service->key[ns.len] == '/') {
+            return true;
+        }
+    }
+    while (tt_map_next(services->slices, &cursor, &key, &value)) {
+        const struct slice *slice = value;
+        bool has_cluster_ip = slice->service->exists && slice->service->address != 0;
+        for (size_t i = 0; has_cluster_ip && i < slice->endpoint_count; i++) {
+            if (slice->endpoints[i].is_ready && slice->endpoints[i].address == address) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void select_targets(const struct writer *w, bool is_local, struct targets *out)
 {
     struct endpoint_cursor cursor = {.service = w->service, .port = w->port};

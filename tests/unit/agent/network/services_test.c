@@ -127,12 +127,14 @@ static void only_ready_endpoints_are_routed_to(void **state)
         "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"db\"}},\"addressType\":"
         "\"IPv4\",\"endpoints\":[{\"addresses\":[\"10.0.0.1\"]},{\"addresses\":[\"10.0.0.2\"],"
         "\"conditions\":{\"ready\":false,\"terminating\":true}}]}");
-    assert_false(services_route_to(f->services, ready)); /* the Service does not exist yet */
+    assert_false(
+        services_route_to(f->services, TT_STR("shop"), ready)); /* the Service does not exist yet */
     put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":5432}]");
-    assert_true(services_route_to(f->services, ready));
-    assert_false(services_route_to(f->services, other));
+    assert_true(services_route_to(f->services, TT_STR("shop"), ready));
+    assert_false(services_route_to(f->services, TT_STR("shop"), other));
     put(f, "shop", "db", "\"clusterIP\":\"None\",\"ports\":[{\"port\":5432}]");
-    assert_false(services_route_to(f->services, ready)); /* headless: clients use DNS */
+    assert_false(
+        services_route_to(f->services, TT_STR("shop"), ready)); /* headless: clients use DNS */
 }
 
 static void stored_services_cannot_have_reserved_addresses(void **state)
@@ -251,6 +253,32 @@ static void changes_of_a_namespace_are_paced(void **state)
     pacer_free(pacer);
 }
 
+static void deferred_changes_delay_drains_and_held_connections(void **state)
+{
+    const uint32_t cluster_ip = 0x0a600102, pod = 0x0af40001;
+    const struct tt_str key = TT_STR("shop/a");
+    struct pacer *pacer = pacer_new(tt_clock_real());
+    struct fixture own = {.services = services_new(pacer)}, *f = &own;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    (void)state;
+    put_wide(f, "shop", "a", 1, "");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    pacer_add(pacer, TT_STR("shop"), PACER_BATCH_SIZE);
+    put_wide(f, "shop", "a", 2, "");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_int_equal(services_route(f->services, key, cluster_ip, 1), SERVICES_HOLD);
+    assert_true(services_route_to(f->services, TT_STR("shop"), pod));
+    assert_false(services_route_to(f->services, TT_STR("other"), pod));
+
+    assert_int_equal(pacer_commit(pacer, 0), PACER_PAUSE_MS);
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_int_equal(services_route(f->services, key, cluster_ip, 1), SERVICES_FORWARD);
+    assert_false(services_route_to(f->services, TT_STR("shop"), pod));
+    ruleset_free(rules);
+    services_free(f->services);
+    pacer_free(pacer);
+}
+
 static void one_namespace_cannot_fill_the_ruleset(void **state)
 {
     enum { COUNT = 16 };
@@ -284,6 +312,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
                                         tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
+        cmocka_unit_test(deferred_changes_delay_drains_and_held_connections),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_ruleset, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stored_services_cannot_have_reserved_addresses, set_up,
                                         tear_down),
