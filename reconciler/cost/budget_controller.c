@@ -299,11 +299,18 @@ static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass,
         return TT_FAIL(err, TT_EINVALID, "spec.amount is not an amount of money");
     }
     int r = measure(&rec, err);
-    if (r != TT_OK || (r = find_targets(self, &rec, &targets, err)) != TT_OK ||
-        (r = write_bounds(&rec, &targets, err)) != TT_OK) {
+    if (r != TT_OK) {
         return r;
     }
-    return write_status(&rec, err);
+    r = find_targets(self, &rec, &targets, err);
+    if (r == TT_ETOOLARGE) { /* the existing bounds stay, so that stopped workloads do not start */
+        rec.ready = (struct tt_condition){"Ready", "False", "LimitExceeded",
+                                          bounds_text(pass, "%s", tt_err_cause(err))};
+        tt_err_init(err);
+        return write_status(&rec, err);
+    }
+    r = r != TT_OK ? r : write_bounds(&rec, &targets, err);
+    return r != TT_OK ? r : write_status(&rec, err);
 }
 
 static void budget_free(struct tt_controller *base)
