@@ -511,9 +511,12 @@ enum dns_outcome dns_reply(const struct services *services, struct tt_str query,
     if (!ldns_pkt_qr(packet) && ldns_pkt_get_opcode(packet) == LDNS_PACKET_QUERY &&
         has_question(packet)) {
         const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(packet), 0);
-        outcome = is_cluster_name(ldns_rr_owner(question), text, &subject)
-                      ? reply_to(services, packet, &subject, size_max, out)
-                      : DNS_EXTERNAL;
+        outcome = DNS_EXTERNAL;
+        if (is_cluster_name(ldns_rr_owner(question), text, &subject)) {
+            services_read_lock(services);
+            outcome = reply_to(services, packet, &subject, size_max, out);
+            services_read_unlock(services);
+        }
     }
     ldns_pkt_free(packet);
     return outcome;

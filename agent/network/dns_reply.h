@@ -12,7 +12,7 @@
  * its target. Source: Kubernetes DNS-Based Service Discovery; RFC 1035, RFC 2308.
  *
  * Ownership: arguments are borrowed.
- * Thread: a single thread.
+ * Thread: any; dns_reply takes the Service table's read lock.
  * Errors: reported in the DNS response. */
 #ifndef AGENT_NETWORK_DNS_REPLY_H
 #define AGENT_NETWORK_DNS_REPLY_H

@@ -27,6 +27,7 @@ enum {
     PORT = 53,
     TIMEOUT_MS = 4000,
     TICK_MS = 1000,
+    STALL_MS = 1000,
     READ_EVERY = 30, /* ticks */
     SERVERS_MAX = 3,
     FILE_MAX = 16 << 10,
@@ -38,9 +39,9 @@ enum {
 };
 
 struct dns_server {
-    struct tt_loop *loop;                    /* borrowed */
-    const struct services *services;         /* borrowed until close */
-    struct throttle *throttle;               /* borrowed until close */
+    struct tt_loop *loop;                    /* owned; its thread owns all fields below */
+    const struct services *services;         /* borrowed */
+    struct throttle *throttle;               /* borrowed */
     uv_udp_t listener;                       /* receives queries from pods */
     uv_udp_t forwarder;                      /* sends queries upstream */
     struct dns_stream stream;                /* TCP listener */
@@ -51,7 +52,6 @@ struct dns_server {
     uint8_t server; /* index of the current upstream */
     struct dns_pending pending;
     char in[MESSAGE_MAX]; /* receive buffer */
-    unsigned open;        /* handles not yet closed */
 };
 
 /* ---- upstream servers ---- */
@@ -287,36 +287,22 @@ static void tick_fired(struct tt_timer *timer)
 
 /* ---- lifecycle ---- */
 
-static void handle_closed(struct dns_server *server)
+static void close_handles(void *ctx)
 {
-    if (--server->open == 0) {
+    struct dns_server *server = ctx;
+    uv_close((uv_handle_t *)&server->listener, NULL);
+    uv_close((uv_handle_t *)&server->forwarder, NULL);
+    dns_stream_close(&server->stream, NULL);
+    tt_timer_close(&server->tick, NULL);
+}
+
+void dns_server_free(struct dns_server *server)
+{
+    if (server != NULL) {
+        tt_loop_free(server->loop);
         dns_pending_fini(&server->pending);
         tt_free(server);
     }
-}
-
-static void udp_closed(uv_handle_t *handle)
-{
-    handle_closed(handle->data);
-}
-
-static void stream_closed(uv_handle_t *handle)
-{
-    struct dns_stream *stream = handle->data;
-    handle_closed(stream->ctx);
-}
-
-static void tick_closed(struct tt_timer *timer)
-{
-    handle_closed(TT_CONTAINER_OF(timer, struct dns_server, tick));
-}
-
-void dns_server_close(struct dns_server *server)
-{
-    uv_close((uv_handle_t *)&server->listener, udp_closed);
-    uv_close((uv_handle_t *)&server->forwarder, udp_closed);
-    dns_stream_close(&server->stream, stream_closed);
-    tt_timer_close(&server->tick, tick_closed);
 }
 
 static void enlarge_buffer(uv_udp_t *udp)
@@ -339,31 +325,43 @@ static int open_udp(struct dns_server *server, uv_udp_t *udp, const struct socka
     return r != 0 ? r : uv_udp_recv_start(udp, alloc_buffer, received);
 }
 
-int dns_server_new(struct tt_loop *loop, const struct services *services, struct throttle *throttle,
+int dns_server_new(const struct services *services, struct throttle *throttle,
                    struct dns_server **ret_server, struct tt_err *err)
 {
     const struct sockaddr_in any = {.sin_family = AF_INET};
     const struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(TT_SERVICE_DNS)}};
     struct dns_server *server = TT_NEW(struct dns_server);
-    server->loop = loop;
+    const struct tt_loop_config config = {.name = "dns",
+                                          .mailbox_max = 1,
+                                          .on_stop = close_handles,
+                                          .stall_ms_max = STALL_MS,
+                                          .ctx = server};
+    server->loop = tt_loop_new(&config, err);
+    if (server->loop == NULL) {
+        dns_server_free(server);
+        return TT_EINTERNAL;
+    }
     server->services = services;
     server->throttle = throttle;
-    server->open = 4;
     server->stream = (struct dns_stream){
         .services = services, .throttle = throttle, .upstream = upstream, .ctx = server};
-    tt_timer_init(&server->tick, loop, tick_fired);
+    tt_timer_init(&server->tick, server->loop, tick_fired);
     tt_timer_start(&server->tick, TICK_MS, TICK_MS);
     int listener_result = open_udp(server, &server->listener, &address);
     int forwarder_result = open_udp(server, &server->forwarder, &any);
     read_servers(server);
-    int r = dns_stream_start(&server->stream, loop, &address, err);
+    int r = dns_stream_start(&server->stream, server->loop, &address, err);
     if (listener_result != 0 || forwarder_result != 0) {
         r = TT_FAIL_UV(err, listener_result != 0 ? listener_result : forwarder_result,
                        "listen for DNS over UDP");
     }
+    if (r == TT_OK) {
+        r = tt_loop_start(server->loop, err);
+    }
     if (r != TT_OK) {
-        dns_server_close(server);
+        close_handles(server);
+        dns_server_free(server);
         return r;
     }
     *ret_server = server;

@@ -4,21 +4,20 @@
  * It listens on UDP and TCP at TT_SERVICE_DNS, a node-local address that is the same on all
  * nodes.
  *
- * Ownership: borrows `services` and `throttle`; closes with the loop and frees itself.
- * Thread: the loop thread.
+ * Ownership: borrows `services` and `throttle`; owns its thread.
+ * Thread: the server has its own, so that it responds while an nftables commit blocks the network
+ * thread. Call these functions from other threads.
  * Errors: only from startup; a client that gets no response retries. */
 #ifndef AGENT_NETWORK_DNS_SERVER_H
 #define AGENT_NETWORK_DNS_SERVER_H
 
 #include "agent/network/services.h"
 #include "agent/network/throttle.h"
-#include "base/loop.h"
 
 struct dns_server;
-int dns_server_new(struct tt_loop *loop, const struct services *services, struct throttle *throttle,
+int dns_server_new(const struct services *services, struct throttle *throttle,
                    struct dns_server **ret_server, struct tt_err *err) TT_MUST_USE;
-/* Stops the DNS server, which frees itself asynchronously once its sockets have closed. The Service
- * table passed to dns_server_new may be freed as soon as this call returns. */
-void dns_server_close(struct dns_server *server);
+/* Stops the server's thread, waits for it to exit and frees `server`. Accepts NULL. */
+void dns_server_free(struct dns_server *server);
 
 #endif

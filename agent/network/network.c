@@ -71,7 +71,7 @@ struct network {
     struct activators *activators;            /* closed before the loop exits; NULL = not open */
     bool lacks_activators;      /* their watch has failed, as it does with older servers */
     struct tt_list draining;    /* network_wait_drained requests */
-    struct dns_server *dns;     /* closed before the loop exits; NULL = not open */
+    struct dns_server *dns;     /* owned; NULL = not started */
     struct overlay_node own;    /* this node; address 0 = no overlay */
     uint32_t mtu;               /* MTU of pod interfaces */
     bool has_range;             /* own.range is set from the podCIDR */
@@ -397,7 +397,7 @@ static int serve(struct network *network, struct tt_err *err)
 {
     int r = TT_OK;
     if (network->dns == NULL) {
-        r = dns_server_new(network->loop, network->services, network->throttle, &network->dns, err);
+        r = dns_server_new(network->services, network->throttle, &network->dns, err);
     }
     if (r == TT_OK && !network->is_listening) {
         r = start_cni_server(network, err);
@@ -723,9 +723,6 @@ static void loop_stopping(void *ctx)
     throttle_close(network->throttle);
     service_proxy_close(network->proxy);
     activators_close(network->activators);
-    if (network->dns != NULL) {
-        dns_server_close(network->dns);
-    }
     if (network->is_listening) {
         cni_server_close(&network->server);
     }
@@ -786,6 +783,7 @@ void network_free(struct network *network)
         return;
     }
     tt_loop_free(network->loop);
+    dns_server_free(network->dns);
     ruleset_free(network->rules);
     attachments_free(network->attachments);
     service_proxy_free(network->proxy);

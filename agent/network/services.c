@@ -122,6 +122,26 @@ static uint32_t read_affinity(yyjson_val *spec)
 
 /* ---- entries ---- */
 
+void services_read_lock(const struct services *services)
+{
+    (void)pthread_rwlock_rdlock(services->lock); /* no thread locks it twice */
+}
+
+void services_read_unlock(const struct services *services)
+{
+    (void)pthread_rwlock_unlock(services->lock); /* the caller holds it */
+}
+
+static void write_lock(struct services *services)
+{
+    (void)pthread_rwlock_wrlock(services->lock); /* no thread locks it twice */
+}
+
+static void write_unlock(struct services *services)
+{
+    (void)pthread_rwlock_unlock(services->lock); /* the caller holds it */
+}
+
 static void service_free(void *value)
 {
     struct service *service = value;
@@ -186,13 +206,16 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
                   yyjson_val *object)
 {
     char text[SERVICE_KEY_SIZE];
+    write_lock(services);
     struct service *service = ensure_service(services, key_of(ns, name, text));
+    write_unlock(services);
     if (service == NULL) {
         return;
     }
     yyjson_val *spec = yyjson_obj_get(object, "spec");
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
     flows_mark_service(services, service); /* the addresses that it may lose */
+    write_lock(services);
     service->address = read_cluster_ip(spec, ns, tt_str_c(service->key));
     /* externalName can be left over after the type changes. */
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
@@ -207,13 +230,14 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
         yyjson_obj_get(labels, "service.kubernetes.io/service-proxy-name") != NULL ||
         yyjson_obj_get(labels, "service.kubernetes.io/headless") != NULL;
     read_ports(yyjson_obj_get(spec, "ports"), &service->ports);
+    write_unlock(services);
     external_read(service, object);
     (void)external_probe(service, services->address); /* it has changed anyway */
     mark_changed(services, service);
 }
 
-void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
-                        yyjson_val *object)
+static void replace_slice(struct services *services, struct tt_str ns, struct tt_str name,
+                          yyjson_val *object)
 {
     char text[SERVICE_KEY_SIZE];
     struct tt_str key = key_of(ns, name, text);
@@ -241,9 +265,19 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     mark_changed(services, slice->service);
 }
 
+void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
+                        yyjson_val *object)
+{
+    write_lock(services);
+    replace_slice(services, ns, name, object);
+    write_unlock(services);
+}
+
 bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode)
 {
+    write_lock(services);
     struct service *service = ensure_service(services, key);
+    write_unlock(services);
     if (service == NULL || service->mode == mode) {
         return false;
     }
@@ -663,8 +697,10 @@ static int apply_service(struct services *services, struct service *service, str
     tt_list_remove(&service->changed);
     if (!service->exists && tt_list_empty(&service->slices) &&
         service->mode == SERVICES_HOLD_NONE) {
+        write_lock(services);
         TT_AUTO_FREE char *key = TT_TAKE(service->key);    /* the map reads it while freeing */
         (void)tt_map_remove(services->all, tt_str_c(key)); /* safe during iteration */
+        write_unlock(services);
     }
     return TT_OK;
 }
@@ -724,6 +760,8 @@ struct services *services_new(struct pacer *pacer)
 {
     struct services *services = TT_NEW(struct services);
     services->pacer = pacer;
+    services->lock = TT_NEW(pthread_rwlock_t);
+    (void)pthread_rwlock_init(services->lock, NULL); /* cannot fail with default attributes */
     tt_list_init(&services->changed);
     services->all = tt_map_new(SERVICES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
@@ -739,6 +777,8 @@ void services_free(struct services *services)
         tt_map_free(services->all);
         tt_map_free(services->usage);
         tt_map_free(services->udp_frontends);
+        (void)pthread_rwlock_destroy(services->lock); /* unlocked */
+        tt_free(services->lock);
         tt_free(services);
     }
 }

@@ -5,7 +5,7 @@
  * Addresses are IPv4, in host byte order.
  *
  * Ownership: keeps a compact copy of each object.
- * Thread: a single thread.
+ * Thread: the network thread. Other threads may look up names under services_read_lock.
  * Errors: as in ruleset.h. */
 #ifndef AGENT_NETWORK_SERVICES_H
 #define AGENT_NETWORK_SERVICES_H
@@ -60,6 +60,11 @@ enum services_route services_route(const struct services *services, struct tt_st
  * Service or port is unknown or has no ready endpoint. */
 bool services_backend(const struct services *services, struct tt_str key, uint32_t address,
                       uint16_t port, struct sockaddr_in *ret_endpoint);
+/* Blocks updates of the table until services_read_unlock, so that another thread can call
+ * services_find, _endpoints, _targets, _hosts and _owner, and use their results. Waits for at most
+ * the update of one object. */
+void services_read_lock(const struct services *services);
+void services_read_unlock(const struct services *services);
 /* The result of looking up a Service by name. */
 struct services_name {
     uint32_t address;          /* cluster IP; 0 = headless or ExternalName */

@@ -10,6 +10,7 @@
 
 #include <endian.h>
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 
 #include <linux/netfilter.h>
@@ -91,7 +92,20 @@ struct throttle {
     uint64_t scan_count; /* its entries when the last scan began */
     unsigned scan_ticks; /* since then */
     struct scan scan;
+    /* Protects what the DNS thread uses: changes of `pods`, and each account's full_ns and its
+     * counts from THROTTLE_DNS_CPU on. */
+    pthread_mutex_t lock;
 };
+
+static void lock(struct throttle *throttle)
+{
+    (void)pthread_mutex_lock(&throttle->lock); /* a default mutex cannot fail */
+}
+
+static void unlock(struct throttle *throttle)
+{
+    (void)pthread_mutex_unlock(&throttle->lock); /* likewise */
+}
 
 static struct tt_str key_of(const uint32_t *address)
 {
@@ -119,7 +133,9 @@ void throttle_remove_pod(struct throttle *throttle, uint32_t address)
     if (account != NULL) {
         account->pod_count--;
         account->is_changed = true;
+        lock(throttle);
         (void)tt_map_remove(throttle->pods, key_of(&address)); /* always present */
+        unlock(throttle);
         /* If the map is full, the entries expire by themselves. */
         TT_IGNORE(tt_map_set(throttle->released, key_of(&address), throttle, NULL));
     }
@@ -143,7 +159,9 @@ void throttle_add_pod(struct throttle *throttle, uint32_t address, struct tt_str
             return;
         }
     }
+    lock(throttle);
     account->pod_count += tt_map_set(throttle->pods, key_of(&address), account, NULL) == TT_OK;
+    unlock(throttle);
     account->is_changed = true;
 }
 
@@ -151,21 +169,28 @@ void throttle_add_pod(struct throttle *throttle, uint32_t address, struct tt_str
 
 uint64_t throttle_account(struct throttle *throttle, uint32_t address)
 {
-    return account_of(throttle, address)->id;
+    lock(throttle);
+    uint64_t id = account_of(throttle, address)->id;
+    unlock(throttle);
+    return id;
 }
 
 uint64_t throttle_wait_ms(struct throttle *throttle, uint32_t address, uint64_t now_ms)
 {
+    lock(throttle);
     uint64_t full_ms = account_of(throttle, address)->full_ns / NS_PER_MS;
+    unlock(throttle);
     uint64_t empty_ms = now_ms + (uint64_t)THROTTLE_CPU_BURST_MS * THROTTLE_CPU_DIVISOR;
     return full_ms > empty_ms ? full_ms - empty_ms : 0;
 }
 
 void throttle_charge(struct throttle *throttle, uint32_t address, uint64_t cpu_ns, uint64_t now_ms)
 {
+    lock(throttle);
     struct account *account = account_of(throttle, address);
     account->full_ns =
         tt_u64_max(account->full_ns, now_ms * NS_PER_MS) + cpu_ns * THROTTLE_CPU_DIVISOR;
+    unlock(throttle);
 }
 
 uint64_t throttle_elapsed_ns(uint64_t began_ns)
@@ -178,7 +203,9 @@ uint64_t throttle_elapsed_ns(uint64_t began_ns)
 
 void throttle_count(struct throttle *throttle, uint32_t address, enum throttle_limit limit)
 {
+    lock(throttle);
     account_of(throttle, address)->usage.throttled[limit]++;
+    unlock(throttle);
 }
 
 static struct tt_str find_text(struct tt_str attributes, uint16_t type)
@@ -222,15 +249,17 @@ static void collect_counters(struct throttle *throttle)
     netlink_close(&netlink);
 }
 
-static void publish(const struct throttle *throttle)
+static void publish(struct throttle *throttle)
 {
     TT_AUTO_FREE struct report *report = TT_NEW(struct report);
     size_t cursor = 0;
+    lock(throttle);
     for (const struct account *account = &throttle->others;
          account != NULL && report->count < REPORTED_MAX;
          account = next_account(throttle, &cursor)) {
         report->all[report->count++] = account->usage;
     }
+    unlock(throttle);
     tt_cell_write(throttle->report, report);
 }
 
@@ -515,6 +544,7 @@ struct throttle *throttle_new(void)
     throttle->accounts = tt_map_new(PODS_MAX, tt_free);
     throttle->pods = tt_map_new(PODS_MAX, NULL);
     throttle->released = tt_map_new(PODS_MAX, NULL);
+    (void)pthread_mutex_init(&throttle->lock, NULL); /* cannot fail with default attributes */
     throttle->report = tt_cell_new(sizeof(struct report));
     return throttle;
 }
@@ -544,6 +574,7 @@ void throttle_free(struct throttle *throttle)
         tt_map_free(throttle->pods);
         tt_map_free(throttle->released);
         tt_cell_free(throttle->report);
+        (void)pthread_mutex_destroy(&throttle->lock); /* unlocked */
         tt_free(throttle);
     }
 }

@@ -4,7 +4,7 @@
  * node's own, share one account, which has no nftables limits.
  *
  * Ownership: borrows the loop. Call throttle_close on the loop, and throttle_free after its exit.
- * Thread: the loop thread, except for throttle_write_metrics.
+ * Thread: the loop thread. Any thread may call throttle_account and the functions after it.
  * Errors: as in ruleset.h. If the kernel rejects a namespace's limits, its traffic is unlimited. */
 #ifndef AGENT_NETWORK_THROTTLE_H
 #define AGENT_NETWORK_THROTTLE_H

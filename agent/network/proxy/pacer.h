@@ -1,6 +1,6 @@
 /* Divides the time that the network thread spends on nftables commits among namespaces.
  *
- * The thread also serves DNS and CNI requests, and a commit blocks it. A namespace therefore adds
+ * The thread also serves CNI requests, and a commit blocks it. A namespace therefore adds
  * only about PACER_BATCH_SIZE bytes of changes to one commit, and none while it exceeds its share
  * of CPU time (base/cpu_share.h). The caller keeps the remaining changes for a later commit.
  *

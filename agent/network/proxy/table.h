@@ -2,10 +2,13 @@
  * are IPv4, in host byte order.
  *
  * Ownership: the table owns its entries.
- * Thread: the network thread.
+ * Thread: the network thread. It holds `lock` while it changes `all`, a Service's slices, or the
+ * key, ports, address, external_name or existence of a Service, because the DNS thread reads those.
  * Errors: none. */
 #ifndef AGENT_NETWORK_PROXY_TABLE_H
 #define AGENT_NETWORK_PROXY_TABLE_H
+
+#include <pthread.h>
 
 #include "agent/network/services.h"
 #include "base/cidr.h"
@@ -86,6 +89,7 @@ struct services {
     uint32_t gateway;       /* of this node's pods */
     size_t rules_size;      /* of all Services */
     bool is_dirty;          /* at least one Service has changed */
+    pthread_rwlock_t *lock; /* owned */
 };
 
 /* Iterates over a Service's endpoints. Initialize `service` and, optionally, `port`. */
