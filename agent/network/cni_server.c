@@ -1,5 +1,5 @@
 /* Each connection reads the request until EOF, responds and closes:
- *   READ --EOF--> handle synchronously --> WRITE --written--> closed
+ *   READ --EOF--> WAIT (if paused) --> handle synchronously --> WRITE --written--> closed
  * Only root can reach the socket, which is in the agent's directory. An incomplete or oversized
  * request is closed without a response. */
 #include "agent/network/cni_server.h"
@@ -7,10 +7,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/intmath.h"
 #include "base/json.h"
 
 enum { REQUEST_MAX = 256 << 10, RESPONSE_MAX = 64 << 10, BACKLOG = 128, FAILURE_CODE = 100 };
+enum { PAUSE_MS = 20 }; /* longer than network.c batches Service changes */
 
 struct connection {
     struct tt_list link;       /* in the server's connection list */
@@ -19,6 +21,8 @@ struct connection {
     uv_write_t write;
     struct tt_buf in;  /* request received so far */
     struct tt_buf out; /* response */
+    uint64_t tenant;   /* hash of the pod's Kubernetes namespace */
+    bool is_waiting;   /* the request is complete, but not yet handled */
 };
 
 static void closed(uv_handle_t *handle)
@@ -118,6 +122,59 @@ static void respond(struct connection *connection)
     }
 }
 
+/* ---- scheduling ---- */
+
+static uint64_t read_tenant(struct tt_str request)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 16 * REQUEST_MAX);
+    yyjson_doc *doc = NULL;
+    if (tt_json_read(arena, request, &doc, NULL) != TT_OK) {
+        return 0; /* handle reports the error */
+    }
+    struct tt_str arguments = tt_json_get_str(yyjson_doc_get_root(doc), "args");
+    return tt_str_hash(argument(arguments, TT_STR("K8S_POD_NAMESPACE")));
+}
+
+/* Returns the oldest waiting call that is not from the tenant of the last slow call, otherwise the
+ * oldest waiting call, or NULL. */
+static struct connection *next_call(struct cni_server *server)
+{
+    struct connection *oldest = NULL;
+    struct tt_list *head = &server->connections;
+    for (struct tt_list *node = head->next; node != head; node = node->next) {
+        struct connection *connection = TT_CONTAINER_OF(node, struct connection, link);
+        if (connection->is_waiting && connection->tenant != server->slow_tenant) {
+            return connection;
+        }
+        if (connection->is_waiting && oldest == NULL) {
+            oldest = connection;
+        }
+    }
+    return oldest;
+}
+
+/* Handles the waiting calls until one is slow. Does nothing during the pause that follows. */
+static void handle_calls(struct cni_server *server)
+{
+    struct connection *connection;
+    while (!uv_is_active((uv_handle_t *)&server->pause.uv) &&
+           (connection = next_call(server)) != NULL) {
+        uint64_t began_ms = tt_clock_ms(tt_clock_real()), tenant = connection->tenant;
+        connection->is_waiting = false;
+        respond(connection);
+        if (tt_clock_ms(tt_clock_real()) - began_ms >= CNI_SLOW_MS) {
+            server->slow_tenant = tenant;
+            uv_update_time(server->listener.loop); /* the pause begins now */
+            tt_timer_start(&server->pause, PAUSE_MS, 0);
+        }
+    }
+}
+
+static void pause_ended(struct tt_timer *timer)
+{
+    handle_calls(TT_CONTAINER_OF(timer, struct cni_server, pause));
+}
+
 /* ---- reading ---- */
 
 static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
@@ -136,7 +193,9 @@ static void read_some(uv_stream_t *stream, ssize_t size, const uv_buf_t *bytes)
         connection->in.len += (size_t)size;
     } else if (size == UV_EOF) {
         (void)uv_read_stop(stream); /* cannot fail */
-        respond(connection);
+        connection->tenant = read_tenant(tt_buf_view(&connection->in));
+        connection->is_waiting = true;
+        handle_calls(connection->server);
     } else if (size < 0) {
         close_connection(connection);
     }
@@ -182,6 +241,7 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
         uv_close((uv_handle_t *)&server->listener, NULL);
         return TT_FAIL_UV(err, r, path);
     }
+    tt_timer_init(&server->pause, loop, pause_ended);
     return TT_OK;
 }
 
@@ -190,5 +250,6 @@ void cni_server_close(struct cni_server *server)
     while (!tt_list_empty(&server->connections)) {
         close_connection(TT_CONTAINER_OF(server->connections.next, struct connection, link));
     }
+    tt_timer_close(&server->pause, NULL);
     uv_close((uv_handle_t *)&server->listener, NULL);
 }

@@ -2,6 +2,8 @@
  *
  * Each call uses one connection. The request is a JSON object with the runtime's parameters, ended
  * by EOF. The response is the exit code as one digit, followed by the plugin's output.
+ * After a call that took CNI_SLOW_MS, the server pauses briefly so that the loop's other work runs,
+ * and then prefers the calls of other Kubernetes namespaces.
  * Source: CNI specification 1.0.0.
  *
  * Ownership: the caller owns the struct and keeps it until it is closed.
@@ -13,7 +15,7 @@
 #include "base/loop.h"
 #include "lib/json/json.h"
 
-enum { CNI_CONNECTIONS_MAX = 64 };
+enum { CNI_CONNECTIONS_MAX = 64, CNI_SLOW_MS = 100 };
 
 /* One CNI call. All fields are borrowed. */
 struct cni_request {
@@ -34,7 +36,9 @@ struct cni_server {
     uv_pipe_t listener;
     size_t connection_count; /* at most CNI_CONNECTIONS_MAX */
     struct tt_list connections;
-    char path[108]; /* socket path */
+    struct tt_timer pause; /* active after a slow call */
+    uint64_t slow_tenant;  /* hash of that call's Kubernetes namespace */
+    char path[108];        /* socket path */
 };
 /* Starts listening for CNI plugin calls on the Unix socket `path`, replacing any stale socket. Set
  * server->handle and server->ctx first. */
