@@ -1,5 +1,5 @@
 /* Enforces LimitRanges: the default resources of a pod's containers, and the values they may
- * specify.
+ * specify. A PersistentVolumeClaim has only its requests checked against min and max. For a pod:
  *
  * 1. Apply the defaults of every range in the namespace.
  * 2. Apply the pod's own defaults again (a limit implies a request, and the QoS class follows).
@@ -14,7 +14,7 @@
 
 struct limits {
     struct tt_admission *admission; /* borrowed */
-    struct tt_object *pod;          /* borrowed */
+    struct tt_object *object;       /* borrowed; a pod or a claim */
     bool is_changed;                /* a default was applied */
     yyjson_val *spec;               /* defaulted pod spec; NULL until needed */
 };
@@ -24,7 +24,7 @@ struct limits {
 static bool fill(struct limits *limits, yyjson_mut_val *container, const char *list,
                  yyjson_val *defaults)
 {
-    yyjson_mut_doc *doc = limits->pod->doc;
+    yyjson_mut_doc *doc = limits->object->doc;
     yyjson_val *key;
     yyjson_val *value;
     size_t i, n;
@@ -65,7 +65,7 @@ static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *e
         for (size_t k = 0; k < 2 && tt_str_eq_c(tt_json_get_str(limit, "type"), "Container"); k++) {
             yyjson_mut_val *container;
             size_t j, m;
-            yyjson_mut_arr_foreach(tt_json_mut_get(limits->pod->root, lists[k]), j, m, container)
+            yyjson_mut_arr_foreach(tt_json_mut_get(limits->object->root, lists[k]), j, m, container)
             {
                 ok = ok && fill(limits, container, "limits", yyjson_obj_get(limit, "default")) &&
                      fill(limits, container, "requests", yyjson_obj_get(limit, "defaultRequest"));
@@ -80,7 +80,7 @@ static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *e
 /* The request and limit of one resource in a container or pod, and the bound to check them
  * against. */
 struct usage {
-    const char *type;   /* "Container" or "Pod" */
+    const char *type;   /* "Container", "Pod" or "PersistentVolumeClaim" */
     struct tt_str name; /* resource name */
     struct tt_str text; /* the bound as written */
     struct tt_quantity bound;
@@ -88,12 +88,12 @@ struct usage {
     bool has_request, has_limit;
 };
 
-/* Rejects the pod. `what` is "request" or "limit", and `amount` is its value, or NULL if it is
+/* Rejects the object. `what` is "request" or "limit", and `amount` is its value, or NULL if it is
  * unspecified. */
 static int reject(const struct limits *limits, const struct usage *usage, const char *which,
                   const char *what, const struct tt_quantity *amount, struct tt_err *err)
 {
-    const char *title = admission_title(limits->pod, limits->admission->arena);
+    const char *title = admission_title(limits->object, limits->admission->arena);
     char text[TT_QUANTITY_TEXT_SIZE];
     if (amount == NULL) {
         return TT_FAIL(err, TT_EFORBIDDEN,
@@ -139,8 +139,8 @@ static int check_ratio(const struct limits *limits, const struct usage *usage, s
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: %.*s max limit to request ratio per %s is %.*s, but it is "
                    "higher, or one of them is not specified",
-                   admission_title(limits->pod, limits->admission->arena), TT_STR_ARG(usage->name),
-                   usage->type, TT_STR_ARG(usage->text));
+                   admission_title(limits->object, limits->admission->arena),
+                   TT_STR_ARG(usage->name), usage->type, TT_STR_ARG(usage->text));
 }
 
 static const struct {
@@ -204,7 +204,7 @@ static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *er
     int r = admission_read(limits->admission, item, &range, err);
     if (r == TT_OK && limits->spec == NULL) {
         limits->spec =
-            admission_freeze(limits->admission, tt_json_mut_get(limits->pod->root, "spec"));
+            admission_freeze(limits->admission, tt_json_mut_get(limits->object->root, "spec"));
         r = limits->spec != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     yyjson_arr_foreach(r == TT_OK ? tt_json_get(range, "spec.limits") : NULL, i, n, limit)
@@ -225,15 +225,71 @@ int admission_check_limits(struct tt_admission *admission, struct tt_object *pod
 {
     const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
                                          .ns = tt_object_namespace(pod)};
-    struct limits limits = {.admission = admission, .pod = pod};
+    struct limits limits = {.admission = admission, .object = pod};
     return admission_each(admission, &ranges, check_bounds, &limits, err);
 }
 
-static int limits_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+/* ---- claims ---- */
+
+/* Checks a claim's requests against the "min" or "max" of one entry of spec.limits. As in
+ * Kubernetes, the claim's own limits are ignored. */
+static int check_requests(const struct limits *limits, yyjson_val *limit, bool is_max,
+                          struct tt_err *err)
+{
+    yyjson_mut_val *requests = tt_json_mut_get(limits->object->root, "spec.resources.requests");
+    struct usage usage = {.type = "PersistentVolumeClaim"};
+    yyjson_val *key;
+    yyjson_val *value;
+    size_t i, n;
+    yyjson_obj_foreach(yyjson_obj_get(limit, is_max ? "max" : "min"), i, n, key, value)
+    {
+        usage.name = tt_json_str_of(key);
+        usage.text = tt_json_str_of(value);
+        if (!tt_quantity_parse(usage.text, &usage.bound)) {
+            continue;
+        }
+        usage.has_request = tt_quantity_parse(
+            tt_json_mut_str_of(tt_json_member(requests, usage.name)), &usage.request);
+        int order = usage.has_request ? tt_quantity_cmp(&usage.request, &usage.bound) : 0;
+        if (!usage.has_request || (is_max ? order > 0 : order < 0)) {
+            return reject(limits, &usage, is_max ? "maximum" : "minimum", "request",
+                          usage.has_request ? &usage.request : NULL, err);
+        }
+    }
+    return TT_OK;
+}
+
+static int check_claim(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct limits *limits = ctx;
+    yyjson_val *range;
+    int r = admission_read(limits->admission, item, &range, err);
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(range, "spec.limits"));
+    for (yyjson_val *limit; r == TT_OK && (limit = yyjson_arr_iter_next(&all)) != NULL;) {
+        if (tt_str_eq_c(tt_json_get_str(limit, "type"), "PersistentVolumeClaim") &&
+            (r = check_requests(limits, limit, false, err)) == TT_OK) {
+            r = check_requests(limits, limit, true, err);
+        }
+    }
+    return r;
+}
+
+/* Checks a new claim. Updates need no check, because spec.resources is immutable. */
+static int claim_create(struct tt_admission *admission, struct tt_object *claim, struct tt_err *err)
+{
+    const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
+                                         .ns = tt_object_namespace(claim)};
+    struct limits limits = {.admission = admission, .object = claim};
+    return admission_each(admission, &ranges, check_claim, &limits, err);
+}
+
+/* ---- the plugin ---- */
+
+static int pod_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
 {
     const struct tt_object_ref ranges = {.resource = TT_STR("limitranges"),
                                          .ns = tt_object_namespace(pod)};
-    struct limits limits = {.admission = admission, .pod = pod};
+    struct limits limits = {.admission = admission, .object = pod};
     int r = admission_each(admission, &ranges, fill_defaults, &limits, err);
     if (r == TT_OK && limits.is_changed) {
         /* Recomputed from the new amounts. */
@@ -243,8 +299,15 @@ static int limits_create(struct tt_admission *admission, struct tt_object *pod, 
     return r == TT_OK ? admission_check_limits(admission, pod, err) : r;
 }
 
+static int limits_create(struct tt_admission *admission, struct tt_object *object,
+                         struct tt_err *err)
+{
+    return tt_str_eq_c(object->kind->plural, "pods") ? pod_create(admission, object, err)
+                                                     : claim_create(admission, object, err);
+}
+
 const struct tt_admission_plugin admission_limits_plugin = {
     .name = "LimitRanger",
-    .resources = {ADMISSION_RESOURCE("", "pods")},
+    .resources = {ADMISSION_RESOURCE("", "pods"), ADMISSION_RESOURCE("", "persistentvolumeclaims")},
     .on_create = limits_create,
 };

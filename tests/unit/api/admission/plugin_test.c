@@ -36,7 +36,8 @@ static void plugins_of_a_resource_run_in_order(void **state)
     assert_chain("", "pods",
                  "ServiceAccount RuntimeClass Priority CrossNamespacePodAffinity LimitRanger "
                  "VerticalPodAutoscalerPods PodResize PodSecurity");
-    assert_chain("", "persistentvolumeclaims", "StorageObjectInUseProtection DefaultStorageClass");
+    assert_chain("", "persistentvolumeclaims",
+                 "LimitRanger StorageObjectInUseProtection DefaultStorageClass");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");
     assert_chain("terraform.tutti.dev", "awsvpcs", "Infrastructure");
     assert_chain("", "configmaps", "");

@@ -314,6 +314,54 @@ static void overflowing_sum_saturates(void **state)
     assert_true(tt_quantity_cmp(&sum, &large) > 0);
 }
 
+/* ---- claims ---- */
+
+/* Returns the result of an update that sets `path` of the claim "a" to the JSON `value`. */
+static int try_claim_update(struct world *world, const char *path, const char *value,
+                            struct tt_err *err)
+{
+    const struct tt_object_ref ref = world_ref("", "persistentvolumeclaims", NS, "a");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object claim;
+    yyjson_doc *doc;
+    tt_err_init(err);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &claim, NULL), TT_OK);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(value), &doc, NULL), TT_OK);
+    assert_true(tt_json_set(claim.doc, claim.root, path,
+                            yyjson_val_mut_copy(claim.doc, yyjson_doc_get_root(doc))));
+    return tt_pass_update_admitted(pass, &view, &claim, err);
+}
+
+static void create_claim_range(struct world *world)
+{
+    world_create(world, "v1", "LimitRange", NS,
+                 "{\"metadata\":{\"name\":\"l\"},\"spec\":{\"limits\":["
+                 "{\"type\":\"Pod\",\"max\":{\"cpu\":\"1\"}},{\"type\":\"PersistentVolumeClaim\","
+                 "\"min\":{\"storage\":\"1Gi\"},\"max\":{\"storage\":\"2Gi\"}}]}}");
+}
+
+static void limit_range_bounds_claims(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    assert_int_equal(try_claim(world, "a", "slow", "5Gi", &err), TT_OK);
+    create_claim_range(world);
+    assert_int_equal(try_claim(world, "b", "slow", "3Gi", &err), TT_EFORBIDDEN);
+    assert_string_equal(tt_err_cause(&err),
+                        "persistentvolumeclaims \"b\" is forbidden: maximum storage usage per "
+                        "PersistentVolumeClaim is 2Gi, but request is 3Gi");
+    assert_int_equal(try_claim(world, "b", "slow", "1G", &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "minimum storage usage"));
+    assert_int_equal(try_claim(world, "b", "slow", "1Gi", &err), TT_OK);
+    assert_int_equal(try_claim(world, "c", "slow", "2Gi", &err), TT_OK);
+    /* An older claim can be updated. If claims become expandable, updates need the check too. */
+    assert_int_equal(try_claim_update(world, "metadata.labels", "{\"a\":\"b\"}", &err), TT_OK);
+    assert_int_equal(try_claim_update(world, "spec.resources.requests.storage", "\"6Gi\"", &err),
+                     TT_EINVALID);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -326,6 +374,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(invalid_quota_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(limit_range_sets_defaults_and_rejects, setup, teardown),
         cmocka_unit_test_setup_teardown(runtime_class_is_applied_to_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(limit_range_bounds_claims, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -533,6 +533,42 @@ static void released_volumes_of_a_namespace_are_limited(void **state)
     assert_true(world_has_event(world, "ProvisioningSucceeded"));
 }
 
+#define LARGE_CLAIM_SPEC                                                                           \
+    "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"                                               \
+    "\"resources\":{\"requests\":{\"storage\":\"3Gi\"}}}"
+
+static void limit_range_bounds_the_claims_of_controllers(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_create(world, "v1", "LimitRange", "shop",
+                 "{\"metadata\":{\"name\":\"l\"},\"spec\":{\"limits\":["
+                 "{\"type\":\"PersistentVolumeClaim\",\"max\":{\"storage\":\"2Gi\"}}]}}");
+    world_create(world, "v1", "Pod", "shop",
+                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                 "\"image\":\"i\"}],\"volumes\":[{\"name\":\"v\",\"ephemeral\":{"
+                 "\"volumeClaimTemplate\":{" LARGE_CLAIM_SPEC "}}}]}}");
+    struct tt_controller *ephemeral = tt_ephemeral_controller_new();
+    struct tt_pass *pass = world_pass(world);
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(tt_controller_reconcile(ephemeral, pass, TT_STR("shop/a"), &err),
+                     TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "maximum storage usage"));
+    tt_pass_free(pass);
+    tt_controller_free(ephemeral);
+    world_add(world, tt_statefulset_controller_new());
+    world_create(world, "apps/v1", "StatefulSet", "shop",
+                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"serviceName\":\"a\","
+                 "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{"
+                 "\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{\"name\":\"c\","
+                 "\"image\":\"i\"}]}},\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"v\"}"
+                 "," LARGE_CLAIM_SPEC "}]}}");
+    world_run(world);
+    assert_true(world_has_event(world, "\"v-a-0\" is forbidden: maximum storage usage"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -560,6 +596,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup, teardown),
         cmocka_unit_test_setup_teardown(released_volumes_of_a_namespace_are_limited, setup,
                                         teardown),
+        cmocka_unit_test(limit_range_bounds_the_claims_of_controllers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
