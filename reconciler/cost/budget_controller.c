@@ -8,7 +8,9 @@
 #include "api/admission/cost/schedule_targets.h"
 #include "api/admission/scaling.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "model/cost/report.h"
+#include "model/object/renames.h"
 #include "model/object/selector.h"
 #include "reconciler/cost/bounds.h"
 #include "reconciler/engine/condition.h"
@@ -17,6 +19,7 @@
 #include "reconciler/engine/deputy.h"
 
 enum { POLL_MS = 60000, CHANGE_DELAY_MS = 1000, AVERAGE_DAYS = 7 };
+enum { SCRATCH_CHUNK = 64 << 10, INSTANCES_MAX = 1 << 20 };
 
 struct budget_controller {
     struct tt_controller base;
@@ -150,78 +153,178 @@ static int put_stop(struct budget_pass *rec, const struct bound_slot *slot, stru
     return bounds_put(rec->pass, slot, &stop, err);
 }
 
-static bool selects(const struct budget_pass *rec, struct tt_str kind, yyjson_val *labels)
+/* ---- the instances that Schedules list ---- */
+
+/* A search for instances. It keeps no Schedule or resource in the pass's arena, which a tenant's
+ * large objects would exhaust. */
+struct instance_search {
+    struct budget_pass *rec;
+    const struct tt_label_selector **selectors; /* parallel to spec.targets */
+    struct tt_arena *scratch;                   /* holds one resource */
+    struct tt_map *decided;        /* instances to skip when another Schedule lists them */
+    struct tt_instance_ref *found; /* owned; the strings are in the pass's arena */
+    size_t count, capacity;
+};
+
+static int parse_selectors(struct instance_search *search, struct tt_err *err)
 {
-    const char *text = tt_arena_strndup(rec->pass->arena, kind.ptr, kind.len);
-    yyjson_arr_iter all = yyjson_arr_iter_with(yyjson_obj_get(rec->spec, "targets"));
-    for (yyjson_val *target; text != NULL && (target = yyjson_arr_iter_next(&all)) != NULL;) {
-        const struct tt_label_selector *selector;
+    struct tt_arena *arena = search->rec->pass->arena;
+    yyjson_val *targets = yyjson_obj_get(search->rec->spec, "targets");
+    size_t count = yyjson_arr_size(targets);
+    search->selectors = tt_arena_alloc(arena, (count + 1) * sizeof(void *));
+    int r = search->selectors != NULL ? TT_OK : TT_TOO_LARGE(err, "the pass");
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        r = tt_label_selector_ifrom(arena, yyjson_obj_get(yyjson_arr_get(targets, i), "selector"),
+                                    &search->selectors[i], err);
+    }
+    return r;
+}
+
+static bool selects(const struct instance_search *search, struct tt_str kind, yyjson_val *labels)
+{
+    TT_AUTO_FREE char *text = tt_xasprintf("%.*s", TT_STR_ARG(kind));
+    yyjson_val *target;
+    size_t i, count;
+    yyjson_arr_foreach(yyjson_obj_get(search->rec->spec, "targets"), i, count, target)
+    {
         if (tt_schedule_selects_kind(target, text) &&
-            tt_label_selector_ifrom(rec->pass->arena, yyjson_obj_get(target, "selector"), &selector,
-                                    NULL) == TT_OK &&
-            tt_label_selector_imatch(selector, labels)) {
+            tt_label_selector_imatch(search->selectors[i], labels)) {
             return true;
         }
     }
     return false;
 }
 
-/* Stops an instance that a Schedule lists, if the Budget selects it. As in the ledger, the labels
+/* Reads the labels of a provider's resource, which are valid until the next call. A peek would
+ * invalidate the Schedule's view. *ret_labels is NULL if the resource is missing or unreadable. */
+static int read_labels(const struct instance_search *search, const struct tt_object_ref *ref,
+                       yyjson_val **ret_labels, struct tt_err *err)
+{
+    const struct tt_pass *pass = search->rec->pass;
+    TT_AUTO_BUF struct tt_buf key;
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    tt_arena_reset(search->scratch);
+    int r = tt_key_object(&key, ref, err);
+    const struct tt_item *item =
+        r == TT_OK ? tt_version_get(pass->version, tt_buf_view(&key)) : NULL;
+    if (item != NULL && tt_item_json(pass->seal, item, search->scratch, &text)) {
+        r = tt_renames_read(search->scratch, text, &doc, err);
+    }
+    *ret_labels = tt_json_get(yyjson_doc_get_root(doc), "metadata.labels");
+    return r;
+}
+
+static int add_instance(struct instance_search *search, struct tt_instance_ref instance,
+                        struct tt_err *err)
+{
+    struct tt_str *parts[] = {&instance.kind, &instance.name, &instance.region, &instance.secret};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        const char *copy = tt_arena_printf(search->rec->pass->arena, "%.*s", TT_STR_ARG(*parts[i]));
+        if (copy == NULL) {
+            return TT_TOO_LARGE(err, "the pass");
+        }
+        *parts[i] = tt_str_c(copy);
+    }
+    if (search->count == search->capacity) {
+        search->capacity = search->capacity * 2 + 1;
+        search->found = tt_xrealloc(search->found, search->capacity * sizeof *search->found);
+    }
+    search->found[search->count++] = instance;
+    return TT_OK;
+}
+
+/* Adds an instance that a Schedule lists, if the Budget selects it. As in the ledger, the labels
  * of an AWS instance are the tags by which the Schedule selects it. */
-static int stop_instance(struct budget_pass *rec, const struct tt_view *schedule, yyjson_val *entry,
-                         struct tt_err *err)
+static int visit_instance(struct instance_search *search, const struct tt_view *schedule,
+                          yyjson_val *entry, struct tt_err *err)
 {
     const struct tt_instance_ref instance = tt_instance_ref_read(entry);
     const struct tt_object_ref ref = {TT_STR("terraform.tutti.dev"),
                                       tt_json_get_str(entry, "resource"), schedule->ref.ns,
                                       instance.name};
-    struct tt_view resource = {.root = NULL};
-    struct bound_slot slot;
-    struct tt_err cause;
-    int r = ref.resource.len > 0 ? tt_pass_get(rec->pass, &ref, &resource, err) : TT_OK;
-    yyjson_val *labels = ref.resource.len > 0
-                             ? tt_json_get(resource.root, "metadata.labels")
-                             : tt_json_get(tt_instance_target(schedule->root, entry), "aws.tags");
-    if (r != TT_OK || !selects(rec, instance.kind, labels)) {
-        return r;
-    }
-    tt_err_init(&cause);
-    if (tt_authorize_instance(&rec->identity.admission, ref.ns, &instance, &cause) != TT_OK) {
-        rec->ready = (struct tt_condition){
-            "Ready", "False", "Forbidden",
-            bounds_text(rec->pass, "%.*s %.*s is not stopped: %s", TT_STR_ARG(instance.kind),
-                        TT_STR_ARG(instance.name), tt_err_cause(&cause))};
+    TT_AUTO_FREE char *id =
+        tt_xasprintf("%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(instance.kind), TT_STR_ARG(instance.name),
+                     TT_STR_ARG(instance.region), TT_STR_ARG(instance.secret));
+    if (tt_map_get(search->decided, tt_str_c(id)) != NULL) {
         return TT_OK;
     }
-    r = bounds_get_instance(rec->pass, rec->view, &instance, &slot, err);
+    yyjson_val *labels = tt_json_get(tt_instance_target(schedule->root, entry), "aws.tags");
+    int r = ref.resource.len > 0 ? read_labels(search, &ref, &labels, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    bool is_selected = selects(search, instance.kind, labels);
+    /* Another Schedule can select an AWS instance by other tags. */
+    if (is_selected || ref.resource.len > 0) {
+        r = tt_map_set(search->decided, tt_str_c(id), search, err);
+    }
+    return r == TT_OK && is_selected ? add_instance(search, instance, err) : r;
+}
+
+static int visit_schedule(void *ctx, const struct tt_view *schedule, struct tt_err *err)
+{
+    int r = TT_OK;
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(schedule->root, "status.instances"));
+    for (yyjson_val *entry; r == TT_OK && (entry = yyjson_arr_iter_next(&all)) != NULL;) {
+        r = visit_instance(ctx, schedule, entry, err);
+    }
+    return r;
+}
+
+static int stop_instance(struct budget_pass *rec, const struct tt_instance_ref *instance,
+                         struct tt_err *err)
+{
+    struct bound_slot slot;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_authorize_instance(&rec->identity.admission, rec->view->ref.ns, instance, &cause) !=
+        TT_OK) {
+        rec->ready = (struct tt_condition){
+            "Ready", "False", "Forbidden",
+            bounds_text(rec->pass, "%.*s %.*s is not stopped: %s", TT_STR_ARG(instance->kind),
+                        TT_STR_ARG(instance->name), tt_err_cause(&cause))};
+        return TT_OK;
+    }
+    int r = bounds_get_instance(rec->pass, rec->view, instance, &slot, err);
     for (size_t i = 0; r == TT_OK && i < rec->name_count; i++) {
         if (tt_str_eq(rec->names[i], slot.name)) {
-            return TT_OK; /* another Schedule lists it too */
+            return TT_OK; /* a pass writes each key only once */
         }
     }
     return r == TT_OK ? put_stop(rec, &slot, err) : r;
 }
 
-static int stop_instances(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+/* Stops the selected instances. The writes follow the search, because a write can peek. */
+static int stop_instances(struct budget_pass *rec, struct tt_err *err)
 {
-    struct budget_pass *rec = ctx;
-    struct tt_view schedule = {.root = NULL};
-    int r = tt_pass_view(rec->pass, peeked->item, &schedule, err);
-    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(schedule.root, "status.instances"));
-    for (yyjson_val *entry; r == TT_OK && (entry = yyjson_arr_iter_next(&all)) != NULL;) {
-        r = stop_instance(rec, &schedule, entry, err);
+    const struct tt_object_ref schedules = {TT_STR(TT_COST_GROUP), TT_STR("schedules"),
+                                            rec->view->ref.ns, TT_STR("")};
+    struct instance_search search = {.rec = rec,
+                                     .scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX),
+                                     .decided = tt_map_new(INSTANCES_MAX, NULL)};
+    const struct tt_pass_search scan = {&schedules, TT_STR("\"desiredState\""), visit_schedule,
+                                        &search};
+    int r = parse_selectors(&search, err);
+    if (r == TT_OK) {
+        r = tt_pass_search(rec->pass, &scan, err);
     }
+    for (size_t i = 0; r == TT_OK && i < search.count; i++) {
+        r = stop_instance(rec, &search.found[i], err);
+    }
+    tt_free(search.found);
+    tt_map_free(search.decided);
+    tt_arena_free(search.scratch);
     return r;
 }
+
+/* ---- the pass ---- */
 
 static int write_bounds(struct budget_pass *rec, const struct tt_schedule_targets *targets,
                         struct tt_err *err)
 {
-    const struct tt_object_ref schedules = {TT_STR(TT_COST_GROUP), TT_STR("schedules"),
-                                            rec->view->ref.ns, TT_STR("")};
-    const struct tt_pass_search search = {&schedules, TT_STR("\"desiredState\""), stop_instances,
-                                          rec};
-    int r = rec->is_stopping ? tt_pass_search(rec->pass, &search, err) : TT_OK;
+    int r = rec->is_stopping ? stop_instances(rec, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < targets->count; i++) {
         const struct tt_schedule_target *target = &targets->items[i];
         struct bound_slot slot;

@@ -1,4 +1,4 @@
-/* Tests that the size of a tenant's objects cannot keep a Safety bound from applying. */
+/* Tests that large objects cannot keep a Safety bound or a Budget from applying. */
 #include "model/cost/scaling.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/instances.h"
@@ -259,6 +259,83 @@ static void long_reasons_do_not_overflow_a_large_schedule(void **state)
     world_free(world);
 }
 
+/* ---- Budgets ---- */
+
+static void set_provisioned(struct tt_object *server)
+{
+    assert_true(tt_json_set_str(server->doc, server->root, "status.provisionTime",
+                                TT_STR("2020-01-01T00:00:00Z")));
+}
+
+static void set_label(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "metadata.labels.a", TT_STR("b")));
+}
+
+static int count_stop(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    (void)err;
+    if (tt_str_eq_c(tt_view_str(bound, "spec.source"), "Budget")) {
+        assert_true(tt_str_eq_c(tt_view_str(bound, "spec.targetRef.name"), "m0"));
+        (*(int *)ctx)++;
+    }
+    return TT_OK;
+}
+
+/* Asserts that a spent Budget stops the Machine m0, which it selects, and nothing else. */
+static void assert_budget_stops_machine(struct world *world)
+{
+    const struct tt_object_ref bounds = world_ref(TT_COST_GROUP, TT_SCALING_BOUNDS, "shop", "");
+    int count = 0;
+    world_edit(world, machine("m0"), set_label);
+    world_add(world, tt_ledger_controller_new());
+    world_add(world, tt_budget_controller_new());
+    world_create(world, TT_COST_VERSION, "PriceBook", "",
+                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"prices\":["
+                 "{\"provider\":\"lab\",\"sku\":\"big\",\"price\":3600}]}}");
+    world_create(world, "infra.tutti.dev/v1", "Server", "shop",
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"provider\":\"lab\","
+                 "\"settings\":{\"size\":\"big\"}}}");
+    world_edit(world, world_ref("infra.tutti.dev", "servers", "shop", "db"), set_provisioned);
+    world_run(world);
+    world->now_ms += 2000;
+    world_create(world, TT_COST_VERSION, "Budget", "shop",
+                 "{\"metadata\":{\"name\":\"month\"},\"spec\":{\"amount\":1,"
+                 "\"targets\":[{\"selector\":{\"matchLabels\":{\"a\":\"b\"}}}]}}");
+    world_run(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_each(pass, &bounds, count_stop, &count, NULL), TT_OK);
+    assert_int_equal(count, 1);
+}
+
+static void large_resources_do_not_exhaust_the_pass_of_a_budget(void **state)
+{
+    struct world *world = world_with_machines(BOUND_COUNT);
+    (void)state;
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("m%d", i);
+        world_edit(world, machine(name), inflate_annotations);
+        world_observe(world);
+    }
+    create_schedule(world, "day");
+    assert_budget_stops_machine(world);
+    world_free(world);
+}
+
+static void large_schedules_do_not_exhaust_the_pass_of_a_budget(void **state)
+{
+    struct world *world = world_with_machines(1);
+    (void)state;
+    for (int i = 0; i < BOUND_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
+        create_schedule(world, name);
+        world_run(world);
+        world_edit(world, world_ref(TT_COST_GROUP, "schedules", "shop", name), inflate_annotations);
+    }
+    assert_budget_stops_machine(world);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +345,8 @@ int main(void)
         cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_resource),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_schedule),
+        cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_budget),
+        cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
