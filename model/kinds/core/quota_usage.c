@@ -2,6 +2,8 @@
  * requested by claims. A quota with scopes applies only to pods. */
 #include "model/kinds/core/quota_usage.h"
 
+#include "model/kinds/storage/volume.h"
+
 static bool is_of(const struct tt_quota_object *object, const char *resource)
 {
     return object->group.len == 0 && tt_str_eq_c(object->resource, resource);
@@ -243,16 +245,25 @@ static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt
     }
 }
 
+/* Reports whether the claim counts toward the StorageClass `name`. tutti's provisioner reads the
+ * field, and external provisioners prefer the annotation, so a claim counts toward both. */
+static bool is_of_class(yyjson_val *claim, struct tt_str name)
+{
+    yyjson_val *annotation =
+        yyjson_obj_get(tt_json_get(claim, "metadata.annotations"), TT_BETA_STORAGE_CLASS);
+    return tt_str_eq(name, tt_json_get_str(claim, "spec.storageClassName")) ||
+           (annotation != NULL && tt_str_eq(name, tt_json_str_of(annotation)));
+}
+
 /* Computes a claim's usage of "requests.storage". With a class prefix such as
  * "fast.storageclass.storage.k8s.io/", that name and "persistentvolumeclaims" apply only to claims
  * of the class. */
 static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_quantity *ret)
 {
     static const struct tt_str of_class = {".storageclass.storage.k8s.io/", 29};
-    struct tt_str class = tt_json_get_str(claim, "spec.storageClassName");
     ptrdiff_t at = tt_str_find_str(name, of_class);
     struct tt_str amount = at < 0 ? name : tt_str_skip(name, (size_t)at + of_class.len);
-    if (at >= 0 && !tt_str_eq(tt_str_head(name, (size_t)at), class)) {
+    if (at >= 0 && !is_of_class(claim, tt_str_head(name, (size_t)at))) {
         return;
     }
     if (at >= 0 && tt_str_eq_c(amount, "persistentvolumeclaims")) {

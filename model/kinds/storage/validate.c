@@ -42,7 +42,27 @@ static void validate_claim(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-/* Rejects a change of spec.volumeName once it is set. */
+static struct tt_str annotated_class(yyjson_mut_val *claim)
+{
+    return tt_json_mut_str_of(
+        yyjson_mut_obj_get(tt_json_mut_get(claim, "metadata.annotations"), TT_BETA_STORAGE_CLASS));
+}
+
+/* Rejects a change of the class annotation, which would release the quota of a provisioned volume.
+ * An annotation that only repeats spec.storageClassName may be removed. */
+static void keep_annotated_class(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    const struct tt_field_path metadata = {.name = TT_STR("metadata")};
+    struct tt_str was = annotated_class(old), now = annotated_class(val);
+    bool is_redundant = tt_str_eq(was, tt_json_mut_get_str(old, "spec.storageClassName"));
+    if (!tt_str_eq(was, now) && !(is_redundant && now.len == 0)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "annotations." TT_BETA_STORAGE_CLASS,
+                   "Invalid value: \"%.*s\": field is immutable",
+                   TT_STR_ARG(tt_str_head(now, 128)));
+    }
+}
+
+/* Rejects a change of the class annotation, and of spec.volumeName once it is set. */
 static void validate_claim_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     struct tt_str was = tt_json_mut_get_str(old, "spec.volumeName");
@@ -51,6 +71,7 @@ static void validate_claim_update(struct rule_check *ctx, yyjson_mut_val *val, y
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &spec, "volumeName",
                    "Forbidden: the claim is already bound to volume %.*s", TT_STR_ARG(was));
     }
+    keep_annotated_class(ctx, val, old);
 }
 
 static void check_path(struct rule_check *ctx, struct tt_str given, const char *source,

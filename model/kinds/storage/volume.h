@@ -9,6 +9,9 @@
 
 #include "lib/json/json.h"
 
+/* The annotation of a claim that external provisioners prefer to spec.storageClassName. */
+#define TT_BETA_STORAGE_CLASS "volume.beta.kubernetes.io/storage-class"
+
 #define TT_VOLUME_PROVISIONER "tutti.dev/local" /* provisions node-local directories */
 #define TT_VOLUME_DIRECTORY   "volumes/"        /* under the agent's data directory */
 /* Finalizers that protect a claim in use by pods, and a volume bound to a claim. */

@@ -316,6 +316,10 @@ static void overflowing_sum_saturates(void **state)
 
 /* ---- claims ---- */
 
+#define CLAIM_SPEC(size)                                                                           \
+    "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"storageClassName\":\"slow\","                 \
+    "\"resources\":{\"requests\":{\"storage\":\"" size "\"}}}"
+
 /* Returns the result of an update that sets `path` of the claim "a" to the JSON `value`. */
 static int try_claim_update(struct world *world, const char *path, const char *value,
                             struct tt_err *err)
@@ -362,6 +366,36 @@ static void limit_range_bounds_claims(void **state)
                      TT_EINVALID);
 }
 
+#define CLASS_ANNOTATION(class) "{\"volume.beta.kubernetes.io/storage-class\":\"" class "\"}"
+
+static int try_annotated_claim(struct world *world, const char *name, struct tt_err *err)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf("{\"metadata\":{\"name\":\"%s\",\"annotations\":%s},%s}",
+                                           name, CLASS_ANNOTATION("fast"), CLAIM_SPEC("2Gi"));
+    return try_create(world, "v1", "PersistentVolumeClaim", json, err);
+}
+
+static void quota_counts_the_class_annotation(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    world_create(world, "v1", "ResourceQuota", NS,
+                 "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{"
+                 "\"fast.storageclass.storage.k8s.io/requests.storage\":\"3Gi\","
+                 "\"slow.storageclass.storage.k8s.io/requests.storage\":\"4Gi\"}}}");
+    world_settle(world);
+    assert_int_equal(try_annotated_claim(world, "a", &err), TT_OK);
+    world_settle(world); /* the controller agrees with the charges */
+    assert_int_equal(try_annotated_claim(world, "b", &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "used: fast.storageclass"));
+    /* The annotation does not exempt the claim from the quota of spec.storageClassName. */
+    assert_int_equal(try_claim(world, "b", "slow", "3Gi", &err), TT_EFORBIDDEN);
+    const char *path = "metadata.annotations";
+    assert_int_equal(try_claim_update(world, path, "{}", &err), TT_EINVALID);
+    assert_int_equal(try_claim_update(world, path, CLASS_ANNOTATION("slow"), &err), TT_EINVALID);
+    assert_int_equal(try_claim_update(world, "metadata.labels", "{\"a\":\"b\"}", &err), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +409,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(limit_range_sets_defaults_and_rejects, setup, teardown),
         cmocka_unit_test_setup_teardown(runtime_class_is_applied_to_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(limit_range_bounds_claims, setup, teardown),
+        cmocka_unit_test_setup_teardown(quota_counts_the_class_annotation, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
