@@ -539,7 +539,8 @@ static int expire_job(struct job_pass *rec, struct tt_err *err)
     /* One of them is true. */
     (void)(tt_view_condition_true(&rec->job, "Complete", &ended_ms) ||
            tt_view_condition_true(&rec->job, "Failed", &ended_ms));
-    if (seconds < 0) {
+    /* Without a lastTransitionTime, the start of the TTL is unknown. */
+    if (seconds < 0 || ended_ms == 0) {
         return TT_OK;
     }
     uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;

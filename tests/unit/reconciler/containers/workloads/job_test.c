@@ -430,6 +430,26 @@ static void index_sets_round_trip(void **state)
     }
 }
 
+static void remove_transition_times(struct tt_object *job)
+{
+    yyjson_mut_val *condition;
+    size_t i, n;
+    yyjson_mut_arr_foreach(tt_json_mut_get(job->root, "status.conditions"), i, n, condition)
+    {
+        assert_true(tt_json_remove(condition, TT_STR("lastTransitionTime")));
+    }
+}
+
+static void job_without_a_finish_time_does_not_expire(void **state)
+{
+    struct world *world = *state;
+    add_job(world, "\"completions\":0,\"ttlSecondsAfterFinished\":60,");
+    world_edit(world, world_ref("batch", "jobs", NS, "work"), remove_transition_times);
+    world->now_ms += 61000;
+    world_settle(world);
+    assert_true(job_is(world, "Complete", "CompletionsReached"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +472,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(rejected_job_is_reported_and_created_later, setup,
                                         teardown),
         cmocka_unit_test(index_sets_round_trip),
+        cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
