@@ -32,10 +32,9 @@ static bool index_templates(struct retention *retention)
     return true;
 }
 
-bool retention_has_template(const struct retention *retention, struct tt_str name)
+const struct tt_str *retention_find_template(const struct retention *retention, struct tt_str name)
 {
-    return bsearch(&name, retention->templates, retention->template_count, sizeof name, by_text) !=
-           NULL;
+    return bsearch(&name, retention->templates, retention->template_count, sizeof name, by_text);
 }
 
 bool retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set)
@@ -85,7 +84,7 @@ static bool read_name(const struct retention *retention, struct tt_str name, str
     struct tt_str template = tt_str_head(name, head.len - set.len - 2);
     *ret_pod = tt_str_skip(name, template.len + 1);
     return name.ptr[template.len] == '-' && tt_str_starts(*ret_pod, set) &&
-           retention_has_template(retention, template);
+           retention_find_template(retention, template) != NULL;
 }
 
 /* Reports whether an owner reference points to the set or to the claim's pod. */

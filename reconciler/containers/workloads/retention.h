@@ -22,7 +22,9 @@ struct retention {
 /* Reads the policy and the claim templates of `set`. Returns false if the arena is full. */
 bool retention_init(struct retention *retention, struct tt_pass *pass,
                     const struct tt_view *set) TT_MUST_USE;
-bool retention_has_template(const struct retention *retention, struct tt_str name);
+/* Finds a claim template's entry in `templates`, or returns NULL. Templates that have the same name
+ * share one entry. */
+const struct tt_str *retention_find_template(const struct retention *retention, struct tt_str name);
 /* Adds writes that make the owner references of a StatefulSet's PersistentVolumeClaims match its
  * persistentVolumeClaimRetentionPolicy. Skips claims that are being deleted. A claim outside the
  * desired ordinals gets a new owner only while the set has its pod. Returns TT_EBUSY if the pass is

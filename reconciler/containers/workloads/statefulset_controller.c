@@ -195,7 +195,7 @@ static void drop_replaced_volumes(const struct statefulset_pass *rec, yyjson_mut
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(volumes);
     yyjson_mut_val *volume;
     while ((volume = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (retention_has_template(&rec->retention, tt_json_mut_get_str(volume, "name"))) {
+        if (retention_find_template(&rec->retention, tt_json_mut_get_str(volume, "name")) != NULL) {
             tt_json_remove_item(&iter);
         }
     }
@@ -210,10 +210,16 @@ static bool add_claims(const struct statefulset_pass *rec, yyjson_mut_doc *pod,
     yyjson_val *claim;
     size_t i, n;
     bool ok = true;
+    TT_AUTO_FREE bool *is_added = tt_xcalloc(rec->retention.template_count + 1, sizeof(bool));
     drop_replaced_volumes(rec, volumes);
     yyjson_arr_foreach(tt_json_get(rec->set.root, "spec.volumeClaimTemplates"), i, n, claim)
     {
         struct tt_str name = tt_json_get_str(claim, "metadata.name");
+        ptrdiff_t entry = retention_find_template(&rec->retention, name) - rec->retention.templates;
+        if (is_added[entry]) {
+            continue;
+        }
+        is_added[entry] = true;
         const char *own = claim_name(rec, claim, pod_name);
         if (volumes == NULL) {
             volumes = yyjson_mut_arr(pod);
