@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#include "base/map.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
@@ -137,9 +138,17 @@ static void remove_managed_keys(yyjson_mut_val *live, yyjson_mut_val *merged)
         yyjson_mut_val *members = tt_json_mut_get(merged, managed_keys[i].field);
         struct tt_str key, list = tt_json_mut_str_of(
                                tt_json_member(annotations, tt_str_c(managed_keys[i].annotation)));
+        struct tt_map *listed = tt_map_new(KEY_LIST_SIZE_MAX, NULL);
         while (tt_str_cut(&list, ',', &key)) {
-            (void)tt_json_remove(members, key); /* may be absent */
+            TT_IGNORE(tt_map_set(listed, key, merged, NULL)); /* a valid list fits */
         }
+        yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(members);
+        for (yyjson_mut_val *name; (name = yyjson_mut_obj_iter_next(&iter)) != NULL;) {
+            if (tt_map_get(listed, tt_json_mut_str_of(name)) != NULL) {
+                (void)yyjson_mut_obj_iter_remove(&iter); /* the value is not needed */
+            }
+        }
+        tt_map_free(listed);
     }
 }
 

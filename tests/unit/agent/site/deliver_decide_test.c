@@ -1,5 +1,6 @@
 /* Tests the action that the site agent chooses for an object that the hub delivers. */
 #include "agent/site/deliver_decide.h"
+#include "base/clock.h"
 #include "model/kinds/site/placed.h"
 
 #include <setjmp.h>
@@ -234,9 +235,49 @@ static void local_fields_are_limited(void **state)
     assert_int_equal(create_with_local(arena, "spec.a", 257, &body), TT_EBADREQUEST);
 }
 
+/* Returns the CPU time for a live object with many labels and the given managed-labels list. */
+static uint64_t time_labels(const struct tt_kind *kind, const char *listed)
+{
+    enum { LABELS = 20000 };
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
+    TT_AUTO_BUF struct tt_buf live;
+    enum deliver_action action;
+    yyjson_mut_val *body;
+    tt_buf_init(&live, 1 << 20);
+    tt_buf_c(&live, "{\"metadata\":{\"labels\":{\"x\":\"\"");
+    for (size_t i = 0; i < LABELS; i++) {
+        tt_buf_printf(&live, ",\"k%zu\":\"\"", i);
+    }
+    tt_buf_c(&live, "},\"annotations\":{\"" TT_PLACED_BY "\":\"" OWNER
+                    "\",\"site.tutti.dev/managed-labels\":\"x");
+    for (size_t i = 0; i < LABELS; i++) {
+        tt_buf_c(&live, listed);
+    }
+    tt_buf_c(&live, "\"}}}");
+    uint64_t began_ns = tt_clock_thread_ns();
+    decide(arena, kind, tt_buf_view(&live), false, &action, &body);
+    uint64_t spent_ns = tt_clock_thread_ns() - began_ns;
+    assert_null(tt_json_mut_get(body, "metadata.labels.x"));
+    assert_non_null(tt_json_mut_get(body, "metadata.labels.k0"));
+    return spent_ns;
+}
+
+static void managed_keys_are_removed_in_linear_time(void **state)
+{
+    TT_AUTO(tt_registry) registry = NULL;
+    (void)state;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    const struct tt_kind *kind = tt_kinds_kind(kinds, TT_STR("v1"), TT_STR("ConfigMap"));
+    uint64_t baseline_ns = time_labels(kind, "");
+    assert_in_range(time_labels(kind, ",absent"), 0, 10 * baseline_ns + 200000000);
+    tt_kinds_unref(kinds);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(managed_keys_are_removed_in_linear_time),
         cmocka_unit_test(each_state_has_expected_action),
         cmocka_unit_test(metadata_that_the_hub_removes_from_data_is_removed),
         cmocka_unit_test(local_fields_are_owned_by_the_site),
