@@ -390,12 +390,11 @@ static void reclaim_disk(struct eviction *eviction)
 static void measure(uv_work_t *work)
 {
     struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, work);
-    for (size_t i = 0; i < eviction->scanned.count; i++) {
-        usage_measure_files(&eviction->scanned.items[i], eviction->config.root,
-                            &eviction->is_stopped);
-        usage_measure_runtime(&eviction->scanned.items[i], eviction->storage.image_fs,
-                              &eviction->is_stopped);
-    }
+    const struct usage_scan scan = {.root = eviction->config.root,
+                                    .image_fs = eviction->storage.image_fs,
+                                    .entries_max = USAGE_ENTRIES_MAX,
+                                    .cancel = &eviction->is_stopped};
+    usage_measure(eviction->scanned.items, eviction->scanned.count, &scan);
     const struct deleted_files_query query = {.host = &eviction->host,
                                               .root = eviction->config.root,
                                               .image_fs = eviction->storage.image_fs,

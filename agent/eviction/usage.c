@@ -46,6 +46,13 @@ void usage_add(struct disk_usage *sum, struct disk_usage part)
 
 /* ---- measuring ---- */
 
+/* A pod can prolong a walk without using space: with hard links, or by moving a directory ahead of
+ * the walk. The number of entries is therefore limited. */
+struct walk {
+    const atomic_bool *cancel;
+    size_t entries_left;
+};
+
 static DIR *open_dir(int parent, const char *name, int flags)
 {
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
@@ -71,19 +78,28 @@ static bool count_entry(DIR *dir, const char *name, struct disk_usage *sum)
     return S_ISDIR(st.stx_mode);
 }
 
-static struct disk_usage measure_tree(const char *path, const atomic_bool *cancel)
+static struct disk_usage measure_tree(const char *path, struct walk *walk)
 {
     struct disk_usage sum = {0};
     DIR *stack[DEPTH_MAX] = {open_dir(AT_FDCWD, path, 0)};
     size_t depth = stack[0] != NULL;
     while (depth > 0) {
         DIR *dir = stack[depth - 1];
-        const struct dirent *entry = atomic_load(cancel) ? NULL : readdir(dir);
+        const struct dirent *entry = atomic_load(walk->cancel) ? NULL : readdir(dir);
         if (entry == NULL) {
             (void)closedir(stack[--depth]);
-        } else if (!count_entry(dir, entry->d_name, &sum)) {
             continue;
-        } else if (depth == DEPTH_MAX) {
+        }
+        if (walk->entries_left == 0) {
+            usage_add(&sum, (struct disk_usage){USAGE_UNMEASURED, USAGE_UNMEASURED});
+            (void)closedir(stack[--depth]);
+            continue;
+        }
+        walk->entries_left--;
+        if (!count_entry(dir, entry->d_name, &sum)) {
+            continue;
+        }
+        if (depth == DEPTH_MAX) {
             usage_add(&sum, (struct disk_usage){USAGE_UNMEASURED, USAGE_UNMEASURED});
         } else {
             stack[depth] = open_dir(dirfd(dir), entry->d_name, O_NOFOLLOW);
@@ -99,13 +115,14 @@ struct disk_usage usage_measure_directory(const char *path, const char *root,
     struct stat own, node;
     bool is_on_nodefs =
         stat(path, &own) == 0 && stat(root, &node) == 0 && own.st_dev == node.st_dev;
-    return is_on_nodefs ? measure_tree(path, cancel) : (struct disk_usage){0};
+    struct walk walk = {cancel, SIZE_MAX};
+    return is_on_nodefs ? measure_tree(path, &walk) : (struct disk_usage){0};
 }
 
 /* Adds the tree at `path` to usage->files, and returns its size. */
-static int64_t add_tree(struct pod_usage *usage, const char *path, const atomic_bool *cancel)
+static int64_t add_tree(struct pod_usage *usage, const char *path, struct walk *walk)
 {
-    const struct disk_usage sum = measure_tree(path, cancel);
+    const struct disk_usage sum = measure_tree(path, walk);
     usage_add(&usage->files, sum);
     return sum.bytes;
 }
@@ -127,7 +144,8 @@ static int64_t size_limit(yyjson_val *volume)
     return has_limit && bytes > 0 ? bytes : 0;
 }
 
-void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel)
+/* Adds the emptyDir volumes on disk, logs and messages to usage->files. */
+static void measure_files(struct pod_usage *usage, const char *root, struct walk *walk)
 {
     const struct pod *pod = usage->pod;
     char dir[VOLUMES_PATH_SIZE], path[2 * VOLUMES_PATH_SIZE];
@@ -137,13 +155,13 @@ void usage_measure_files(struct pod_usage *usage, const char *root, const atomic
     {
         if (is_on_disk(volume) &&
             volumes_path(root, pod, tt_json_get_str(volume, "name"), dir, NULL) == TT_OK) {
-            int64_t bytes = add_tree(usage, dir, cancel), limit = size_limit(volume);
+            int64_t bytes = add_tree(usage, dir, walk), limit = size_limit(volume);
             usage->full_volume = limit > 0 && bytes > limit ? volume : usage->full_volume;
         }
     }
     if (volumes_pod_path(root, pod->uid, dir, NULL) == TT_OK) {
         (void)snprintf(path, sizeof path, "%s/parts", dir); /* has files that containers write */
-        (void)add_tree(usage, path, cancel);
+        (void)add_tree(usage, path, walk);
     }
     if (volumes_log_path(root, pod->namespace, pod->name, pod->uid, dir, NULL) != TT_OK) {
         return;
@@ -151,7 +169,7 @@ void usage_measure_files(struct pod_usage *usage, const char *root, const atomic
     for (size_t i = 0; i < pod->container_count; i++) {
         (void)snprintf(path, sizeof path, "%s/%s", dir, pod->containers[i].name);
         usage->container_bytes[i] =
-            add_capped(usage->container_bytes[i], add_tree(usage, path, cancel));
+            add_capped(usage->container_bytes[i], add_tree(usage, path, walk));
     }
 }
 
@@ -179,7 +197,9 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
     }
 }
 
-void usage_measure_runtime(struct pod_usage *usage, const char *image_fs, const atomic_bool *cancel)
+/* Adds the selected directories to usage->layers. They hold /etc/resolv.conf, /etc/hostname and the
+ * volumes that images declare, which the CRI does not report. */
+static void measure_runtime(struct pod_usage *usage, const char *image_fs, struct walk *walk)
 {
     const char *slash = strrchr(image_fs, '/');
     char path[PATH_MAX];
@@ -187,12 +207,26 @@ void usage_measure_runtime(struct pod_usage *usage, const char *image_fs, const 
         const struct runtime_directory *directory = &usage->directories[i];
         (void)snprintf(path, sizeof path, "%.*s/" CRI_PLUGIN "/%s", (int)(slash - image_fs),
                        image_fs, directory->name);
-        const struct disk_usage sum = measure_tree(path, cancel);
+        const struct disk_usage sum = measure_tree(path, walk);
         usage_add(&usage->layers, sum);
         if (directory->container < usage->pod->container_count) {
             int64_t *bytes = &usage->container_bytes[directory->container];
             *bytes = add_capped(*bytes, sum.bytes);
         }
+    }
+}
+
+void usage_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan)
+{
+    TT_AUTO_FREE struct walk *walks = tt_xcalloc(count + 1, sizeof *walks);
+    for (size_t i = 0; i < count; i++) {
+        size_t first = 0; /* the namespace's first pod holds its walk */
+        while (strcmp(usages[first].pod->namespace, usages[i].pod->namespace) != 0) {
+            first++;
+        }
+        walks[i] = (struct walk){scan->cancel, scan->entries_max};
+        measure_files(&usages[i], scan->root, &walks[first]);
+        measure_runtime(&usages[i], scan->image_fs, &walks[first]);
     }
 }
 

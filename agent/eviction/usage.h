@@ -12,7 +12,7 @@
 #include "agent/pod/pod.h"
 #include "agent/runtime/runtime.h"
 
-enum { USAGE_MESSAGE_SIZE = 320 };
+enum { USAGE_MESSAGE_SIZE = 320, USAGE_ENTRIES_MAX = 20000000 };
 /* The bytes and inodes counted for what is too large to measure, so that it can hide nothing. */
 #define USAGE_UNMEASURED (INT64_C(1) << 50)
 
@@ -42,17 +42,19 @@ void usage_add(struct disk_usage *sum, struct disk_usage part);
 void usage_fini(struct pod_usage *usage);
 /* Reports whether the pod has an ephemeral-storage limit, or a sizeLimit on a volume on disk. */
 bool usage_has_limits(const struct pod *pod);
-/* Adds the pod's emptyDir volumes on disk, logs and messages below the data directory `root` to
- * `usage`, and sets usage->full_volume if one exceeds its sizeLimit. Returns early once `cancel` is
- * set. */
-void usage_measure_files(struct pod_usage *usage, const char *root, const atomic_bool *cancel);
-/* Selects the directories of the pod's sandboxes and containers for usage_measure_runtime. */
+/* Selects the directories of the pod's sandboxes and containers for usage_measure. */
 void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed);
-/* Adds the selected directories to usage->layers. They hold /etc/resolv.conf, /etc/hostname and the
- * volumes that images declare, which the CRI does not report. `image_fs` is the directory of
- * containerd's snapshotter. Returns early once `cancel` is set. */
-void usage_measure_runtime(struct pod_usage *usage, const char *image_fs,
-                           const atomic_bool *cancel);
+struct usage_scan {
+    const char *root;     /* the data directory */
+    const char *image_fs; /* the directory of containerd's snapshotter, or "" */
+    size_t entries_max;   /* directory entries per namespace */
+    const atomic_bool *cancel;
+};
+/* Adds each pod's emptyDir volumes on disk, logs and messages to `files` and its selected runtime
+ * directories to `layers`, and sets `full_volume` if a volume exceeds its sizeLimit. Once a
+ * namespace has reached `entries_max`, its remaining trees count as at least USAGE_UNMEASURED.
+ * Returns early once `cancel` is set. */
+void usage_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan);
 /* Reports whether the measured usage exceeds an emptyDir's sizeLimit or the ephemeral-storage limit
  * of the pod or of a container, and if so writes which one to `message`. Ignores deleted files,
  * which may belong to a persistent volume. */

@@ -252,9 +252,9 @@ static void runtime_directories_count_as_layers(void **state)
     fill_directory(root, "containers/c1/volumes/v");
     fill_directory(root, "containers/c2/volumes/v");
     usage_select_runtime(&usage, &(struct rt_pod){&sandbox, 1, containers, 2});
-    usage_measure_runtime(&usage, "", &cancel);
+    usage_measure(&usage, 1, &(struct usage_scan){root, "", SIZE_MAX, &cancel});
     assert_int_equal(usage.layers.bytes, 0);
-    usage_measure_runtime(&usage, image_fs, &cancel);
+    usage_measure(&usage, 1, &(struct usage_scan){root, image_fs, SIZE_MAX, &cancel});
     assert_int_equal(usage.layers.bytes / MI, 3);
     assert_int_equal(usage.container_bytes[0] / MI, 1);
     usage_fini(&usage);
@@ -281,9 +281,36 @@ static void volumes_are_found_on_the_disk(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void a_scan_reads_limited_entries_per_namespace(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX";
+    const atomic_bool cancel = false;
+    const struct rt_sandbox sandbox = {.id = "s1"};
+    struct pod_usage usages[3] = {usage_new(0, "{}", 0), usage_new(0, "{}", 0)};
+    (void)state;
+    assert_int_equal(pod_new(TT_STR("{\"metadata\":{\"uid\":\"v\",\"namespace\":\"other\",\"name\":"
+                                    "\"p\"},\"spec\":{\"containers\":[{\"name\":\"a\"}]}}"),
+                             &usages[2].pod, NULL),
+                     TT_OK);
+    assert_non_null(mkdtemp(root));
+    TT_AUTO_FREE char *image_fs = tt_xasprintf("%s/snapshotter", root);
+    fill_directory(root, "sandboxes/s1"); /* three entries, with "." and ".." */
+    for (size_t i = 0; i < 3; i++) {
+        usage_select_runtime(&usages[i], &(struct rt_pod){&sandbox, 1, NULL, 0});
+    }
+    usage_measure(usages, 3, &(struct usage_scan){root, image_fs, 4, &cancel});
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(usages[i].layers.bytes >= USAGE_UNMEASURED, i == 1);
+        assert_true(usages[i].layers.bytes >= MI);
+        usage_fini(&usages[i]);
+    }
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_scan_reads_limited_entries_per_namespace),
         cmocka_unit_test(defaults_tolerate_a_large_disk_that_is_nearly_full),
         cmocka_unit_test(options_are_validated),
         cmocka_unit_test(pods_are_ranked_by_excess_then_priority),
