@@ -6,6 +6,8 @@
 #include "proto/health.pb-c.h"
 
 enum { SERVING = 1, RESPONSE_MAX = 4 << 10, MEMORY_MAX = 64 << 10 };
+/* Without this limit, a pod could occupy the loop with frames that belong to no response. */
+enum { READ_SIZE_MAX = 16 << 10 };
 
 static void client_closed(void *ctx)
 {
@@ -39,7 +41,7 @@ static void ignore_closed(void *ctx)
 int grpc_check_start(struct grpc_check *check, struct tt_loop *loop, struct tt_err *err)
 {
     const struct tt_http_client_config config = {
-        .loop = loop, .host = check->host, .port = check->port};
+        .loop = loop, .host = check->host, .port = check->port, .read_size_max = READ_SIZE_MAX};
     Tutti__Health__CheckRequest request;
     int r = tt_http_client_new(&config, &check->client, err);
     if (r != TT_OK) {

@@ -32,6 +32,7 @@ struct tt_http_client_config {
     uint32_t connections_max;    /* 0 = 1 */
     uint32_t streams_max;        /* per connection; 0 = 100; the peer may lower it */
     uint32_t calls_waiting_max;  /* 0 = 1,024 */
+    uint32_t read_size_max;      /* bytes in the lifetime of a connection; 0 = unlimited */
     uint64_t connect_timeout_ms; /* 0 = 5 s */
     uint64_t keepalive_ms;       /* silence before a ping is sent; 0 = 10 s */
     uint64_t keepalive_timeout_ms; /* time to wait for the ping's ACK; 0 = 5 s */

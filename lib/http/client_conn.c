@@ -399,6 +399,13 @@ static void stream_data(void *ctx, struct tt_str bytes)
         return;
     }
     conn->last_read_ms = tt_loop_now_ms(conn->client->config.loop);
+    conn->read_size += bytes.len;
+    uint32_t read_size_max = conn->client->config.read_size_max;
+    if (read_size_max > 0 && conn->read_size > read_size_max) {
+        http_client_conn_abort(conn, TT_EPROTO, "the peer sent too much data");
+        http_client_conn_dirty(conn);
+        return;
+    }
     ssize_t taken = nghttp2_session_mem_recv(conn->session, (const uint8_t *)bytes.ptr, bytes.len);
     if (taken < 0) {
         http_client_conn_abort(conn, TT_EPROTO, nghttp2_strerror((int)taken));

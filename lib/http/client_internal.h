@@ -36,6 +36,7 @@ struct http_client_conn {
     bool is_aborting;         /* abort at the next flush */
     bool is_closing;          /* close or abort was called on the stream */
     size_t header_bytes_left; /* that the peer may send; set again by each new call */
+    uint64_t read_size;       /* bytes received */
 };
 
 struct tt_http_client {

@@ -145,9 +145,24 @@ static void unknown_service_timeout_and_closed_port_fail(void **state)
     assert_false(closed.ok);
 }
 
+static void a_flood_of_ignored_frames_fails(void **state)
+{
+    TT_AUTO_BUF struct tt_buf response;
+    (void)state;
+    tt_buf_init(&response, 32 << 10);
+    while (response.len < 17 << 10) {
+        tt_buf_str(&response, TT_STR("\0\0\0\xf0\0\0\0\0\0")); /* an unknown frame type */
+    }
+    tt_buf_str(&response, TT_STR(HEADERS MESSAGE "\x01" TRAILERS "0"));
+    struct test test = {.response = tt_buf_view(&response)};
+    run_with_server(&test);
+    assert_false(test.ok);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flood_of_ignored_frames_fails),
         cmocka_unit_test(serving_status_passes),
         cmocka_unit_test(not_serving_status_fails),
         cmocka_unit_test(unknown_service_timeout_and_closed_port_fail),
