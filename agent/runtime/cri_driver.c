@@ -493,7 +493,9 @@ static void pulled_status_done(struct cri_op *op, const struct tt_err *err)
     tt_err_init(&local_err);
     const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
     struct rt_call *call = op->call;
-    if (err != NULL) {
+    if (cri_image_is_oversized(op, err)) {
+        cri_reject_image(op);
+    } else if (err != NULL) {
         cri_op_end(op, err);
     } else if (reply->image == NULL) {
         (void)TT_FAIL(&local_err, TT_EBUSY, "image \"%s\" was removed after it was pulled",
@@ -521,6 +523,7 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
     /* Another pull may move the tag, so the image is identified by the reference. */
     const Tutti__Cri__PullImageResponse *reply = (const void *)op->cri.reply;
     TT_AUTO_FREE char *reference = tt_str_xdup(tt_str_c(reply->image_ref));
+    copy_id(op->id, reference);
     op->next = pulled_status_done;
     if (send_image_status(op, reference, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);

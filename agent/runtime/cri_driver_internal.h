@@ -93,6 +93,11 @@ int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
  * agent pulled. Skips images that are pinned, have a container or were resolved within
  * op->call->image_age_ms, and the sandbox image. Ends `op` with TT_ENOTFOUND if none is left. */
 int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the result of op's ImageStatus call shows metadata so large that a few such
+ * images would make ListImages fail, and with it all pulls and the collection of images. */
+bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err);
+/* Removes the oversized image op->id that `op` has pulled, and ends `op` with an error. */
+void cri_reject_image(struct cri_op *op);
 /* Records that a container is about to use the image `id`, which defers its removal. */
 void cri_image_resolved(struct cri_driver *driver, const char *id);
 /* Starts monitoring the container runtime, and reports changes of its state and health to `events`.

@@ -1,6 +1,7 @@
 /* The operations that concern disk space:
  *   storage        ImageFsInfo -> ListContainerStats
  *   collect image  ListContainers -> ListImages -> RemoveImage
+ *   reject image   RemoveImage
  * Only images that this agent pulled are removed, because others may not be available from any
  * registry (ADR 0437). */
 #include <stdio.h>
@@ -8,7 +9,7 @@
 #include "agent/runtime/cri_driver_internal.h"
 #include "base/clock.h"
 
-enum { LIST_MS = 20000, REMOVE_MS = 120000 };
+enum { LIST_MS = 20000, REMOVE_MS = 120000, USER_SIZE_MAX = 256 };
 
 struct image_use {       /* monotonic times */
     uint64_t kept_ms;    /* it was last resolved for a container; 0 = not by this agent */
@@ -112,6 +113,16 @@ static bool is_removable(const struct cri_driver *driver, const Tutti__Cri__Imag
     return !is_used && pull_records_may_remove(driver->records, image, driver->sandbox_image);
 }
 
+static void remove_image(struct cri_op *op, const char *id)
+{
+    Tutti__Cri__ImageSpec image = TUTTI__CRI__IMAGE_SPEC__INIT;
+    Tutti__Cri__RemoveImageRequest request = TUTTI__CRI__REMOVE_IMAGE_REQUEST__INIT;
+    image.image = cri_text(id);
+    request.image = &image;
+    cri_op_send(op, CRI_IMAGES "RemoveImage", &request.base, &tutti__cri__empty__descriptor,
+                REMOVE_MS);
+}
+
 static void image_removed(struct cri_op *op, const struct tt_err *err)
 {
     if (err == NULL) {
@@ -144,13 +155,8 @@ static void images_listed(struct cri_op *op, const struct tt_err *err)
         cri_op_end(op, err != NULL ? err : &none);
         return;
     }
-    Tutti__Cri__ImageSpec image = TUTTI__CRI__IMAGE_SPEC__INIT;
-    Tutti__Cri__RemoveImageRequest request = TUTTI__CRI__REMOVE_IMAGE_REQUEST__INIT;
-    image.image = id;
-    request.image = &image;
     op->next = image_removed;
-    cri_op_send(op, CRI_IMAGES "RemoveImage", &request.base, &tutti__cri__empty__descriptor,
-                REMOVE_MS);
+    remove_image(op, id);
 }
 
 static void containers_listed(struct cri_op *op, const struct tt_err *err)
@@ -180,4 +186,33 @@ int cri_collect_image_start(struct cri_op *op, struct tt_err *err)
     op->next = containers_listed;
     return cri_op_first(op, CRI_RUNTIME "ListContainers", &request.base,
                         &tutti__cri__list_containers_response__descriptor, LIST_MS, err);
+}
+
+/* ---- oversized images ---- */
+
+bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err)
+{
+    if (err != NULL) {
+        return err->code == TT_ETOOLARGE || op->cri.grpc.status == TT_GRPC_RESOURCE_EXHAUSTED;
+    }
+    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
+    return reply->image != NULL && strlen(reply->image->username) > USER_SIZE_MAX;
+}
+
+static void image_rejected(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err rejection;
+    tt_err_init(&rejection);
+    op->is_settled = err == NULL;
+    (void)TT_FAIL(&rejection, TT_ETOOLARGE,
+                  "the metadata of image \"%s\" is too large: its user name must have at most %d "
+                  "bytes",
+                  op->call->image, USER_SIZE_MAX);
+    cri_op_end(op, &rejection);
+}
+
+void cri_reject_image(struct cri_op *op)
+{
+    op->next = image_rejected;
+    remove_image(op, op->id);
 }

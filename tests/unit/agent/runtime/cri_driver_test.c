@@ -1,4 +1,4 @@
-/* Tests the CRI driver against a runtime that reads requests and never responds. */
+/* Tests the CRI driver against runtimes that never respond or that send scripted bytes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -98,13 +98,11 @@ static void on_start(void *ctx)
     assert_int_equal(rt_start(test->driver, &test->removal, NULL), TT_OK);
 }
 
-static void hanging_exec_probes_do_not_block_other_calls(void **state)
+static void run(struct test *test, void (*start)(void *), void *(*runtime)(void *))
 {
-    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
     const struct tt_loop_config config = {
-        .name = "test", .mailbox_max = 8, .on_start = on_start, .ctx = test};
+        .name = "test", .mailbox_max = 8, .on_start = start, .ctx = test};
     pthread_t thread;
-    (void)state;
     (void)snprintf(test->root, sizeof test->root, "/tmp/tutti-cri-XXXXXX");
     assert_non_null(mkdtemp(test->root));
     test->address.sun_family = AF_UNIX;
@@ -113,20 +111,109 @@ static void hanging_exec_probes_do_not_block_other_calls(void **state)
     assert_int_equal(bind(test->listener, (struct sockaddr *)&test->address, sizeof test->address),
                      0);
     assert_int_equal(listen(test->listener, SOCKETS_MAX), 0);
-    assert_int_equal(pthread_create(&thread, NULL, serve, test), 0);
+    assert_int_equal(pthread_create(&thread, NULL, runtime, test), 0);
     test->loop = tt_loop_new(&config, NULL);
     assert_non_null(test->loop);
     tt_loop_run_here(test->loop);
     tt_loop_free(test->loop);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_int_equal(tt_dir_remove_tree(test->root, NULL), TT_OK);
+}
+
+static void hanging_exec_probes_do_not_block_other_calls(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    run(test, on_start, serve);
     assert_int_equal(test->accepted, EXEC_SHARE);
     assert_true(test->saw_probe && test->saw_removal);
+}
+
+static void send_frame(int fd, const char *type_and_flags, const unsigned char *request,
+                       struct tt_str payload)
+{
+    char head[9] = {0, (char)(payload.len >> 8), (char)payload.len};
+    memcpy(head + 3, type_and_flags, 2);
+    memcpy(head + 5, request + 5, 4); /* the stream ID */
+    (void)send(fd, head, sizeof head, MSG_NOSIGNAL);
+    (void)send(fd, payload.ptr, payload.len, MSG_NOSIGNAL);
+}
+
+/* Reads a frame, and responds if it ends a request. Returns false if the connection is closed. */
+static bool answer_pull(struct test *test, int fd)
+{
+    /* ListImages, PullImage, ImageStatus with a user name of 300 bytes, and RemoveImage. */
+    char status[311] = "\0\0\0\x01\x32\x0a\xaf\x02\x32\xac\x02";
+    memset(status + 11, 'u', 300);
+    const struct tt_str responses[] = {TT_STR("\0\0\0\0\0"), TT_STR("\0\0\0\0\x07\x0a\x05large"),
+                                       tt_str(status, sizeof status), TT_STR("\0\0\0\0\0")};
+    unsigned char head[9];
+    char payload[4096];
+    if (recv(fd, head, sizeof head, MSG_WAITALL) != sizeof head) {
+        return false;
+    }
+    size_t size = (size_t)head[1] << 8 | head[2];
+    if (size > sizeof payload || (size > 0 && recv(fd, payload, size, MSG_WAITALL) <= 0)) {
+        return false;
+    }
+    if (head[3] == 0 && test->accepted == 3) {
+        test->saw_removal |= tt_str_find_str(tt_str(payload, size), TT_STR("large")) >= 0;
+    }
+    if (head[3] == 0 && (head[4] & 1) != 0 && test->accepted < 4) {
+        send_frame(fd, "\x01\x04", head, TT_STR("\x88"));
+        send_frame(fd, "\0\0", head, responses[test->accepted++]);
+        send_frame(fd, "\x01\x05", head, TT_STR("\0\x0bgrpc-status\x01\x30"));
+    }
+    return true;
+}
+
+static void *serve_pull(void *ctx)
+{
+    struct test *test = ctx;
+    struct pollfd fds[SOCKETS_MAX] = {{.fd = test->listener, .events = POLLIN}};
+    nfds_t count = 1;
+    char preface[24];
+    bool is_open = true;
+    while (is_open && poll(fds, count, HANG_MS) > 0) {
+        for (nfds_t i = 1; is_open && i < count; i++) {
+            is_open = fds[i].revents == 0 || answer_pull(test, fds[i].fd);
+        }
+        if (fds[0].revents != 0 && count < SOCKETS_MAX) {
+            int fd = accept(test->listener, NULL, NULL);
+            fds[count++] = (struct pollfd){.fd = fd, .events = POLLIN};
+            (void)send(fd, SETTINGS, sizeof SETTINGS - 1, MSG_NOSIGNAL);
+            is_open = recv(fd, preface, sizeof preface, MSG_WAITALL) > 0;
+        }
+    }
+    for (nfds_t i = 0; i < count; i++) {
+        (void)close(fds[i].fd);
+    }
+    return NULL;
+}
+
+static void start_pull(void *ctx)
+{
+    struct test *test = ctx;
+    const struct cri_driver_config config = {.endpoint = test->address.sun_path,
+                                             .root = test->root};
+    assert_int_equal(cri_driver_new(test->loop, &config, &test->driver, NULL), TT_OK);
+    test->removal = (struct rt_call){
+        .verb = RT_IMAGE, .image = "app", .policy = RT_IMAGE_ALWAYS, .done = done, .ctx = test};
+    assert_int_equal(rt_start(test->driver, &test->removal, NULL), TT_OK);
+}
+
+static void an_image_with_oversized_metadata_is_removed(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    run(test, start_pull, serve_pull);
+    assert_true(test->saw_removal);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
         cmocka_unit_test(hanging_exec_probes_do_not_block_other_calls)};
     (void)signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
