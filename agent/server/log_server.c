@@ -1,6 +1,7 @@
 /* Each request is a stream that reads a block, filters it and writes it to the connection, pausing
  * while the connection is full. At the end of the file, a follower polls until the container has
- * exited and no more data arrives.
+ * exited and no more data arrives. A start can read a whole log, so one stream starts per iteration
+ * of the loop, which also runs the probes of all pods.
  *
  * Files are opened under ROOT/logs with RESOLVE_BENEATH and without following symlinks, so a
  * container cannot redirect the path. After a rotation (the name has a new inode), the old file is
@@ -27,6 +28,7 @@ enum {
     BLOCK = 32 << 10,
     FOLLOW_MS = 200,
     SKIPPED_BLOCKS_MAX = 256, /* per FOLLOW_MS, divided among the streams */
+    SPARSE_RATIO = 4,         /* a block counts as skipped if it is this many times its output */
 };
 
 struct log_server {
@@ -34,6 +36,8 @@ struct log_server {
     struct tt_list streams;          /* active streams */
     struct tt_share_pool *shares;    /* owned; divides STREAMS_MAX among namespaces */
     struct tt_timer timer;           /* polls followed logs */
+    struct tt_timer starter;         /* starts the oldest waiting stream */
+    bool is_starting;                /* `starter` is running */
     int logs_fd;                     /* ROOT/logs; -1 until it exists */
     void (*closed)(void *ctx);       /* called once closing is complete */
     void *closed_ctx;
@@ -54,6 +58,7 @@ struct stream {
     int fd;              /* the open log; -1 = none */
     bool follow;         /* wait for more data at the end */
     bool previous;       /* read the instance before the newest */
+    bool is_started;     /* the file position is set */
     bool is_blocked;     /* the connection is full */
     bool is_rotating;    /* the rotated file has been at EOF once */
 };
@@ -184,8 +189,8 @@ static enum at_end at_end(struct stream *stream, bool more)
     return open_log(stream, next) ? AT_END_READ : AT_END_STOP;
 }
 
-/* Returns the number of blocks without output after which a stream yields to the loop. A full
- * connection cannot pause a stream whose filter drops everything. */
+/* Returns the number of blocks with little or no output after which a stream yields to the loop.
+ * Such a stream would read much of the log before a full connection pauses it. */
 static size_t skip_allowance(const struct log_server *server)
 {
     size_t count = 0;
@@ -198,7 +203,7 @@ static size_t skip_allowance(const struct log_server *server)
 
 static void pump(struct stream *stream)
 {
-    if (!flush(stream)) {
+    if (!stream->is_started || !flush(stream)) {
         return;
     }
     size_t skips_left = skip_allowance(stream->server);
@@ -207,8 +212,8 @@ static void pump(struct stream *stream)
         bool more = may_grow(stream);
         size_t size = fill(stream);
         filter(stream);
-        bool yields = size > 0 && stream->out.len == 0 && --skips_left == 0;
-        if (yields || !flush(stream)) {
+        bool yields = stream->out.len * SPARSE_RATIO < size && --skips_left == 0;
+        if (!flush(stream) || yields) {
             return;
         }
         enum at_end next = size > 0 ? AT_END_READ : at_end(stream, more);
@@ -316,11 +321,8 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
                : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
 }
 
-static void begin(struct stream *stream)
+static void start(struct stream *stream)
 {
-    static const struct tt_http_header headers[] = {
-        {{"content-type", 12}, {"text/plain", 10}},
-    };
     struct stat st;
     stream->read_left = UINT64_MAX;
     if (stream->tail_lines != UINT64_MAX && fstat(stream->fd, &st) == 0) {
@@ -329,9 +331,36 @@ static void begin(struct stream *stream)
         (void)lseek(stream->fd, offset, SEEK_SET); /* a regular file */
         stream->read_left = stream->follow ? UINT64_MAX : (uint64_t)(st.st_size - offset);
     }
+    stream->is_started = true;
+    pump(stream);
+}
+
+static void starter_fired(struct tt_timer *timer)
+{
+    struct log_server *server = TT_CONTAINER_OF(timer, struct log_server, starter);
+    for (struct tt_list *node = server->streams.next; node != &server->streams; node = node->next) {
+        struct stream *stream = TT_CONTAINER_OF(node, struct stream, link);
+        if (!stream->is_started) {
+            start(stream);
+            tt_timer_start(timer, 1, 0);
+            return;
+        }
+    }
+    server->is_starting = false;
+}
+
+static void begin(struct stream *stream)
+{
+    static const struct tt_http_header headers[] = {
+        {{"content-type", 12}, {"text/plain", 10}},
+    };
+    struct log_server *server = stream->server;
     tt_http_set_user(stream->ex, stream);
     tt_http_stream_begin(stream->ex, 200, headers, 1, drained);
-    pump(stream);
+    if (!server->is_starting) {
+        server->is_starting = true;
+        tt_timer_start(&server->starter, 1, 0);
+    }
 }
 
 static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
@@ -391,6 +420,7 @@ struct log_server *log_server_new(const struct log_server_config *config)
     server->logs_fd = -1;
     tt_list_init(&server->streams);
     tt_timer_init(&server->timer, config->loop, timer_fired);
+    tt_timer_init(&server->starter, config->loop, starter_fired);
     tt_timer_start(&server->timer, FOLLOW_MS, FOLLOW_MS);
     return server;
 }
@@ -414,9 +444,14 @@ static void timer_closed(struct tt_timer *timer)
     closed(closed_ctx);
 }
 
+static void starter_closed(struct tt_timer *timer)
+{
+    tt_timer_close(&TT_CONTAINER_OF(timer, struct log_server, starter)->timer, timer_closed);
+}
+
 void log_server_close(struct log_server *server, void (*closed)(void *ctx), void *ctx)
 {
     server->closed = closed;
     server->closed_ctx = ctx;
-    tt_timer_close(&server->timer, timer_closed);
+    tt_timer_close(&server->starter, starter_closed);
 }
