@@ -401,7 +401,7 @@ static void measure(uv_work_t *work)
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
     deleted_files_measure(eviction->scanned.items, eviction->scanned.count, &query);
-    local_volumes_measure(&eviction->volumes, eviction->config.root, &eviction->is_stopped);
+    local_volumes_measure(&eviction->volumes, &scan);
 }
 
 static void enforce_limits(struct eviction *eviction)

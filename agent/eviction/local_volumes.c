@@ -65,8 +65,9 @@ struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_boo
         }
         TT_AUTO_FREE char *path = tt_xasprintf("%s%s", parent, entry->d_name);
         struct disk_usage *used = TT_NEW(struct disk_usage);
-        *used = usage_measure_directory(path, root, cancel);
-        /* Growth could be hidden in a tree that is too deep, so such a volume counts as new. */
+        struct usage_walk walk = {cancel, USAGE_ENTRIES_MAX};
+        *used = usage_measure_directory(path, root, &walk);
+        /* Growth could be hidden in an unmeasured tree, so such a volume counts as new. */
         if (used->bytes >= USAGE_UNMEASURED ||
             tt_map_set(baseline, tt_str_c(path), used, NULL) != TT_OK) {
             tt_free(used);
@@ -106,11 +107,15 @@ void local_volumes_list(struct local_volumes *volumes, const struct claims *clai
     }
 }
 
-void local_volumes_measure(struct local_volumes *volumes, const char *root,
-                           const atomic_bool *cancel)
+void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan)
 {
+    struct usage_walk walk = {scan->cancel, scan->entries_max};
     for (size_t i = 0; i < volumes->count; i++) {
-        volumes->items[i].used = usage_measure_directory(volumes->items[i].directory, root, cancel);
+        struct local_volume *volume = &volumes->items[i];
+        if (i > 0 && by_namespace(volume - 1, volume) != 0) {
+            walk.entries_left = scan->entries_max;
+        }
+        volume->used = usage_measure_directory(volume->directory, scan->root, &walk);
     }
 }
 

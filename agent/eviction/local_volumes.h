@@ -46,18 +46,17 @@ int64_t local_volumes_measure_reserved(const char *root);
  * the threshold. A later baseline would hide the growth that causes pressure. */
 bool local_volumes_has_ample_space(struct volume_space space, int64_t threshold);
 /* Measures every volume directory below the data directory `root`. Returns a map from directory to
- * struct disk_usage, which the caller frees. Omits a directory that is too deep to measure. Returns
- * early once `cancel` is set. */
+ * struct disk_usage, which the caller frees. Omits a directory that is too deep or too large to
+ * measure. Returns early once `cancel` is set. */
 struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_bool *cancel);
 /* Fills the empty `volumes` with the volumes that are provisioned on this node, without measuring
  * them. `baseline` is a result of local_volumes_measure_baseline, or NULL; a volume that it lacks
  * has a baseline of 0. */
 void local_volumes_list(struct local_volumes *volumes, const struct claims *claims,
                         const struct tt_map *baseline);
-/* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of `root`.
- * Returns early once `cancel` is set. */
-void local_volumes_measure(struct local_volumes *volumes, const char *root,
-                           const atomic_bool *cancel);
+/* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of
+ * scan->root. Limits the entries per namespace and returns early as usage_measure does. */
+void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan);
 /* Returns the namespace whose volumes have the largest charge. The charge is their total growth
  * since the baseline if there is one and that growth reaches `threshold`. Otherwise it is only the
  * growth beyond each volume's capacity, which does not apply to inodes. */

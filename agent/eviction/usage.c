@@ -46,13 +46,6 @@ void usage_add(struct disk_usage *sum, struct disk_usage part)
 
 /* ---- measuring ---- */
 
-/* A pod can prolong a walk without using space: with hard links, or by moving a directory ahead of
- * the walk. The number of entries is therefore limited. */
-struct walk {
-    const atomic_bool *cancel;
-    size_t entries_left;
-};
-
 static DIR *open_dir(int parent, const char *name, int flags)
 {
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
@@ -78,7 +71,7 @@ static bool count_entry(DIR *dir, const char *name, struct disk_usage *sum)
     return S_ISDIR(st.stx_mode);
 }
 
-static struct disk_usage measure_tree(const char *path, struct walk *walk)
+static struct disk_usage measure_tree(const char *path, struct usage_walk *walk)
 {
     struct disk_usage sum = {0};
     DIR *stack[DEPTH_MAX] = {open_dir(AT_FDCWD, path, 0)};
@@ -110,17 +103,16 @@ static struct disk_usage measure_tree(const char *path, struct walk *walk)
 }
 
 struct disk_usage usage_measure_directory(const char *path, const char *root,
-                                          const atomic_bool *cancel)
+                                          struct usage_walk *walk)
 {
     struct stat own, node;
     bool is_on_nodefs =
         stat(path, &own) == 0 && stat(root, &node) == 0 && own.st_dev == node.st_dev;
-    struct walk walk = {cancel, SIZE_MAX};
-    return is_on_nodefs ? measure_tree(path, &walk) : (struct disk_usage){0};
+    return is_on_nodefs ? measure_tree(path, walk) : (struct disk_usage){0};
 }
 
 /* Adds the tree at `path` to usage->files, and returns its size. */
-static int64_t add_tree(struct pod_usage *usage, const char *path, struct walk *walk)
+static int64_t add_tree(struct pod_usage *usage, const char *path, struct usage_walk *walk)
 {
     const struct disk_usage sum = measure_tree(path, walk);
     usage_add(&usage->files, sum);
@@ -145,7 +137,7 @@ static int64_t size_limit(yyjson_val *volume)
 }
 
 /* Adds the emptyDir volumes on disk, logs and messages to usage->files. */
-static void measure_files(struct pod_usage *usage, const char *root, struct walk *walk)
+static void measure_files(struct pod_usage *usage, const char *root, struct usage_walk *walk)
 {
     const struct pod *pod = usage->pod;
     char dir[VOLUMES_PATH_SIZE], path[2 * VOLUMES_PATH_SIZE];
@@ -199,7 +191,7 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
 
 /* Adds the selected directories to usage->layers. They hold /etc/resolv.conf, /etc/hostname and the
  * volumes that images declare, which the CRI does not report. */
-static void measure_runtime(struct pod_usage *usage, const char *image_fs, struct walk *walk)
+static void measure_runtime(struct pod_usage *usage, const char *image_fs, struct usage_walk *walk)
 {
     const char *slash = strrchr(image_fs, '/');
     char path[PATH_MAX];
@@ -218,13 +210,13 @@ static void measure_runtime(struct pod_usage *usage, const char *image_fs, struc
 
 void usage_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan)
 {
-    TT_AUTO_FREE struct walk *walks = tt_xcalloc(count + 1, sizeof *walks);
+    TT_AUTO_FREE struct usage_walk *walks = tt_xcalloc(count + 1, sizeof *walks);
     for (size_t i = 0; i < count; i++) {
         size_t first = 0; /* the namespace's first pod holds its walk */
         while (strcmp(usages[first].pod->namespace, usages[i].pod->namespace) != 0) {
             first++;
         }
-        walks[i] = (struct walk){scan->cancel, scan->entries_max};
+        walks[i] = (struct usage_walk){scan->cancel, scan->entries_max};
         measure_files(&usages[i], scan->root, &walks[first]);
         measure_runtime(&usages[i], scan->image_fs, &walks[first]);
     }

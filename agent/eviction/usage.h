@@ -60,11 +60,18 @@ void usage_measure(struct pod_usage *usages, size_t count, const struct usage_sc
  * which may belong to a persistent volume. */
 bool usage_exceeds_limits(const struct pod_usage *usage, char message[USAGE_MESSAGE_SIZE]);
 
+/* A pod can prolong a walk without using space: with hard links, or by moving a directory ahead of
+ * the walk. The number of entries is therefore limited. */
+struct usage_walk {
+    const atomic_bool *cancel;
+    size_t entries_left;
+};
 /* Returns the usage of the tree below `path`, or 0 if it is not on the file system of `root`. Skips
- * mounts and follows no symbolic link in the tree. A tree more than 256 levels deep counts as at
- * least USAGE_UNMEASURED. Blocks, and returns early once `cancel` is set. */
+ * mounts and follows no symbolic link in the tree. A tree that is more than 256 levels deep or
+ * exceeds walk->entries_left counts as at least USAGE_UNMEASURED. Blocks, and returns early once
+ * walk->cancel is set. */
 struct disk_usage usage_measure_directory(const char *path, const char *root,
-                                          const atomic_bool *cancel);
+                                          struct usage_walk *walk);
 
 struct usage_query {
     enum eviction_signal signal;

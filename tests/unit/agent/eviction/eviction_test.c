@@ -307,9 +307,29 @@ static void a_scan_reads_limited_entries_per_namespace(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void a_scan_of_volumes_reads_limited_entries_per_namespace(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX", own[] = "own", other[] = "other";
+    const atomic_bool cancel = false;
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    add_volume_directory(root, "pvc-1"); /* two entries: "." and ".." */
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s/volumes/pvc-1", root);
+    struct local_volume items[] = {{.namespace = own, .directory = dir},
+                                   {.namespace = own, .directory = dir},
+                                   {.namespace = other, .directory = dir}};
+    local_volumes_measure(&(struct local_volumes){.items = items, .count = 3},
+                          &(struct usage_scan){root, "", 3, &cancel});
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(items[i].used.bytes >= USAGE_UNMEASURED, i == 1);
+    }
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_scan_of_volumes_reads_limited_entries_per_namespace),
         cmocka_unit_test(a_scan_reads_limited_entries_per_namespace),
         cmocka_unit_test(defaults_tolerate_a_large_disk_that_is_nearly_full),
         cmocka_unit_test(options_are_validated),
