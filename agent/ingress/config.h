@@ -1,7 +1,7 @@
 /* Generates the configuration of HAProxy from VirtualHosts (ADR 0439).
  *
  * The configuration file is constant apart from the listen address. Values from users appear only
- * in map files and in the certificate list, and are validated again here.
+ * in the map file and in the certificate list, and are validated again here.
  *
  * Ownership: arguments are borrowed; release the buffers with ingress_config_fini.
  * Thread: any.
@@ -11,13 +11,18 @@
 
 #include "lib/json/json.h"
 
-#define INGRESS_DEFAULT_CERTIFICATE "default.pem"
+#define INGRESS_SELF_SIGNED_CERTIFICATE "default.pem"
+#define INGRESS_FALLBACK_CERTIFICATE    "fallback.pem" /* presented for unknown server names */
+#define INGRESS_CERTIFICATE_LIST        "certificates.list"
+
+enum { INGRESS_FILE_SIZE_MAX = 1 << 30 };
 
 enum ingress_file {
-    INGRESS_HOSTS,        /* every host of the cluster */
-    INGRESS_EXACT,        /* "HOST|PATH" to "ADDRESS:PORT:REDIRECT" */
-    INGRESS_PREFIX,       /* likewise, for "HOST|PATH/" and for the default route "HOST|" */
     INGRESS_CERTIFICATES, /* files and the server names that select them */
+    /* One map, so that an update is atomic. It maps "HOST^" to every host of the cluster, and
+     * "=HOST|PATH" (exact), "HOST|PATH/" (prefix) and "HOST|" (default) to
+     * "ADDRESS:PORT:NAMESPACE:REDIRECT". */
+    INGRESS_ROUTES,
     INGRESS_MAIN,
     INGRESS_FILE_COUNT
 };
@@ -26,10 +31,9 @@ struct ingress_config {
 };
 extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
 
-/* Initializes a configuration without hosts that listens on the IPv4 address `listen`. Clients that
- * request an unknown server name receive the file `default_certificate`. */
-void ingress_config_init(struct ingress_config *config, const char *listen,
-                         const char *default_certificate);
+/* Initializes a configuration without hosts that listens on the IPv4 address `listen`. If
+ * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free. */
+void ingress_config_init(struct ingress_config *config, const char *listen, bool is_shared);
 /* Adds the VirtualHost with this `spec`. Unless `is_served` is set, its requests receive 404, so
  * that they do not reach a wildcard. A route whose backend is not a cluster IP and port responds
  * with 503. `certificate` is a file name or NULL, and is ignored for the host "*". */

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "agent/ingress/config.h"
+#include "agent/ingress/runtime.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "lib/tls/pki.h"
@@ -23,6 +24,7 @@
 
 enum {
     DRAINING_MAX = 32,
+    DRAINING_FOR_CERTIFICATES_MAX = 4,
     POLL_MS = 5,
     TIMEOUT_MS = 120000,
     TEXT_SIZE = 4096,
@@ -231,11 +233,16 @@ static bool has_content(const char *dir, const char *name, struct tt_str text)
 int haproxy_put_file(const char *dir, const char *name, struct tt_str text, struct tt_err *err)
 {
     char path[HAPROXY_PATH_SIZE];
-    if (has_content(dir, name, text)) {
+    TT_AUTO_BUF struct tt_buf before = {0};
+    int r = tt_file_read(haproxy_path(dir, name, path), INGRESS_FILE_SIZE_MAX, &before, NULL);
+    if (r == TT_OK && tt_str_eq(tt_buf_view(&before), text)) {
         return TT_OK;
     }
-    (void)unlink(haproxy_path(dir, "loaded", path)); /* it may be absent */
-    return write_file(dir, name, text, err);
+    bool was_loaded = unlink(haproxy_path(dir, "loaded", path)) == 0;
+    r = write_file(dir, name, text, err);
+    return r == TT_OK && was_loaded && runtime_update(dir, name, tt_buf_view(&before), text)
+               ? write_file(dir, "loaded", TT_STR(""), err)
+               : r;
 }
 
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
@@ -245,7 +252,13 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
                                 "    bind 127.0.0.1:443 ssl crt candidate\n";
     static const char *const argv[] = {"haproxy", "-c", "-f", "check.cfg", NULL};
     char path[HAPROXY_PATH_SIZE];
-    if (has_content(dir, name, pem) || has_content(dir, checked, pem)) {
+    if (has_content(dir, name, pem)) {
+        return TT_OK;
+    }
+    if (pem.len > RUNTIME_PAYLOAD_MAX && limit_draining(dir) >= DRAINING_FOR_CERTIFICATES_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "it needs a reload, and too many processes are draining");
+    }
+    if (has_content(dir, checked, pem)) {
         return haproxy_put_file(dir, name, pem, err);
     }
     int r = haproxy_put_file(dir, "check.cfg", tt_str_c(check), err);
@@ -267,7 +280,7 @@ int haproxy_prepare(const char *dir, struct tt_err *err)
                                            .validity_s = TT_PKI_CA_VALIDITY_S_DEFAULT};
     char path[HAPROXY_PATH_SIZE];
     int r = tt_dir_create(haproxy_path(dir, "empty", path), DIR_MODE, err);
-    if (r != TT_OK || tt_path_exists(haproxy_path(dir, INGRESS_DEFAULT_CERTIFICATE, path))) {
+    if (r != TT_OK || tt_path_exists(haproxy_path(dir, INGRESS_SELF_SIGNED_CERTIFICATE, path))) {
         return r;
     }
     uint64_t now_ms = tt_clock_wall_ms(tt_clock_real());
@@ -280,7 +293,7 @@ int haproxy_prepare(const char *dir, struct tt_err *err)
     }
     if (r == TT_OK) {
         tt_buf_str(&pem, tt_buf_view(&key));
-        r = haproxy_put_file(dir, INGRESS_DEFAULT_CERTIFICATE, tt_buf_view(&pem), err);
+        r = haproxy_put_file(dir, INGRESS_SELF_SIGNED_CERTIFICATE, tt_buf_view(&pem), err);
     }
     tt_pki_buf_wipe(&key);
     return r;

@@ -17,12 +17,13 @@ enum { HAPROXY_PATH_SIZE = 512 };
 const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PATH_SIZE]);
 /* Creates the directory and a self-signed default certificate, unless they exist. */
 int haproxy_prepare(const char *dir, struct tt_err *err) TT_MUST_USE;
-/* Atomically writes `text` to the file `name` in `dir`, unless it already has this content. After a
- * write, haproxy_needs_reload considers the running configuration outdated. */
+/* Atomically writes `text` to the file `name` in `dir`, unless it already has this content. Applies
+ * the change to the running HAProxy if possible. Otherwise, haproxy_needs_reload reports it. */
 int haproxy_put_file(const char *dir, const char *name, struct tt_str text,
                      struct tt_err *err) TT_MUST_USE;
 /* Stores a certificate with its key like haproxy_put_file, after checking that HAProxy can load it.
- * Skips the check if the file `name` or `checked` in `dir` already has this content. */
+ * Skips the check if the file `name` or `checked` in `dir` already has this content. Returns
+ * TT_ETOOLARGE if its size requires a reload while four processes are draining. */
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
                             const char *checked, struct tt_err *err) TT_MUST_USE;
 /* Reports whether haproxy.cfg exists and either HAProxy is not running, or `is_complete` is set and

@@ -1,5 +1,5 @@
-/* Each sync writes the files if something changed, and reloads HAProxy if they differ from what it
- * has loaded. Until the Node and all VirtualHosts are known, HAProxy runs with the stored files.
+/* Each sync writes the files if something changed, and reloads HAProxy if it could not apply them
+ * at runtime. Until the Node and all VirtualHosts are known, HAProxy runs with the stored files.
  *
  * A certificate's file is named after the UID of its VirtualHost. It therefore survives an invalid
  * update of the Secret, and is never passed on to the next owner of the host. */
@@ -31,6 +31,7 @@ enum {
     BATCH_MS = 100,
     TICK_MS = 1000,
     RETRY_MS = 2000,
+    DEFERRED_RETRY_MS = 60000,
     DRAINING_FREE = 4, /* each further draining process delays the next reload by a tick */
     STALL_MS = 10000,
     INFORMERS = 2
@@ -39,7 +40,7 @@ enum {
 struct host {
     struct tt_arena *arena; /* owned; holds `spec` */
     yyjson_val *spec;
-    char file[FILE_NAME_SIZE]; /* "UID.crt" */
+    char file[FILE_NAME_SIZE]; /* "UID.tls"; the runtime API reads no key from "*.crt" */
     bool is_served;            /* as of the last sync */
     bool is_fetched;           /* the current revision of the Secret has been processed */
     uint64_t retry_at_ms;
@@ -129,7 +130,8 @@ static void secret_fetched(void *ctx, int status, struct tt_str response,
         TT_LOG(TT_LOG_WARN, "ingress", "failed to load a certificate",
                TT_F_STR("name", tt_json_get_str(host->spec, "host")), TT_F_ERR(&err));
     }
-    host->retry_at_ms = tt_loop_now_ms(ingress->loop) + RETRY_MS;
+    host->retry_at_ms =
+        tt_loop_now_ms(ingress->loop) + (r == TT_ETOOLARGE ? DEFERRED_RETRY_MS : RETRY_MS);
 }
 
 /* Requests the next missing certificate. Hosts take turns, so that none can delay the others. */
@@ -180,7 +182,7 @@ static void remove_unused_certificates(const struct ingress *ingress)
 {
     char pattern[HAPROXY_PATH_SIZE];
     glob_t found = {0};
-    (void)glob(haproxy_path(ingress->dir, "*.crt", pattern), GLOB_NOSORT, NULL, &found);
+    (void)glob(haproxy_path(ingress->dir, "*.tls", pattern), GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *file = found.gl_pathv[i] + strlen(ingress->dir) + 1;
         if (!has_tls(tt_map_get(ingress->hosts, tt_str_c(file)))) {
@@ -211,26 +213,46 @@ static int compare_hosts(const void *a, const void *b)
     return strcmp((*(const struct host *const *)a)->file, (*(const struct host *const *)b)->file);
 }
 
-/* Generates the files in a stable order, so that an agent restart causes no reload. */
-static void generate(const struct ingress *ingress, struct ingress_config *ret_config)
+/* Generates the files in a stable order, so that an agent restart causes no change. Returns the
+ * file of the certificate for unknown server names. */
+static const char *generate(const struct ingress *ingress, struct ingress_config *ret_config)
 {
     TT_AUTO_FREE void **hosts = tt_xcalloc(tt_map_count(ingress->hosts) + 1, sizeof *hosts);
     const char *fallback = NULL;
-    struct tt_str key;
+    struct tt_str key, owner = TT_STR("");
+    bool is_shared = false;
     size_t count = 0;
     for (size_t cursor = 0; tt_map_next(ingress->hosts, &cursor, &key, &hosts[count]); count++) {
         const struct host *host = hosts[count];
         if (tt_str_eq_c(tt_json_get_str(host->spec, "host"), "*")) {
             fallback = certificate_of(ingress, host);
         }
+        if (host->is_served) {
+            struct tt_str namespace = tt_json_get_str(host->spec, "namespace");
+            is_shared |= owner.len > 0 && !tt_str_eq(owner, namespace);
+            owner = namespace;
+        }
     }
     qsort(hosts, count, sizeof *hosts, compare_hosts);
-    ingress_config_init(ret_config, ingress->options->ingress_listen,
-                        fallback != NULL ? fallback : INGRESS_DEFAULT_CERTIFICATE);
+    ingress_config_init(ret_config, ingress->options->ingress_listen, is_shared);
     for (size_t i = 0; i < count; i++) {
         const struct host *host = hosts[i];
         ingress_config_add(ret_config, host->spec, host->is_served, certificate_of(ingress, host));
     }
+    return fallback != NULL ? fallback : INGRESS_SELF_SIGNED_CERTIFICATE;
+}
+
+/* Copies a certificate to a fixed name, because only a reload can change the list's first entry. */
+static int put_fallback(const struct ingress *ingress, const char *file, struct tt_err *err)
+{
+    char path[HAPROXY_PATH_SIZE];
+    struct tt_buf pem = {0};
+    int r = tt_file_read(haproxy_path(ingress->dir, file, path), INGRESS_FILE_SIZE_MAX, &pem, err);
+    if (r == TT_OK) {
+        r = haproxy_put_file(ingress->dir, INGRESS_FALLBACK_CERTIFICATE, tt_buf_view(&pem), err);
+    }
+    tt_pki_buf_wipe(&pem);
+    return r;
 }
 
 static int write_files(struct ingress *ingress, struct tt_err *err)
@@ -240,7 +262,10 @@ static int write_files(struct ingress *ingress, struct tt_err *err)
         return haproxy_remove(ingress->dir, err);
     }
     int r = haproxy_prepare(ingress->dir, err);
-    generate(ingress, &config);
+    const char *fallback = generate(ingress, &config);
+    if (r == TT_OK) {
+        r = put_fallback(ingress, fallback, err);
+    }
     for (size_t i = 0; r == TT_OK && i < INGRESS_FILE_COUNT; i++) {
         r = tt_buf_ok(&config.files[i])
                 ? haproxy_put_file(ingress->dir, ingress_file_names[i],
@@ -261,7 +286,12 @@ static void apply(struct ingress *ingress, bool is_synced)
     size_t draining = 0;
     tt_err_init(&err);
     if (is_synced && ingress->is_dirty) {
+        uint64_t start_ms = tt_loop_now_ms(ingress->loop);
         ingress->is_dirty = write_files(ingress, &err) != TT_OK;
+        uv_update_time(tt_loop_uv(ingress->loop));
+        if (tt_loop_now_ms(ingress->loop) - start_ms > BATCH_MS) { /* limit large updates */
+            ingress->reload_at_ms = tt_loop_now_ms(ingress->loop) + TICK_MS;
+        }
     }
     if (haproxy_needs_reload(ingress->dir, err.code == TT_OK)) {
         if (haproxy_reload(ingress->dir, &draining, &err) == TT_OK) {
@@ -380,7 +410,7 @@ static void host_changed(void *ctx, enum tt_informer_change change,
 {
     struct ingress *ingress = ctx;
     char file[FILE_NAME_SIZE];
-    (void)snprintf(file, sizeof file, "%.*s.crt", TT_STR_ARG(object->uid));
+    (void)snprintf(file, sizeof file, "%.*s.tls", TT_STR_ARG(object->uid));
     if (object->uid.len > UID_MAX || strspn(file, "0123456789abcdef-") != object->uid.len) {
         return;
     }

@@ -245,14 +245,70 @@ class IngressTest(unittest.TestCase):
                      "evil/secrets/weak"):  # fmt: skip
             self.assertEqual(self.node_reads(path), 403, path)
 
+    def open_tunnel(self, host, trusted=()):
+        """Requests an upgrade, and returns the socket and the start of the response."""
+        tunnel = self.enterContext(ingress.connect(self.node.address, host, trusted)).sock
+        tunnel.sendall(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: upgrade\r\n"
+                       "Upgrade: echo\r\n\r\n".encode())  # fmt: skip
+        return tunnel, tunnel.recv(4096)
+
+    def admin(self, command):
+        """Returns the response to a command of HAProxy's runtime API."""
+        directory = os.open(f"{self.node.data_dir}/ingress", os.O_PATH)
+        self.addCleanup(os.close, directory)
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.connect(f"/proc/self/fd/{directory}/admin.sock")
+            connection.sendall(f"{command}\n".encode())
+            with connection.makefile() as response:
+                return response.read()
+
+    def test_5a_changes_cause_no_reload(self):
+        before = self.admin("show info").partition("\nPid: ")[2].split()[0]
+        load = Load(self.node.address, [self.certificate], 10)
+        load.start()
+        self.addCleanup(load.stopping.set)
+        host = "churn.test"
+        # The routes need several commands, in which a semicolon must not start another command.
+        paths = [("Prefix", f"/{i};help;{'x' * 400}", "evil") for i in range(100)]
+        for key in ("rsa:2048", "ed25519"):
+            certificate = ingress.Certificate(self.cluster.dir, host, "unknown.test", key=[key])
+            self.apply("secrets", certificate.secret("churn"), "evil")
+            self.put("churn", rule(host, *paths), namespace="evil",
+                     tls=[{"hosts": [host], "secretName": "churn"}])  # fmt: skip
+            self.wait_served("evil", host, paths[-1][1], [certificate])
+        self.assertEqual({self.request(host, path)["name"] for _, path, _ in paths}, {"evil"})
+        self.put("churn", rule(host, ("Exact", "/", "evil")), namespace="evil")
+        self.wait_served("untrusted", host, "/", [certificate])
+        self.wait_served(404, host, paths[0][1])
+        for tls, expected in (([{"secretName": "churn"}], "evil"), ([], "untrusted")):
+            self.put("all", namespace="evil", defaultBackend=backend("evil"), tls=tls)
+            self.wait_served(expected, "unknown.test", "/", [certificate])
+            self.assertEqual(self.request(SITE, "/", [self.certificate])["name"], "a")
+        load.stopping.set()
+        load.join()
+        self.assertEqual(set(load.results), {200})
+        self.assertIn(f"\nPid: {before}\n", self.admin("show info"))
+
+    def test_5b_namespace_cannot_use_all_connections(self):
+        def is_refused():
+            self.assertEqual(self.admin("set map routes.map =capacity 16").strip(), "")
+            return b" 503 " in self.open_tunnel("evil.test")[1]
+
+        wait_for("a request is refused", is_refused, HANG_S, 0.01)
+        self.wait_served("a", SITE)
+        self.assertEqual(self.request("evil.test")["name"], 503)
+        tunnel, _ = self.open_tunnel("evil.test")
+        tunnel.settimeout(20)  # less than the keep-alive timeout
+        while tunnel.recv(4096):
+            pass
+        self.admin("set map routes.map =capacity 1000")
+
     def test_6_replacing_certificates_and_the_agent_drops_no_request(self):
         renewed = [ingress.Certificate(self.cluster.dir, SITE, key=[key])
                    for key in ("rsa:2048", "ed25519")]  # fmt: skip
         loads = [Load(self.node.address, [self.certificate, *renewed], n) for n in (1, 1000)]
-        tunnel = self.enterContext(socket.create_connection((self.node.address, 80), HANG_S))
-        tunnel.sendall(f"GET / HTTP/1.1\r\nHost: {SITE}\r\nConnection: upgrade\r\n"
-                       "Upgrade: echo\r\n\r\n".encode())  # fmt: skip
-        self.assertIn(b" 101 ", tunnel.recv(4096))
+        tunnel, response = self.open_tunnel(SITE)
+        self.assertIn(b" 101 ", response)
         for load in loads:
             load.start()
             self.addCleanup(load.stopping.set)
@@ -260,6 +316,9 @@ class IngressTest(unittest.TestCase):
             stop()
             self.apply("secrets", certificate.secret("site"))
             self.assertEqual(self.request(SITE)["name"], "a")
+            if certificate is renewed[0]:  # force a reload; the other is updated at runtime
+                with open(f"{self.node.data_dir}/ingress/haproxy.cfg", "a") as config:
+                    config.write("# outdated\n")
             self.node.agent.start()
             self.wait_served("a", SITE, "/", [certificate])
         broken = renewed[1].secret("site")
@@ -277,6 +336,29 @@ class IngressTest(unittest.TestCase):
         self.assertEqual(tunnel.recv(4096), b"still open\n")
         self.apply("secrets", self.certificate.secret("site"))
         self.wait_served("a", SITE, "/", [self.certificate])
+
+    def test_6a_large_certificates_cause_few_reloads(self):
+        def has_tunnel(certificate):
+            try:
+                return b" 101 " in self.open_tunnel("evil.test", [certificate])[1]
+            except ssl.SSLCertVerificationError:
+                return False
+
+        wait_for("the old processes have drained", lambda: len(self.processes()) == 1, HANG_S, 0.1)
+        names = [f"{i}.{'x' * 60}.test" for i in range(200)]
+        self.open_tunnel(SITE)
+        for i in range(5):
+            certificate = ingress.Certificate(self.cluster.dir, "evil.test", *names)
+            self.apply("secrets", certificate.secret("forged"), "evil")
+            if i < 4:
+                wait_for("the new process has a tunnel", lambda: has_tunnel(certificate), HANG_S)
+        wait_for("the fifth is deferred",
+                 lambda: "processes are draining" in self.node.log(), HANG_S, 0.1)
+        self.put("later", rule("later.test", ("Prefix", "/", "a")))
+        self.wait_served("a", "later.test")
+        self.assertEqual(len(self.processes()), 5)
+        self.apply("secrets", ingress.Certificate(self.cluster.dir, "evil.test").secret("forged"),
+                   "evil")  # fmt: skip
 
     def test_7_killed_haproxy_is_restarted(self):
         wait_for("the old processes have drained", lambda: len(self.processes()) == 1, HANG_S, 0.1)

@@ -20,23 +20,24 @@ static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
 {
     struct ingress_config config;
     (void)state;
-    ingress_config_init(&config, "0.0.0.0", INGRESS_DEFAULT_CERTIFICATE);
+    ingress_config_init(&config, "0.0.0.0", false);
     add(&config, "{\"host\":\"a.test b.test\",\"routes\":[{\"match\":\"Default\"}]}", true);
     add(&config, "{\"host\":\"elsewhere.test\",\"routes\":[{\"match\":\"Default\"}]}", false);
+    add(&config, "{\"host\":\"c.test\",\"namespace\":\"n\\n\",\"routes\":[{}]}", true);
     add(&config,
-        "{\"host\":\"*.a.test\",\"routes\":["
+        "{\"host\":\"*.a.test\",\"namespace\":\"n\",\"routes\":["
         "{\"match\":\"Prefix\",\"path\":\"/x\\nb.test|\",\"address\":\"10.96.0.20\",\"port\":80},"
         "{\"match\":\"Prefix\",\"path\":\"/x\",\"address\":\"169.254.169.254\",\"port\":80},"
         "{\"match\":\"Default\",\"address\":\"10.96.0.20\",\"port\":80},"
         "{\"match\":\"Exact\",\"path\":\"/\",\"address\":\"10.96.0.21\",\"port\":81,"
         "\"sslRedirect\":true}]}",
         true);
-    assert_string_equal(config.files[INGRESS_HOSTS].ptr,
-                        "elsewhere.test elsewhere.test\n*.a.test *.a.test\n");
-    assert_string_equal(config.files[INGRESS_EXACT].ptr, "*.a.test|/ 10.96.0.21:81:redirect\n");
-    assert_string_equal(config.files[INGRESS_PREFIX].ptr,
-                        "*.a.test|/x/ none:80:serve\n*.a.test| 10.96.0.20:80:serve\n");
-    assert_string_equal(config.files[INGRESS_CERTIFICATES].ptr, "default.pem !*\n1.crt *.a.test\n");
+    assert_string_equal(config.files[INGRESS_ROUTES].ptr,
+                        "elsewhere.test^ elsewhere.test\nc.test^ c.test\n*.a.test^ *.a.test\n"
+                        "*.a.test|/x/ none:80:n:serve\n*.a.test| 10.96.0.20:80:n:serve\n"
+                        "=*.a.test|/ 10.96.0.21:81:n:redirect\n");
+    assert_string_equal(config.files[INGRESS_CERTIFICATES].ptr,
+                        "fallback.pem !*\n1.crt *.a.test\n");
     ingress_config_fini(&config);
 }
 

@@ -1,0 +1,186 @@
+/* Each command uses its own connection, and must fit into one buffer of HAProxy. */
+#include "agent/ingress/runtime.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/ingress/config.h"
+#include "agent/ingress/haproxy.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "lib/tls/pki.h"
+
+enum { TEXT_SIZE = 1024, TIMEOUT_S = 30 };
+
+static int connect_to(const char *dir)
+{
+    const struct timeval timeout = {.tv_sec = TIMEOUT_S};
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int dir_fd = open(dir, O_PATH | O_CLOEXEC); /* its path may be too long for an address */
+    if (dir_fd < 0) {
+        return -1;
+    }
+    (void)snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/admin.sock",
+                   dir_fd);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) != 0 ||
+                    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) != 0 ||
+                    connect(fd, (const struct sockaddr *)&address, sizeof address) != 0)) {
+        (void)close(fd);
+        fd = -1;
+    }
+    (void)close(dir_fd);
+    return fd;
+}
+
+static bool send_text(int fd, struct tt_str text)
+{
+    return send(fd, text.ptr, text.len, MSG_NOSIGNAL) == (ssize_t)text.len;
+}
+
+/* Reports whether HAProxy reads all of a text as one payload, which an empty line terminates. */
+static bool is_payload(struct tt_str text)
+{
+    return text.len <= RUNTIME_PAYLOAD_MAX && text.ptr[0] != '\n' &&
+           text.ptr[text.len - 1] == '\n' && memmem(text.ptr, text.len, "\n\n", 2) == NULL &&
+           memchr(text.ptr, '\r', text.len) == NULL && memchr(text.ptr, '\0', text.len) == NULL;
+}
+
+/* Runs "COMMAND FILE" with an optional payload. Returns the text after `expected` in the response,
+ * or NULL. If `expected` is "", the response must be empty. */
+static const char *call(const char *dir, const char *command, const char *file,
+                        struct tt_str payload, const char *expected, char out[TEXT_SIZE])
+{
+    size_t size = 0;
+    ssize_t count = -1;
+    int fd = payload.len == 0 || is_payload(payload) ? connect_to(dir) : -1;
+    (void)snprintf(out, TEXT_SIZE, "%s %s%s\n", command, file, payload.len > 0 ? " <<" : "");
+    if (fd >= 0 && send_text(fd, tt_str_c(out)) &&
+        (payload.len == 0 || (send_text(fd, payload) && send_text(fd, TT_STR("\n"))))) {
+        while ((count = read(fd, out + size, TEXT_SIZE - 1 - size)) > 0) {
+            size += (size_t)count;
+        }
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    out[size] = '\0';
+    const char *found = strstr(out, expected);
+    if (count == 0 && found != NULL && (expected[0] != '\0' || strspn(out, "\n") == size)) {
+        return found + strlen(expected);
+    }
+    TT_LOG(TT_LOG_WARN, "ingress", "failed to update HAProxy without a reload",
+           TT_F_STR("name", tt_str_c(command)), TT_F_STR("reason", tt_str_c(out)));
+    return NULL;
+}
+
+static bool run(const char *dir, const char *command, const char *file, struct tt_str payload,
+                const char *expected)
+{
+    char response[TEXT_SIZE];
+    return call(dir, command, file, payload, expected, response) != NULL;
+}
+
+/* Replaces all entries of a map atomically. */
+static bool replace_map(const char *dir, const char *name, struct tt_str text)
+{
+    char response[TEXT_SIZE], command[TEXT_SIZE];
+    const char *created = call(dir, "prepare map", name, TT_STR(""), "created: ", response);
+    if (created == NULL) {
+        return false;
+    }
+    unsigned long version = strtoul(created, NULL, 10);
+    (void)snprintf(command, sizeof command, "add map @%lu", version);
+    for (size_t at = 0, size; at < text.len; at += size) {
+        size = text.len - at < RUNTIME_PAYLOAD_MAX ? text.len - at : RUNTIME_PAYLOAD_MAX;
+        while (size > 1 && text.ptr[at + size - 1] != '\n') {
+            size--;
+        }
+        if (!run(dir, command, name, tt_str(text.ptr + at, size), "")) {
+            return false;
+        }
+    }
+    (void)snprintf(command, sizeof command, "commit map @%lu", version);
+    return run(dir, command, name, TT_STR(""), "");
+}
+
+static bool replace_certificate(const char *dir, const char *name, struct tt_str pem)
+{
+    return run(dir, "set ssl cert", name, pem, "Transaction ") &&
+           run(dir, "commit ssl cert", name, TT_STR(""), "Success!");
+}
+
+static bool add_certificate(const char *dir, const char *name, struct tt_str line)
+{
+    char path[HAPROXY_PATH_SIZE];
+    struct tt_buf pem = {0};
+    bool ok =
+        tt_file_read(haproxy_path(dir, name, path), RUNTIME_PAYLOAD_MAX, &pem, NULL) == TT_OK &&
+        run(dir, "new ssl cert", name, TT_STR(""), "New empty") &&
+        replace_certificate(dir, name, tt_buf_view(&pem)) &&
+        run(dir, "add ssl crt-list", INGRESS_CERTIFICATE_LIST, line, "Success!");
+    tt_pki_buf_wipe(&pem);
+    return ok;
+}
+
+static bool remove_certificate(const char *dir, const char *name, struct tt_str line)
+{
+    (void)line; /* a file has one entry */
+    return run(dir, "del ssl crt-list " INGRESS_CERTIFICATE_LIST, name, TT_STR(""), "deleted in") &&
+           run(dir, "del ssl cert", name, TT_STR(""), "deleted!");
+}
+
+/* Removes the first line from a text, and returns it with its newline. */
+static struct tt_str take_line(struct tt_str *text)
+{
+    const char *end = memchr(text->ptr, '\n', text->len);
+    struct tt_str line = tt_str(text->ptr, end != NULL ? (size_t)(end - text->ptr) + 1 : text->len);
+    *text = tt_str(text->ptr + line.len, text->len - line.len);
+    return line;
+}
+
+/* Calls `change` for each line of the certificate list `list` that `other` does not contain. */
+static bool change_missing(const char *dir, struct tt_str list, struct tt_str other,
+                           bool (*change)(const char *, const char *, struct tt_str))
+{
+    struct tt_map *lines = tt_map_new(other.len + 1, NULL);
+    bool ok = true;
+    while (ok && other.len > 0) {
+        ok = tt_map_set(lines, take_line(&other), lines, NULL) == TT_OK;
+    }
+    while (ok && list.len > 0) {
+        char name[HAPROXY_PATH_SIZE];
+        struct tt_str line = take_line(&list);
+        (void)snprintf(name, sizeof name, "%.*s", TT_STR_ARG(line));
+        name[strcspn(name, " ")] = '\0';
+        ok = tt_map_get(lines, line) != NULL || change(dir, name, line);
+    }
+    tt_map_free(lines);
+    return ok;
+}
+
+bool runtime_update(const char *dir, const char *name, struct tt_str before, struct tt_str after)
+{
+    char path[HAPROXY_PATH_SIZE];
+    TT_AUTO_BUF struct tt_buf list = {0};
+    if (strcmp(name, ingress_file_names[INGRESS_MAIN]) == 0) {
+        return false;
+    }
+    if (strcmp(name, ingress_file_names[INGRESS_ROUTES]) == 0) {
+        return replace_map(dir, name, after);
+    }
+    if (strcmp(name, INGRESS_CERTIFICATE_LIST) == 0) {
+        return change_missing(dir, before, after, remove_certificate) &&
+               change_missing(dir, after, before, add_certificate);
+    }
+    /* HAProxy uses any other file only if the certificate list names it. */
+    return tt_file_read(haproxy_path(dir, INGRESS_CERTIFICATE_LIST, path), INGRESS_FILE_SIZE_MAX,
+                        &list, NULL) == TT_OK &&
+           (memmem(list.ptr, list.len, name, strlen(name)) == NULL ||
+            replace_certificate(dir, name, after));
+}
