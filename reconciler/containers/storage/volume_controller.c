@@ -13,12 +13,12 @@
  * One pass writes either for the claims of one namespace or for the volumes. */
 #include "base/map.h"
 #include "lib/json/build.h"
-#include "lib/json/find.h"
 #include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/containers/storage/claim_cache.h"
 #include "reconciler/containers/storage/external.h"
 #include "reconciler/containers/storage/storage.h"
 #include "store/pause.h"
@@ -33,19 +33,9 @@ enum {
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
 };
 
-struct claim {
-    struct claim *next;         /* in key order */
-    const struct tt_item *item; /* borrowed from the version */
-    struct tt_str key;          /* namespace/name */
-    struct tt_str ns, name;     /* parts of `key` */
-    struct tt_str uid;          /* never empty */
-    struct tt_str volume;       /* volume name; "": unbound */
-    struct volume *reserved;    /* volumes that name this claim, in reverse name order */
-    struct storage request;
-    bool is_bound;      /* its phase is Bound */
-    bool has_finalizer; /* it has the protection finalizer */
-    bool is_deleting;
-    bool has_selector; /* it has spec.selector */
+struct volume_controller {
+    struct tt_controller base; /* first member */
+    struct tt_map *claims;     /* owned; see claim_cache.h */
 };
 struct volume {
     struct volume *next;           /* in name order */
@@ -111,31 +101,14 @@ static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err
     return tt_map_set(rec->users, key, oldest, err);
 }
 
-static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int collect_claim(void *ctx, const struct claim *found, struct tt_err *err)
 {
     struct volume_pass *rec = ctx;
-    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
-    struct tt_str text = view->item->value.bytes;
     struct claim *claim = tt_arena_alloc(rec->pass->arena, sizeof *claim);
-    if (claim == NULL || tt_view_uid(view).len == 0) {
-        return claim == NULL
-                   ? TT_TOO_LARGE(err, "the volume list")
-                   : TT_FAIL(err, TT_EINVALID, "cannot read %.*s", TT_STR_ARG(view->item->key));
+    if (claim == NULL) {
+        return TT_TOO_LARGE(err, "the volume list");
     }
-    *claim =
-        (struct claim){.item = view->item,
-                       .key = tt_str(view->ref.ns.ptr, view->ref.ns.len + 1 + view->ref.name.len),
-                       .ns = view->ref.ns,
-                       .name = view->ref.name,
-                       .uid = tt_json_find_str(text, TT_STR("metadata"), TT_STR("uid")),
-                       .volume = tt_json_find_str(text, TT_STR("spec"), TT_STR("volumeName")),
-                       .request = storage_read(view, "resources.requests.storage"),
-                       .is_bound = tt_str_eq_c(tt_view_str(view, "status.phase"), "Bound"),
-                       .has_finalizer = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
-                       .is_deleting = tt_view_is_deleting(view),
-                       .has_selector = yyjson_obj_get(spec, "selector") != NULL};
-    claim->request.node = tt_json_find_str(tt_json_find_value(text, TT_STR("metadata")),
-                                           TT_STR("annotations"), TT_STR(TT_VOLUME_SELECTED_NODE));
+    *claim = *found;
     *rec->last_claim = claim;
     rec->last_claim = &claim->next;
     int r = claim->is_deleting ? track_users(rec, claim->key, err) : TT_OK;
@@ -727,13 +700,17 @@ static int take_turns(struct volume_pass *rec, struct tt_err *err)
     return r;
 }
 
-static int reconcile_all(struct volume_pass *rec, struct tt_err *err)
+static int reconcile_all(struct volume_pass *rec, struct tt_map *cache, struct tt_err *err)
 {
-    const struct tt_object_ref claims = {.resource = TT_STR("persistentvolumeclaims")};
     const struct tt_object_ref volumes = {.resource = TT_STR("persistentvolumes")};
-    int r = tt_pass_each(rec->pass, &claims, collect_claim, rec, err);
+    int r = claim_cache_each(cache, rec->pass, collect_claim, rec, err);
     r = r == TT_OK ? tt_pass_each(rec->pass, &volumes, collect_volume, rec, err) : r;
     return r == TT_OK ? take_turns(rec, err) : r;
+}
+
+static struct volume_controller *controller_of(struct tt_controller *base)
+{
+    return TT_CONTAINER_OF(base, struct volume_controller, base);
 }
 
 static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
@@ -745,13 +722,12 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                               .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
                               .released = tt_map_new(OBJECTS_MAX, tt_free),
                               .searched = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL)};
-    (void)self;            /* the controller has no state */
     (void)key;             /* there is only one key */
     pass->ns = TT_STR(""); /* the pass serves all namespaces */
     rec.last_claim = &rec.claims;
     rec.last_volume = &rec.volumes;
     rec.last_unclaimed = &rec.unclaimed;
-    int r = reconcile_all(&rec, err);
+    int r = reconcile_all(&rec, controller_of(self)->claims, err);
     tt_map_free(rec.claims_by_key);
     tt_map_free(rec.volumes_by_name);
     tt_map_free(rec.users);
@@ -772,6 +748,18 @@ static bool frees_claims(const struct tt_change *change, const struct tt_object_
     return is_finished && tt_observe_contains(observer, pod, CLAIM_NEEDLE);
 }
 
+static void reset(struct tt_controller *self)
+{
+    tt_map_free(controller_of(self)->claims);
+    controller_of(self)->claims = claim_cache_new();
+}
+
+static void free_controller(struct tt_controller *self)
+{
+    tt_map_free(controller_of(self)->claims);
+    tt_free(self);
+}
+
 static const struct tt_controller declaration = {
     .name = "volume",
     .component = "persistentvolume-controller",
@@ -784,9 +772,14 @@ static const struct tt_controller declaration = {
           .key = KEY},
          {.plural = "pods", .enqueue = TT_ENQUEUE_KEY, .key = KEY, .predicate = frees_claims}},
     .reconcile = reconcile_volumes,
+    .reset = reset,
+    .free = free_controller,
 };
 
 struct tt_controller *tt_volume_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    struct volume_controller *self = TT_NEW(struct volume_controller);
+    tt_controller_init(&self->base, &declaration);
+    self->claims = claim_cache_new();
+    return &self->base;
 }

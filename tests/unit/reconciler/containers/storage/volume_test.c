@@ -569,6 +569,38 @@ static void limit_range_bounds_the_claims_of_controllers(void **state)
     world_free(world);
 }
 
+/* Runs the shared pass and reports whether it parsed an object during its scans. */
+static bool parses_objects(struct world *world, struct tt_controller *controller)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(tt_controller_reconcile(controller, pass, TT_STR("*/all"), &err), TT_OK);
+    bool has_parsed = pass->peeked != NULL;
+    tt_pass_free(pass);
+    return has_parsed;
+}
+
+static void add_label(struct tt_object *claim)
+{
+    assert_true(tt_json_set_str(claim->doc, claim->root, "metadata.labels.a", TT_STR("b")));
+}
+
+static void only_changed_claims_are_parsed(void **state)
+{
+    struct world *world = world_new();
+    struct tt_controller *controller = tt_volume_controller_new();
+    (void)state;
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    assert_true(parses_objects(world, controller));
+    assert_false(parses_objects(world, controller));
+    world_edit(world, world_ref("", "persistentvolumeclaims", NS, "c"), add_label);
+    assert_true(parses_objects(world, controller));
+    assert_false(parses_objects(world, controller));
+    tt_controller_free(controller);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -577,6 +609,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_shared_pass_has_a_cpu_account, setup, teardown),
         cmocka_unit_test_setup_teardown(conflicts_of_one_namespace_do_not_block_others, setup,
                                         teardown),
+        cmocka_unit_test(only_changed_claims_are_parsed),
         cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),
