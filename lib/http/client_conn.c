@@ -13,6 +13,10 @@
 /* Decoded bytes of the headers and trailers that each call permits, with 32 per field. One byte can
  * repeat a 4 KiB field of the HPACK table, and a peer can send any number of 1xx responses. */
 enum { CALL_HEADER_BYTES_MAX = 256 << 10 };
+/* Advertised to the peer. nghttp2 treats a larger field as a connection error, which fails all
+ * calls on the connection, and a gRPC trailer can quote untrusted text of any length. A gRPC server
+ * that knows the limit resets only the affected stream. */
+enum { HEADER_LIST_SIZE_MAX = 64 << 10 };
 
 static struct tt_http_call *call_of(nghttp2_session *session, int32_t stream_id)
 {
@@ -472,8 +476,10 @@ static int open_session(struct http_client_conn *conn, struct tt_err *err)
     nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP_CLIENT_STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HEADER_LIST_SIZE_MAX},
     };
-    r = nghttp2_submit_settings(conn->session, NGHTTP2_FLAG_NONE, settings, 2);
+    r = nghttp2_submit_settings(conn->session, NGHTTP2_FLAG_NONE, settings,
+                                sizeof settings / sizeof settings[0]);
     if (r == 0) {
         r = nghttp2_session_set_local_window_size(conn->session, NGHTTP2_FLAG_NONE, 0,
                                                   HTTP_CLIENT_WINDOW);

@@ -28,7 +28,7 @@ struct test {
     struct rt_driver *driver;
     struct rt_call probes[PROBES], other_probe, removal;
     size_t accepted;
-    bool saw_probe, saw_removal; /* written by the runtime's thread */
+    bool saw_probe, saw_removal, saw_header_limit; /* written by the runtime's thread */
 };
 
 /* Reads requests until the other namespace's two calls have arrived, then disconnects. */
@@ -156,6 +156,10 @@ static bool answer_pull(struct test *test, int fd)
     if (size > sizeof payload || (size > 0 && recv(fd, payload, size, MSG_WAITALL) <= 0)) {
         return false;
     }
+    if (head[3] == 4) { /* SETTINGS with a MAX_HEADER_LIST_SIZE of 64 KiB */
+        test->saw_header_limit |=
+            tt_str_find_str(tt_str(payload, size), TT_STR("\0\x06\0\x01\0\0")) >= 0;
+    }
     if (head[3] == 0 && test->accepted == 3) {
         test->saw_removal |= tt_str_find_str(tt_str(payload, size), TT_STR("large")) >= 0;
     }
@@ -210,10 +214,20 @@ static void an_image_with_oversized_metadata_is_removed(void **state)
     assert_true(test->saw_removal);
 }
 
+/* Otherwise an error that quotes a pod's image or spec closes a connection that all pods share. */
+static void the_runtime_is_told_the_size_limit_for_errors(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    run(test, start_pull, serve_pull);
+    assert_true(test->saw_header_limit);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
+        cmocka_unit_test(the_runtime_is_told_the_size_limit_for_errors),
         cmocka_unit_test(hanging_exec_probes_do_not_block_other_calls)};
     (void)signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
