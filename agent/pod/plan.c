@@ -3,7 +3,7 @@
  * container are kept, for state, lastState and `logs --previous`. */
 #include "agent/pod/plan.h"
 
-enum { KEEP_INSTANCES = 2, KEEP_SANDBOXES = 2 };
+enum { KEEP_SANDBOXES = 2 };
 
 const char *plan_verb_name(enum plan_verb verb)
 {
@@ -275,7 +275,7 @@ static void remove_old_instances(const struct plan_input *input, struct plan *pl
 {
     for (size_t i = 0; i < input->pod->container_count; i++) {
         const struct rt_container *old = rt_pod_container(
-            &input->observed, tt_str_c(input->pod->containers[i].name), KEEP_INSTANCES);
+            &input->observed, tt_str_c(input->pod->containers[i].name), PLAN_KEEP_INSTANCES);
         if (old != NULL && !input->records[i].busy) {
             add(plan, (struct plan_action){.verb = PLAN_REMOVE_CONTAINER,
                                            .id = old->id,

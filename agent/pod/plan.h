@@ -16,6 +16,7 @@
 #include "agent/runtime/snapshot.h"
 
 enum { PLAN_ACTIONS_MAX = 4 * POD_CONTAINERS_MAX };
+enum { PLAN_KEEP_INSTANCES = 2 }; /* of each container */
 enum {
     PLAN_BACKOFF_MS_MIN = 10000,    /* second restart; the first is immediate */
     PLAN_BACKOFF_MS_MAX = 300000,   /* cap of the doubling delay */

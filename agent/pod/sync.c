@@ -503,7 +503,8 @@ static bool is_new(const struct sync_pod *sp)
 
 static bool is_excluded(struct sync_pod *sp)
 {
-    return sync_reject_under_pressure(sp) || sync_reject_out_of_extended(sp);
+    return sync_reject_under_pressure(sp) || sync_reject_out_of_extended(sp) ||
+           sync_reject_out_of_containers(sp);
 }
 
 /* Rejects the pod if it does not fit alongside those already admitted. Runs once per pod; a pod

@@ -6,10 +6,14 @@
 #include "agent/devices/devices.h"
 #include "agent/runtime/cri_config.h"
 #include "agent/server/log_links.h"
+#include "base/share.h"
 
 enum {
     LINK_STEM_MAX = 251, /* a file name without ".log" */
     CRITICAL_PRIORITY = 2000000000,
+    /* Divided among namespaces. No pod can be synced once the runtime's containers exceed a
+     * snapshot, or a CRI response of 16 MiB at up to 1.2 KiB each. */
+    SHARED_CONTAINERS_MAX = RT_SNAPSHOT_COUNT_MAX / 2,
 };
 
 /* ---- log links ---- */
@@ -131,6 +135,39 @@ bool sync_reject_out_of_extended(struct sync_pod *sp)
         }
     }
     return false;
+}
+
+/* ---- containers in the runtime ---- */
+
+/* Returns the number of containers that the runtime has for the pod, or will have if it is
+ * admitted and they restart. */
+static size_t containers_of(const struct sync_pod *sp)
+{
+    size_t present = sync_observed(sp->sync, sp).container_count;
+    size_t reserved =
+        sp->is_admitted && !has_ended(sp) ? PLAN_KEEP_INSTANCES * sp->pod->container_count : 0;
+    return present > reserved ? present : reserved;
+}
+
+bool sync_reject_out_of_containers(struct sync_pod *sp)
+{
+    size_t own = 0, total = 0;
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *other = value;
+        size_t count = containers_of(other);
+        total += count;
+        own += strcmp(other->namespace, sp->namespace) == 0 ? count : 0;
+    }
+    if (tt_share_fits(own, total, SHARED_CONTAINERS_MAX)) {
+        return false;
+    }
+    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
+                   "Pod was rejected: its namespace has too many containers on this node; "
+                   "delete finished pods");
+    sync_reject(sp, "OutOfcontainers");
+    return true;
 }
 
 /* ---- shutdown ---- */

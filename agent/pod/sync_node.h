@@ -19,6 +19,9 @@ void sync_release_resources(struct sync_pod *sp);
 /* Rejects a new pod that needs more of an extended resource than is free. Returns true if so.
  * Checks only resources that were patched into the Node, not those of device plugins. */
 bool sync_reject_out_of_extended(struct sync_pod *sp);
+/* Rejects a new pod if its namespace would exceed its share of the runtime's containers, including
+ * those of finished and force-deleted pods. Returns true if so. sp->is_admitted must be set. */
+bool sync_reject_out_of_containers(struct sync_pod *sp);
 /* Marks an active pod as failed during a node shutdown: a new pod with the reason NodeShutdown, any
  * other with Terminated. Spares an existing pod of system-critical priority until the stage has
  * includes_critical. Does nothing without a shutdown or for a pod that is being deleted. */

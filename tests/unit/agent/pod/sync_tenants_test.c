@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
+enum { CONTAINER_SHARE = 6144 };
 
 /* Adds a pod that mounts an optional ConfigMap. */
 static void add_pod(struct test *test, const char *ns, int number)
@@ -44,6 +45,34 @@ static void slow_starts_do_not_block_another_namespace(void **state)
 {
     (void)state;
     sync_world_run(step_stalled);
+}
+
+static void step_exited(struct test *test)
+{
+    if (test->phase == 0) {
+        test->sim.exited_count = CONTAINER_SHARE;
+        sync_pod_changed(
+            test->sync,
+            TT_STR("{\"metadata\":{\"name\":\"p0\",\"namespace\":\"flood\",\"uid\":\"flood0\"},"
+                   "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]},"
+                   "\"status\":{\"phase\":\"Succeeded\"}}"));
+        add_pod(test, "shop", 0);
+        sync_runtime_changed(test->sync);
+        test->phase++;
+    } else if (test->phase == 1 && running(test, "shop0") != NULL) {
+        add_pod(test, "flood", 1); /* a list after the first step has shown the containers */
+        add_pod(test, "shop", 1);
+        test->phase++;
+    } else if (test->phase == 2 && running(test, "shop1") != NULL && ++test->polls > POLLS) {
+        test->failed |= test->sim.count != 4; /* two sandboxes and two containers */
+        sync_world_end(test);
+    }
+}
+
+static void exited_containers_count_against_their_namespace(void **state)
+{
+    (void)state;
+    sync_world_run(step_exited);
 }
 
 /* Occupies the threads of libuv's pool, so that no file job finishes. */
@@ -97,6 +126,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_starts_do_not_block_another_namespace),
+        cmocka_unit_test(exited_containers_count_against_their_namespace),
         cmocka_unit_test(volume_updates_do_not_queue_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

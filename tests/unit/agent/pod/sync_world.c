@@ -59,7 +59,19 @@ void sim_exit(struct sim_object *object, int32_t exit_code)
 
 static struct rt_snapshot *sim_snapshot(const struct sim *sim)
 {
-    struct rt_snapshot *snapshot = rt_snapshot_new(SIM_OBJECTS_MAX, SIM_OBJECTS_MAX, NULL);
+    struct rt_snapshot *snapshot =
+        rt_snapshot_new(SIM_OBJECTS_MAX, SIM_OBJECTS_MAX + sim->exited_count, NULL);
+    while (snapshot->container_count < sim->exited_count) {
+        snapshot->containers[snapshot->container_count++] =
+            (struct rt_container){.id = "exited",
+                                  .sandbox_id = "",
+                                  .pod_uid = "flood0",
+                                  .name = "c",
+                                  .state = RT_EXITED,
+                                  .reason = "",
+                                  .message = "",
+                                  .image_ref = ""};
+    }
     for (size_t i = 0; i < sim->count; i++) {
         const struct sim_object *object = &sim->objects[i];
         struct tt_arena *arena = snapshot->arena;

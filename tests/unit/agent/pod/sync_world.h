@@ -58,6 +58,7 @@ struct sim {
     struct tt_clock clock; /* the agent's clock */
     uint64_t ahead_ms;     /* monotonic clock's lead over real time */
     uint64_t list_ms;      /* simulated duration of a list call */
+    size_t exited_count;   /* further exited containers that lists report for the pod "flood0" */
 };
 struct test {
     struct tt_loop *loop;
