@@ -566,7 +566,8 @@ static void images_listed(struct cri_op *op, const struct tt_err *err)
 {
     struct tt_err local_err;
     tt_err_init(&local_err);
-    if (err != NULL) {
+    /* A failed pull can leave an oversized image behind, which must not prevent other pulls. */
+    if (err != NULL && !cri_image_is_oversized(op, err)) {
         cri_op_end(op, err);
     } else if (send_pull(op, &local_err) != TT_OK) {
         op->is_settled = true;

@@ -94,7 +94,8 @@ int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
  * op->call->image_age_ms, and the sandbox image. Ends `op` with TT_ENOTFOUND if none is left. */
 int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the result of op's ImageStatus call shows metadata so large that a few such
- * images would make ListImages fail, and with it all pulls and the collection of images. */
+ * images would make ListImages fail, and with it the collection of images. If `err` is set, reports
+ * whether op's last call failed because of the size of its response. */
 bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err);
 /* Removes the oversized image op->id that `op` has pulled, and ends `op` with an error. */
 void cri_reject_image(struct cri_op *op);

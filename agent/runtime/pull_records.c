@@ -185,12 +185,15 @@ int pull_records_begin(struct pull_records *records, const char *name,
         intent->pulls++;
         return TT_OK;
     }
-    int r = classify(records, repository, present, err);
+    int r = present != NULL ? classify(records, repository, present, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
     intent = TT_NEW(struct intent);
     intent->pulls = 1;
+    /* Without a list, the images of an interrupted pull remain unrecorded. */
+    intent->is_unsettled =
+        present == NULL && look_up(records, (struct record){"intent", {repository}}) != ENOENT;
     r = tt_map_set(records->running, tt_str_c(repository), intent, err);
     if (r != TT_OK) {
         tt_free(intent);

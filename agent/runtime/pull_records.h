@@ -27,7 +27,8 @@ bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cr
                              const char *sandbox_image);
 /* Records on disk that a pull of the image `name` is starting, so that new images of its repository
  * do not count as preloaded, even after a crash. `present` lists the node's images; the preloaded
- * ones stay available to all pods. On success, the caller must call pull_records_end. */
+ * ones stay available to all pods. If it is NULL, those of the repository may need credentials from
+ * now on. On success, the caller must call pull_records_end. */
 int pull_records_begin(struct pull_records *records, const char *name,
                        const Tutti__Cri__ListImagesResponse *present,
                        struct tt_err *err) TT_MUST_USE;

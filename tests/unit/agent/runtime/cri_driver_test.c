@@ -28,6 +28,7 @@ struct test {
     struct rt_driver *driver;
     struct rt_call probes[PROBES], other_probe, removal;
     size_t accepted;
+    bool is_list_oversized;
     bool saw_probe, saw_removal, saw_header_limit; /* written by the runtime's thread */
 };
 
@@ -165,8 +166,11 @@ static bool answer_pull(struct test *test, int fd)
     }
     if (head[3] == 0 && (head[4] & 1) != 0 && test->accepted < 4) {
         send_frame(fd, "\x01\x04", head, TT_STR("\x88"));
+        bool fails = test->is_list_oversized && test->accepted == 0;
         send_frame(fd, "\0\0", head, responses[test->accepted++]);
-        send_frame(fd, "\x01\x05", head, TT_STR("\0\x0bgrpc-status\x01\x30"));
+        send_frame(fd, "\x01\x05", head,
+                   fails ? TT_STR("\0\x0bgrpc-status\x01\x38") /* RESOURCE_EXHAUSTED */
+                         : TT_STR("\0\x0bgrpc-status\x01\x30"));
     }
     return true;
 }
@@ -214,6 +218,15 @@ static void an_image_with_oversized_metadata_is_removed(void **state)
     assert_true(test->saw_removal);
 }
 
+static void an_oversized_image_list_does_not_prevent_a_pull(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    test->is_list_oversized = true;
+    run(test, start_pull, serve_pull);
+    assert_true(test->accepted > 1);
+}
+
 /* Otherwise an error that quotes a pod's image or spec closes a connection that all pods share. */
 static void the_runtime_is_told_the_size_limit_for_errors(void **state)
 {
@@ -227,6 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
+        cmocka_unit_test(an_oversized_image_list_does_not_prevent_a_pull),
         cmocka_unit_test(the_runtime_is_told_the_size_limit_for_errors),
         cmocka_unit_test(hanging_exec_probes_do_not_block_other_calls)};
     (void)signal(SIGPIPE, SIG_IGN);

@@ -30,6 +30,9 @@ static void only_preloaded_images_survive_an_interrupted_pull(void **state)
     pull_records_free(records); /* the agent is killed */
     assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
     assert_false(pull_records_allow(records, &new, &anonymous));
+    assert_int_equal(pull_records_begin(records, "app:2", NULL, NULL), TT_OK); /* no list */
+    pull_records_end(records, "app:2", true);
+    assert_false(pull_records_allow(records, &new, &anonymous));
     present.n_images = 2; /* a pull that fails does not release the image */
     assert_int_equal(pull_records_begin(records, "app:2", &present, NULL), TT_OK);
     pull_records_end(records, "app:2", true);
