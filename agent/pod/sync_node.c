@@ -14,6 +14,7 @@ enum {
     /* Divided among namespaces. No pod can be synced once the runtime's containers exceed a
      * snapshot, or a CRI response of 16 MiB at up to 1.2 KiB each. */
     SHARED_CONTAINERS_MAX = RT_SNAPSHOT_COUNT_MAX / 2,
+    NAMESPACE_CONTAINERS_MAX = SHARED_CONTAINERS_MAX / (TT_SHARE_FACTOR + 1) * TT_SHARE_FACTOR,
 };
 
 /* ---- log links ---- */
@@ -151,15 +152,30 @@ static size_t containers_of(const struct sync_pod *sp)
 
 bool sync_reject_out_of_containers(struct sync_pod *sp)
 {
+    struct tt_map *counts = tt_map_new(tt_map_count(sp->sync->pods), tt_free); /* by namespace */
     size_t own = 0, total = 0;
-    struct tt_str uid;
+    struct tt_str key;
     void *value;
-    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &key, &value);) {
         const struct sync_pod *other = value;
-        size_t count = containers_of(other);
-        total += count;
-        own += strcmp(other->namespace, sp->namespace) == 0 ? count : 0;
+        size_t *count = tt_map_get(counts, tt_str_c(other->namespace));
+        if (count == NULL) {
+            count = TT_NEW(size_t);
+            if (tt_map_set(counts, tt_str_c(other->namespace), count, NULL) != TT_OK) {
+                tt_free(count);
+                continue; /* unreachable: the map has room for every pod */
+            }
+        }
+        *count += containers_of(other);
     }
+    /* Ephemeral containers are added after admission, so a namespace can exceed its share. The
+     * excess must not cause the rejection of other namespaces' pods. */
+    for (size_t cursor = 0; tt_map_next(counts, &cursor, &key, &value);) {
+        size_t count = *(const size_t *)value;
+        total += count < NAMESPACE_CONTAINERS_MAX ? count : NAMESPACE_CONTAINERS_MAX;
+        own += tt_str_eq_c(key, sp->namespace) ? count : 0;
+    }
+    tt_map_free(counts);
     if (tt_share_fits(own, total, SHARED_CONTAINERS_MAX)) {
         return false;
     }

@@ -50,7 +50,6 @@ static void slow_starts_do_not_block_another_namespace(void **state)
 static void step_exited(struct test *test)
 {
     if (test->phase == 0) {
-        test->sim.exited_count = CONTAINER_SHARE;
         sync_pod_changed(
             test->sync,
             TT_STR("{\"metadata\":{\"name\":\"p0\",\"namespace\":\"flood\",\"uid\":\"flood0\"},"
@@ -69,10 +68,29 @@ static void step_exited(struct test *test)
     }
 }
 
+static void step_at_share(struct test *test)
+{
+    test->sim.exited_count = CONTAINER_SHARE;
+    step_exited(test);
+}
+
 static void exited_containers_count_against_their_namespace(void **state)
 {
     (void)state;
-    sync_world_run(step_exited);
+    sync_world_run(step_at_share);
+}
+
+static void step_above_limit(struct test *test)
+{
+    test->sim.exited_count = 2 * (size_t)CONTAINER_SHARE;
+    step_exited(test);
+}
+
+/* A namespace can exceed its share by adding ephemeral containers to admitted pods. */
+static void excess_containers_do_not_reject_another_namespace(void **state)
+{
+    (void)state;
+    sync_world_run(step_above_limit);
 }
 
 /* Occupies the threads of libuv's pool, so that no file job finishes. */
@@ -127,6 +145,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_starts_do_not_block_another_namespace),
         cmocka_unit_test(exited_containers_count_against_their_namespace),
+        cmocka_unit_test(excess_containers_do_not_reject_another_namespace),
         cmocka_unit_test(volume_updates_do_not_queue_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
