@@ -13,6 +13,7 @@
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/containers/network/service_cache.h"
 #include "reconciler/engine/condition.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
@@ -34,6 +35,7 @@ struct balancer_controller {
     bool needs_nodes;          /* the last pass saw a load balancer */
     bool needs_endpoints;      /* it saw one on the nodes with externalTrafficPolicy: Local */
     char turn[TURN_SIZE];      /* key prefix of the namespace that had the last turn */
+    struct tt_map *services;   /* owned; see service_cache.h */
 };
 struct pool {
     yyjson_val *spec;
@@ -510,12 +512,11 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
 
 static int assign_all(struct balancer_pass *rec, struct tt_err *err)
 {
-    const struct tt_object_ref services = {.resource = TT_STR("services")};
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
     const struct tt_object_ref pools = {.group = TT_STR("network.tutti.dev"),
                                         .resource = TT_STR("addresspools")};
-    struct tt_pass_search search = {&services, TT_STR("LoadBalancer"), read_holdings, rec};
-    int r = tt_pass_search(rec->pass, &search, err);
+    struct tt_map *services = rec->self->services;
+    int r = service_cache_each(services, rec->pass, read_holdings, rec, err);
     if (r != TT_OK || !rec->self->needs_nodes) {
         return r;
     }
@@ -523,15 +524,14 @@ static int assign_all(struct balancer_pass *rec, struct tt_err *err)
     if (r == TT_OK) {
         r = tt_pass_each(rec->pass, &pools, read_pool, rec, err);
     }
-    search.each = reconcile_service;
     if (r == TT_OK) {
-        r = tt_pass_search(rec->pass, &search, err);
+        r = service_cache_each(services, rec->pass, reconcile_service, rec, err);
     }
     if (r == TT_OK && rec->pass->write_count > 0) {
         return TT_FAIL(err, TT_EBUSY, "the next pass continues with the first namespace");
     }
     rec->has_wrapped = true;
-    return r != TT_OK ? r : tt_pass_search(rec->pass, &search, err);
+    return r != TT_OK ? r : service_cache_each(services, rec->pass, reconcile_service, rec, err);
 }
 
 static int reconcile_balancers(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
@@ -570,6 +570,19 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     }
 }
 
+static void reset(struct tt_controller *base)
+{
+    struct balancer_controller *self = TT_CONTAINER_OF(base, struct balancer_controller, base);
+    tt_map_free(self->services);
+    self->services = service_cache_new();
+}
+
+static void free_controller(struct tt_controller *base)
+{
+    tt_map_free(TT_CONTAINER_OF(base, struct balancer_controller, base)->services);
+    tt_free(base);
+}
+
 static const struct tt_controller declaration = {
     .name = "service-balancer",
     .component = "service-controller",
@@ -579,6 +592,8 @@ static const struct tt_controller declaration = {
                  .key = KEY}},
     .observe = observe,
     .reconcile = reconcile_balancers,
+    .reset = reset,
+    .free = free_controller,
     .needs_all_objects = true,
 };
 
@@ -586,5 +601,6 @@ struct tt_controller *tt_service_balancer_controller_new(void)
 {
     struct balancer_controller *self = TT_NEW(struct balancer_controller);
     tt_controller_init(&self->base, &declaration);
+    self->services = service_cache_new();
     return &self->base;
 }

@@ -3,6 +3,8 @@
 #include "reconciler/containers/containers.h"
 #include "tests/unit/reconciler/settle.h"
 
+enum { LARGE_SIZE = 8 << 10 };
+
 static void set_node_status(struct tt_object *node, const char *ready)
 {
     assert_true(tt_json_set(
@@ -166,6 +168,54 @@ static void namespace_whose_writes_conflict_loses_its_turn(void **state)
     tt_controller_free(controller);
 }
 
+static void enlarge(struct tt_object *service)
+{
+    TT_AUTO_FREE char *text = tt_xasprintf("%0*d", LARGE_SIZE, 0);
+    assert_true(
+        tt_json_set_str(service->doc, service->root, "metadata.annotations.a", tt_str_c(text)));
+}
+
+static void request_address(struct tt_object *service)
+{
+    assert_true(
+        tt_json_set_str(service->doc, service->root, "spec.loadBalancerIP", TT_STR("192.0.2.3")));
+}
+
+static void large_services_are_assigned_like_others(void **state)
+{
+    struct world *world = *state;
+    const char *namespaces[] = {"a", "b", "c", "d"};
+    add_pool(world);
+    for (size_t i = 0; i < 4; i++) {
+        add_service(world, namespaces[i], "web", i == 3 ? ",\"loadBalancerClass\":\"a.io/b\"" : "");
+        world_edit(world, world_ref("", "services", namespaces[i], "web"), enlarge);
+    }
+    expect(world, "a", "web", "AddressPool 192.0.2.2");
+    expect(world, "b", "web", "NodeAddresses 192.0.2.1");
+    expect(world, "c", "web", "PortUnavailable ");
+    expect(world, "d", "web", " ");
+    world_edit(world, world_ref("", "services", "a", "web"), request_address);
+    world_delete(world, world_ref("", "services", "b", "web"));
+    expect(world, "a", "web", "AddressPool 192.0.2.3");
+    expect(world, "c", "web", "NodeAddresses 192.0.2.1");
+}
+
+static void unchanged_large_service_is_not_parsed(void **state)
+{
+    struct world *world = world_new();
+    struct tt_controller *controller = tt_service_balancer_controller_new();
+    (void)state;
+    add_service(world, "a", "web", ",\"loadBalancerClass\":\"a.io/b\"");
+    world_edit(world, world_ref("", "services", "a", "web"), enlarge);
+    for (int i = 0; i < 2; i++) {
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        assert_int_equal(controller->reconcile(controller, pass, TT_STR("all"), NULL), TT_OK);
+        assert_int_equal(pass->peeked != NULL, i == 0);
+    }
+    tt_controller_free(controller);
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -177,6 +227,8 @@ int main(void)
         TEST(address_of_another_controller_is_kept),
         TEST(large_endpoints_do_not_block_other_namespaces),
         TEST(namespace_whose_writes_conflict_loses_its_turn),
+        TEST(large_services_are_assigned_like_others),
+        cmocka_unit_test(unchanged_large_service_is_not_parsed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
