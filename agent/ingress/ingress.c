@@ -182,11 +182,29 @@ static void remove_unused_certificates(const struct ingress *ingress)
 {
     char pattern[HAPROXY_PATH_SIZE];
     glob_t found = {0};
-    (void)glob(haproxy_path(ingress->dir, "*.tls", pattern), GLOB_NOSORT, NULL, &found);
+    (void)glob(haproxy_path(ingress->dir, "*.{tls,crt}", pattern), GLOB_NOSORT | GLOB_BRACE, NULL,
+               &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *file = found.gl_pathv[i] + strlen(ingress->dir) + 1;
         if (!has_tls(tt_map_get(ingress->hosts, tt_str_c(file)))) {
             (void)unlink(found.gl_pathv[i]); /* the next change retries */
+        }
+    }
+    globfree(&found);
+}
+
+/* Links the files "UID.crt" of earlier agents to their current names, so that an upgrade keeps all
+ * certificates. The stored configuration needs the old names until it is rewritten. */
+static void migrate_certificates(const struct ingress *ingress)
+{
+    char path[HAPROXY_PATH_SIZE];
+    glob_t found = {0};
+    (void)glob(haproxy_path(ingress->dir, "*.crt", path), GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        const char *old = found.gl_pathv[i];
+        (void)snprintf(path, sizeof path, "%.*stls", (int)(strlen(old) - strlen("crt")), old);
+        if (link(old, path) != 0) {
+            continue; /* it exists, or the Secret provides it */
         }
     }
     globfree(&found);
@@ -489,6 +507,7 @@ static void loop_started(void *ctx)
 {
     struct ingress *ingress = ctx;
     tt_timer_init(&ingress->timer, ingress->loop, sync_fired);
+    migrate_certificates(ingress);
     if (open_watches(ingress, &ingress->failure) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "ingress", "failed to start", TT_F_ERR(&ingress->failure));
     }

@@ -2,6 +2,7 @@
 without selectors; shop_test.py covers pods. The tests run in numeric order.
 """
 import base64
+import glob
 import http.client
 import json
 import os
@@ -359,6 +360,21 @@ class IngressTest(unittest.TestCase):
         self.assertEqual(len(self.processes()), 5)
         self.apply("secrets", ingress.Certificate(self.cluster.dir, "evil.test").secret("forged"),
                    "evil")  # fmt: skip
+
+    def test_6b_certificate_files_of_earlier_agents_are_migrated(self):
+        directory = f"{self.node.data_dir}/ingress"
+        self.node.agent.stop()
+        broken = self.certificate.secret("site")  # only the stored file has the certificate
+        broken["data"]["tls.crt"] = base64.b64encode(b"garbage").decode()
+        self.apply("secrets", broken)
+        self.put("later", rule("later.test", ("Prefix", "/", "b")))
+        for path in glob.glob(f"{directory}/*.tls"):
+            os.rename(path, path.removesuffix("tls") + "crt")
+        self.node.agent.start()
+        self.wait_served("b", "later.test")
+        wait_for("no old file is left", lambda: not glob.glob(f"{directory}/*.crt"), HANG_S, 0.1)
+        self.assertEqual(self.request(SITE, "/", [self.certificate])["name"], "a")
+        self.apply("secrets", self.certificate.secret("site"))
 
     def test_7_killed_haproxy_is_restarted(self):
         wait_for("the old processes have drained", lambda: len(self.processes()) == 1, HANG_S, 0.1)
