@@ -61,8 +61,9 @@ function(tt_unit_tests dir library)
     add_test(NAME unit/${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT 600)
     if(TT_SANITIZE STREQUAL "thread")
-      set_tests_properties(unit/${name} PROPERTIES
-        ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/support/tsan.txt")
+      # The interceptor checks the whole haystack, which makes a loop over matches quadratic.
+      set_tests_properties(unit/${name} PROPERTIES ENVIRONMENT
+        "TSAN_OPTIONS=intercept_memmem=0 suppressions=${CMAKE_SOURCE_DIR}/tests/support/tsan.txt")
     endif()
   endforeach()
 endfunction()
