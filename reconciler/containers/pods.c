@@ -103,7 +103,8 @@ int adopt_orphan(struct tt_pass *pass, const struct tt_view *owner, const struct
         return TT_FAIL(err, TT_ETOOLARGE, "adopt %.*s: memory limit exceeded",
                        TT_STR_ARG(orphan->ref.name));
     }
-    return tt_pass_update(pass, orphan, &object, TT_PART_MAIN, err);
+    bool is_blocked;
+    return tt_reviewed_update(pass, owner, orphan, &object, &is_blocked, err);
 }
 
 int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struct tt_view *owned,
@@ -124,7 +125,8 @@ int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struc
     if (yyjson_mut_arr_size(owners) == 0) {
         (void)tt_json_remove_path(object.root, "metadata.ownerReferences"); /* known to exist */
     }
-    return tt_pass_update(pass, owned, &object, TT_PART_MAIN, err);
+    bool is_blocked;
+    return tt_reviewed_update(pass, owner, owned, &object, &is_blocked, err);
 }
 
 yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owner,
@@ -180,12 +182,13 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
 }
 
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
-               struct tt_err *err)
+               bool *ret_is_blocked, struct tt_err *err)
 {
     struct tt_view view;
+    *ret_is_blocked = false;
     int r = tt_pass_peek(pass, pod, &view, err);
     if (r == TT_OK) {
-        r = tt_pass_delete(pass, &view, -1, err);
+        r = tt_reviewed_delete(pass, owner, &view, ret_is_blocked, err);
     }
     if (r == TT_OK && tt_pass_has_written(pass, pod->key)) {
         tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulDelete", "Deleted pod: %.*s",

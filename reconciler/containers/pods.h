@@ -6,6 +6,7 @@
 #ifndef RECONCILER_CONTAINERS_PODS_H
 #define RECONCILER_CONTAINERS_PODS_H
 
+#include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
 
 /* Reports whether the pod is not being deleted and its phase is neither Succeeded nor Failed. */
@@ -21,12 +22,12 @@ bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint
  * tolerationSeconds in milliseconds (0 if negative), or POD_TOLERATES_FOREVER if that is absent or
  * very large. */
 bool pod_tolerates(const struct tt_view *pod, yyjson_val *taint, uint64_t *ret_ms);
-/* Adds one write that makes `owner` the controller of `orphan`. The caller must make the commit
- * conditional on the owner (tt_pass_rely). */
+/* Adds one write that makes `owner` the controller of `orphan`, unless admission blocks it
+ * (reviewed.h). The caller must make the commit conditional on the owner (tt_pass_rely). */
 int adopt_orphan(struct tt_pass *pass, const struct tt_view *owner, const struct tt_view *orphan,
                  struct tt_err *err) TT_MUST_USE;
-/* Adds one write that removes the owner references to `owner` from `owned`. The caller must make
- * the commit conditional on the owner (tt_pass_rely). */
+/* Adds one write that removes the owner references to `owner` from `owned`, unless admission blocks
+ * it. The caller must make the commit conditional on the owner (tt_pass_rely). */
 int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struct tt_view *owned,
                   struct tt_err *err) TT_MUST_USE;
 /* Builds an owner reference in `doc` with controller and blockOwnerDeletion set. */
@@ -48,10 +49,10 @@ bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of a pod, with its default grace period, to the pass and records a
- * SuccessfulDelete Event about `owner`, unless the pod is protected or already deleted. Invalidates
- * the view of the last tt_pass_peek. */
+ * SuccessfulDelete Event about `owner`, unless the pod is protected or already deleted, or
+ * admission blocks the deletion (reviewed.h). Invalidates the view of the last tt_pass_peek. */
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
-               struct tt_err *err) TT_MUST_USE;
+               bool *ret_is_blocked, struct tt_err *err) TT_MUST_USE;
 /* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. A missing label
  * never matches, even if the entry's value is empty. */
 bool has_labels(yyjson_val *labels, yyjson_val *selector);

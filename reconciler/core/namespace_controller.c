@@ -4,7 +4,8 @@
  * Objects are deleted kind by kind as DELETE requests would, respecting finalizers and grace
  * periods. An object that cannot be deleted yet (a protected one, or a Terraform state that manages
  * resources) stays, and so do the Secrets. When a pass can make no progress, the conditions
- * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains.
+ * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains. The same applies to
+ * a deletion that admission denies, which NamespaceDeletionContentFailure reports.
  *
  * A user who keeps updating one object makes every transaction that deletes it fail. Once the
  * deletion is overdue, each pass therefore deletes objects of only one random kind, which
@@ -14,8 +15,8 @@
  * object can be created between the last scan and the removal. */
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/deputy.h"
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 enum { OVERDUE_MS = 10000 };
@@ -31,6 +32,7 @@ struct namespace_pass {
     size_t left;                           /* objects that still exist */
     struct tt_buf kinds;                   /* remaining objects per kind, as text */
     const char *rejection;                 /* why a deletion was rejected; in the pass's arena */
+    const char *denial;                    /* the first by admission; in the pass's arena */
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
     bool is_overdue; /* the deletion began more than OVERDUE_MS ago */
@@ -68,6 +70,35 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
+/* Deletes the object if admission allows it. Otherwise keeps the first denial of the pass. */
+static int review_and_delete(struct namespace_pass *rec, const struct tt_view *view,
+                             struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_reviewed_check_delete(pass, view, &why);
+    if (r == TT_OK) {
+        return try_delete(rec, view, err);
+    }
+    if (r == TT_EPENDING && pass->round->is_full && pass->write_count > 0) {
+        return TT_FAIL(err, TT_EBUSY, "more objects will be reviewed in the next pass");
+    }
+    if (r == TT_ECONFLICT && rec->denial == NULL) {
+        rec->denial = tt_arena_printf(pass->arena, "Failed to delete %.*s/%.*s: %s",
+                                      TT_STR_ARG(view->ref.resource), TT_STR_ARG(view->ref.name),
+                                      tt_err_cause(&why));
+    }
+    return r == TT_ECONFLICT || r == TT_EPENDING ? TT_OK
+                                                 : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+}
+
+/* Reports whether admission has blocked a deletion in this pass. */
+static bool awaits_admission(const struct namespace_pass *rec)
+{
+    return rec->pass->round->position > 0 || rec->pass->round->is_full;
+}
+
 static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct namespace_pass *rec = ctx;
@@ -82,7 +113,7 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (rec->pass->write_count >= DELETE_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
-    return try_delete(rec, view, err);
+    return review_and_delete(rec, view, err);
 }
 
 static int empty_kind(struct namespace_pass *rec, const struct tt_kind *kind, struct tt_err *err)
@@ -104,8 +135,10 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
     int r = TT_OK;
     size_t count = tt_kinds_count(rec->pass->kinds);
     TT_AUTO_FREE size_t *order = tt_xcalloc(count + 1, sizeof *order);
+    struct tt_rng rng;
+    tt_rng_seed(&rng, rec->pass->round->seed);
     for (size_t i = 0; i < count; i++) { /* Fisher-Yates shuffle */
-        size_t at = rec->is_overdue ? (size_t)tt_rng_below(&rec->pass->rng, i + 1) : i;
+        size_t at = rec->is_overdue ? (size_t)tt_rng_below(&rng, i + 1) : i;
         order[i] = order[at];
         order[at] = i;
     }
@@ -115,7 +148,8 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
             tt_kind_strategy(kind)->is_encrypted == are_encrypted) {
             r = empty_kind(rec, kind, err);
         }
-        if (r == TT_OK && rec->is_overdue && rec->pass->write_count > 0) {
+        /* A pending pass continues, or it would wait for a hung webhook once for each kind. */
+        if (r == TT_OK && rec->is_overdue && rec->pass->write_count > 0 && !rec->pass->is_pending) {
             return TT_FAIL(err, TT_EBUSY, "other kinds will be deleted in the next pass");
         }
     }
@@ -127,7 +161,7 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
 static int empty(struct namespace_pass *rec, struct tt_err *err)
 {
     int r = empty_kinds(rec, false, err);
-    bool is_blocked = rec->holder_count > 0 || rec->rejection != NULL;
+    bool is_blocked = rec->holder_count > 0 || rec->rejection != NULL || awaits_admission(rec);
     return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }
 
@@ -164,6 +198,26 @@ static bool put_conditions(struct namespace_pass *rec, struct tt_object *object)
            tt_object_set_condition(object, &holders, rec->pass->now_ms, false);
 }
 
+/* Sets the condition that reports a denial. Keeps its message until the next round starts. */
+static bool put_denial(struct namespace_pass *rec, const struct tt_view *ns,
+                       struct tt_object *object)
+{
+    struct tt_condition failure = {.type = "NamespaceDeletionContentFailure",
+                                   .status = "False",
+                                   .reason = "ContentDeleted",
+                                   .message = TT_STR("Admission denies no deletion")};
+    bool is_reported = tt_view_condition_true(ns, failure.type, NULL);
+    if (rec->denial != NULL && (!is_reported || rec->pass->round->skip_count == 0)) {
+        failure.status = "True";
+        failure.reason = "ContentDeletionFailed";
+        failure.message = tt_str_c(rec->denial);
+        tt_pass_event(rec->pass, ns, TT_EVENT_WARNING, "FailedDelete", "%s", rec->denial);
+    } else if (!is_reported || awaits_admission(rec)) {
+        return true;
+    }
+    return tt_object_set_condition(object, &failure, rec->pass->now_ms, false);
+}
+
 static int write_status(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
@@ -171,7 +225,7 @@ static int write_status(struct namespace_pass *rec, const struct tt_view *ns, st
     if (r != TT_OK) {
         return r;
     }
-    if (!put_conditions(rec, &object)) {
+    if (!put_conditions(rec, &object) || !put_denial(rec, ns, &object)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write conditions: memory limit exceeded");
     }
     return tt_pass_update_status(rec->pass, ns, &object, err);
@@ -241,5 +295,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_namespace_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

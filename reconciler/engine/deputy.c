@@ -437,14 +437,6 @@ int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, s
     return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
 }
 
-static bool is_in_deleted_namespace(struct tt_pass *pass, const struct tt_view *view)
-{
-    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), view->ref.ns};
-    struct tt_view ns;
-    return ref.name.len > 0 && tt_pass_get(pass, &ref, &ns, NULL) == TT_OK &&
-           tt_view_is_deleting(&ns);
-}
-
 static int review_delete(struct tt_pass *pass, const struct tt_view *view,
                          const struct tt_deputy *deputy, struct tt_err *err)
 {
@@ -492,7 +484,7 @@ int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
     tt_err_init(&why);
     r = review_delete(pass, view, deputy, &why);
     tt_reviews_end_object(pass->reviews, left);
-    if (r == TT_OK || is_in_deleted_namespace(pass, view)) {
+    if (r == TT_OK) {
         return TT_OK;
     }
     if (r == TT_EPENDING) {

@@ -68,8 +68,7 @@ int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view,
 /* Submits the deletion of an existing object to the admission policies and webhooks as a request of
  * `deputy`, or of the control plane if that is NULL. Returns TT_ECONFLICT and the reason for a
  * denial, and TT_EBUSY if the pass must commit first. If a webhook must be called, returns TT_OK
- * and marks the pass as pending. In a namespace that is being deleted, ignores denials and waits
- * for no webhook. */
+ * and marks the pass as pending. */
 int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
                           const struct tt_deputy *deputy, struct tt_err *err) TT_MUST_USE;
 

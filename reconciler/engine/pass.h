@@ -67,6 +67,7 @@ struct tt_pass_replay_state {
 
 struct tt_contention_table;
 struct tt_pass_read;
+struct tt_round;
 
 struct tt_pass {
     struct tt_version *version;         /* referenced */
@@ -106,6 +107,7 @@ struct tt_pass {
     size_t event_count;
     struct tt_arena *event_arena;           /* owned; NULL before the first event */
     struct tt_contention_table *contention; /* borrowed (contention.h); NULL: not tracked */
+    struct tt_round *round;                 /* borrowed (admission/reviewed.h), or NULL */
 };
 
 /* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and

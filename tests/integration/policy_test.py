@@ -496,6 +496,10 @@ class Deputies(Base):
         self.assertEqual(status["phase"], "Succeeded")
         namespace = f"/api/v1/namespaces/{self.ns}"
         self.call("DELETE", namespace)
+        self.await_text(namespace, "denied request")
+        for name in ("pruned", "destroyed", "owned"):
+            self.call("GET", f"{self.maps}/{name}")
+        self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/keep")
         wait_for("the deletion", lambda: self.request("GET", namespace).code == 404)
 
     def create_stack(self, names):
@@ -620,8 +624,6 @@ class Lockout(Base):
         self.create(self.maps, "m", 403)
         self.call("DELETE", f"{self.apps}/deployments/web", code=422)
         self.call("POST", f"{accounts}/ci/token", {"spec": {}}, code=201)
-        wait_for("the deletion",
-                 lambda: self.request("GET", "/api/v1/namespaces/doomed").code == 404)
         for name in ("deny", "crash"):
             self.exempt(name, name, namespaces=["*"])
         self.create(self.maps, "m")
@@ -632,6 +634,8 @@ class Lockout(Base):
         self.create(self.maps, "n", 422)
         self.call("DELETE", f"{ADMISSION}/validatingadmissionpolicybindings/deny")
         self.create(self.maps, "n")
+        wait_for("the deletion",
+                 lambda: self.request("GET", "/api/v1/namespaces/doomed").code == 404)
 
 
 def setUpModule():

@@ -272,7 +272,7 @@ class Webhooks(unittest.TestCase):
                           headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
         wait_for("the deletion", lambda: not self.dependents(maps))
 
-    def test_denied_dependents_block_their_owner_but_not_their_namespace(self):
+    def test_denied_dependents_block_their_owner(self):
         maps = self.create_namespace("foreground")
         denied = {f"no-{i:02}": "no" for i in range(20)}  # more than one pass reviews
         self.create_dependents(maps, {**denied, **{f"yes-{i}": "yes" for i in range(20)}})
@@ -280,9 +280,61 @@ class Webhooks(unittest.TestCase):
         self.cluster.call("DELETE", f"{maps}/owner?propagationPolicy=Foreground")
         wait_for("the allowed deletions", lambda: self.dependents(maps) == list(denied))
         self.assertEqual(self.call("GET", f"{maps}/owner").code, 200)
-        namespace = "/api/v1/namespaces/foreground"
+
+    def test_denied_contents_block_only_their_namespace(self):
+        maps, other = self.create_namespace("emptied"), self.create_namespace("unaffected")
+        denied = {f"no-{i:02}": "no" for i in range(20)}  # more than one pass reviews
+        for at, verdicts in ((maps, {**denied, **{f"yes-{i}": "yes" for i in range(20)}}),
+                             (other, {"yes": "yes"})):  # fmt: skip
+            for name, verdict in verdicts.items():
+                metadata = {"name": name, "labels": {"verdict": verdict}}
+                self.cluster.call("POST", at, {"metadata": metadata}, codes=[201])
+        self.register("validating", "/check", ["configmaps"], ["DELETE"])
+        namespace, unaffected = "/api/v1/namespaces/emptied", "/api/v1/namespaces/unaffected"
         self.cluster.call("DELETE", namespace)
-        wait_for("the deletion", lambda: self.call("GET", namespace).code == 404)
+        self.cluster.call("DELETE", unaffected)
+        wait_for("the other namespace", lambda: self.call("GET", unaffected).code == 404)
+        wait_for("the allowed deletions", lambda: self.dependents(maps) == list(denied))
+        wait_for("the condition", lambda: "label is no" in self.call("GET", namespace).text)
+        events = "/api/v1/events?fieldSelector=reason=FailedDelete"
+        wait_for("the Event", lambda: "configmaps/no-" in self.call("GET", events).text)
+        self.cluster.call("DELETE", f"{API}/validatingwebhookconfigurations/check")
+        wait_for("the deletion", lambda: self.call("GET", namespace).code == 404, 3 * HANG_S)
+
+    def test_scaling_down_is_admitted_and_eviction_by_a_taint_is_not(self):
+        self.create_namespace("scaled")
+        pods = "/api/v1/namespaces/scaled/pods"
+        deployments = "/apis/apps/v1/namespaces/scaled/deployments"
+        self.cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "lost"}}, codes=[201])
+        self.addCleanup(self.cluster.call, "DELETE", "/api/v1/nodes/lost")
+        for verdict, count in (("no", 1), ("yes", 20)):
+            labels = {"verdict": verdict}
+            pod = {"nodeName": "lost", "containers": [{"name": "c", "image": "example.com/none"}],
+                   "tolerations": [{"key": "node.kubernetes.io/unreachable", "operator": "Exists"}]}
+            spec = {"replicas": count, "selector": {"matchLabels": labels},
+                    "template": {"metadata": {"labels": labels}, "spec": pod}}  # fmt: skip
+            manifest = {"metadata": {"name": verdict}, "spec": spec}
+            self.cluster.call("POST", deployments, manifest, codes=[201])
+
+        def verdicts():
+            found = [pod["metadata"] for pod in self.cluster.call("GET", pods)["items"]]
+            return [m["labels"]["verdict"] for m in found if "deletionTimestamp" not in m]
+
+        wait_for("the pods", lambda: len(verdicts()) == 21)
+        self.register("validating", "/check", ["pods"], ["DELETE"])
+        self.register("mutating", "/label", ["replicasets"], ["UPDATE"])
+        for name in ("no", "yes"):
+            self.cluster.call("PATCH", f"{deployments}/{name}", {"spec": {"replicas": 0}},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        events = "/api/v1/namespaces/scaled/events?fieldSelector=reason=FailedDelete"
+        wait_for("the Event", lambda: "label is no" in self.call("GET", events).text)
+        wait_for("the allowed deletions", lambda: verdicts() == ["no"])
+        mutated = "/apis/apps/v1/namespaces/scaled/replicasets?labelSelector=seen"
+        self.assertEqual(len(self.cluster.call("GET", mutated)["items"]), 2)
+        taints = [{"key": "example.com/lost", "effect": "NoExecute"}]
+        self.cluster.call("PATCH", "/api/v1/nodes/lost", {"spec": {"taints": taints}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("the eviction", lambda: not verdicts())
 
     def test_hung_webhook_does_not_delay_collection_in_other_namespaces(self):
         share = 36

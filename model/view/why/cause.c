@@ -708,6 +708,9 @@ static void find_in_deletion(yyjson_val *object, struct tt_cause *cause)
                         tt_condition_with_status(object, "NamespaceContentRemaining", "True"));
     finder_write_reason(&cause->text, "; ",
                         tt_condition_with_status(object, "NamespaceFinalizersRemaining", "True"));
+    finder_write_reason(
+        &cause->text, "; ",
+        tt_condition_with_status(object, "NamespaceDeletionContentFailure", "True"));
     if (tt_str_eq_c(kind, "Stack")) {
         cause->next = deleting_object(object);
     } else if (tt_str_eq_c(kind, "Pod") && node.len > 0) {

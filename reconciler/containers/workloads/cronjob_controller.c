@@ -19,6 +19,7 @@ struct job {
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str name, uid;    /* in the arena */
     enum job_state state;       /* from its conditions */
+    bool is_blocked;            /* admission blocks its deletion */
 };
 struct cronjob_pass {
     struct tt_pass *pass; /* borrowed */
@@ -73,12 +74,12 @@ static int newest_first(const void *left, const void *right)
            (a->item->create_revision > b->item->create_revision);
 }
 
-static int delete_job(struct cronjob_pass *rec, const struct job *job, struct tt_err *err)
+static int delete_job(struct cronjob_pass *rec, struct job *job, struct tt_err *err)
 {
     struct tt_view view;
     int r = tt_pass_peek(rec->pass, job->item, &view, err);
     if (r == TT_OK) {
-        r = tt_pass_delete(rec->pass, &view, -1, err);
+        r = tt_reviewed_delete(rec->pass, &rec->cron, &view, &job->is_blocked, err);
     }
     if (r == TT_OK && tt_pass_has_written(rec->pass, job->item->key)) {
         tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
@@ -96,7 +97,7 @@ static int delete_jobs(struct cronjob_pass *rec, enum job_state state, int64_t l
     for (size_t i = 0; r == TT_OK && i < rec->job_count && deleted < DELETE_MAX; i++) {
         if (rec->jobs[i].state == state && left-- <= 0) {
             r = delete_job(rec, &rec->jobs[i], err);
-            deleted++;
+            deleted += !rec->jobs[i].is_blocked;
         }
     }
     return r;
@@ -238,6 +239,17 @@ static int report_rejection(struct cronjob_pass *rec, struct tt_err *err)
     return TT_OK;
 }
 
+/* Reports whether admission blocks the deletion of a running Job. */
+static bool is_replacement_blocked(const struct cronjob_pass *rec)
+{
+    for (size_t i = 0; i < rec->job_count; i++) {
+        if (rec->jobs[i].state == JOB_ACTIVE && rec->jobs[i].is_blocked) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int start_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
 {
     struct tt_str policy = tt_json_get_str(rec->spec, "concurrencyPolicy");
@@ -258,7 +270,7 @@ static int start_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
     if (running > 0 && tt_str_eq_c(policy, "Replace")) {
         r = delete_jobs(rec, JOB_ACTIVE, 0, err);
         rec->is_replacing = true;
-        if (r != TT_OK) {
+        if (r != TT_OK || is_replacement_blocked(rec)) {
             return r;
         }
     }
@@ -292,7 +304,8 @@ static int write_status(struct cronjob_pass *rec, struct tt_err *err)
     bool ok = active != NULL;
     for (size_t i = 0; ok && i < rec->job_count; i++) {
         const struct job *job = &rec->jobs[i];
-        if (job->state == JOB_ACTIVE && (!rec->is_replacing || job->item == NULL)) {
+        if (job->state == JOB_ACTIVE &&
+            (!rec->is_replacing || job->item == NULL || job->is_blocked)) {
             yyjson_mut_val *entry =
                 TT_JSON_BUILD(object.doc, "{apiVersion: %, kind: %, namespace: %, name: %, uid: %}",
                               TT_IN("batch/v1"), TT_IN("Job"), TT_IN(rec->cron.ref.ns),
@@ -371,5 +384,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_cronjob_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

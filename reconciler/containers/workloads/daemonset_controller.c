@@ -28,6 +28,7 @@ struct member {
     struct tt_str node;         /* in the arena */
     struct tt_str hash;         /* revision hash; in the arena */
     bool is_deleting;
+    bool is_blocked;  /* admission blocks its deletion */
     bool is_finished; /* Succeeded or Failed */
     bool is_ready;
     bool is_available; /* Ready for minReadySeconds */
@@ -85,9 +86,10 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return TT_OK;
     }
     if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
-        rec->owners_changed = true;
-        return owned ? release_owned(rec->pass, &rec->set, pod, err)
-                     : adopt_orphan(rec->pass, &rec->set, pod, err);
+        int r = owned ? release_owned(rec->pass, &rec->set, pod, err)
+                      : adopt_orphan(rec->pass, &rec->set, pod, err);
+        rec->owners_changed |= tt_pass_has_written(rec->pass, pod->item->key);
+        return r;
     }
     if (!owned || !matches) {
         return TT_OK;
@@ -233,14 +235,16 @@ static int create(struct daemonset_pass *rec, struct tt_str node, struct tt_err 
 
 static int delete_pod(struct daemonset_pass *rec, struct member *pod, struct tt_err *err)
 {
-    if (pod->is_deleting) {
+    if (pod->is_deleting || pod->is_blocked) {
         return TT_OK;
     }
-    if (rec->deleted++ == CHANGES_MAX) {
+    if (rec->deleted == CHANGES_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
     }
-    pod->is_deleting = true;
-    return pod_delete(rec->pass, &rec->set, pod->item, err);
+    int r = pod_delete(rec->pass, &rec->set, pod->item, &pod->is_blocked, err);
+    pod->is_deleting = !pod->is_blocked;
+    rec->deleted += pod->is_deleting;
+    return r;
 }
 
 static bool is_new(const struct daemonset_pass *rec, const struct member *pod)
@@ -402,6 +406,7 @@ static int surge_update(struct daemonset_pass *rec, struct tt_err *err)
         if (pair.older != NULL && pair.newer != NULL && !pair.newer->is_finished &&
             pair.newer->is_available) {
             r = delete_pod(rec, pair.older, err);
+            left -= pair.older->is_blocked; /* the node keeps both pods */
         } else {
             left -= pair.older != NULL && pair.newer != NULL;
         }
@@ -540,5 +545,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_daemonset_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

@@ -44,6 +44,7 @@ struct deployment_pass {
     struct tt_view deployment;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
     bool adopted;                             /* a set was adopted: continue after the commit */
+    bool is_blocked;                          /* admission blocks the update of a set */
     yyjson_mut_doc *template_doc;             /* the Deployment's template, mutable */
     struct tt_view sets[SETS_MAX];            /* owned sets, oldest first */
     size_t set_count;
@@ -59,8 +60,9 @@ static int maybe_adopt(struct deployment_pass *rec, const struct tt_view *set, s
         !tt_label_selector_imatch(rec->selector, tt_json_get(set->root, "metadata.labels"))) {
         return TT_OK;
     }
-    rec->adopted = true;
-    return adopt_orphan(rec->pass, &rec->deployment, set, err);
+    int r = adopt_orphan(rec->pass, &rec->deployment, set, err);
+    rec->adopted |= tt_pass_has_written(rec->pass, set->item->key);
+    return r;
 }
 
 static int claim_set(void *ctx, const struct tt_view *set, struct tt_err *err)
@@ -318,6 +320,9 @@ static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct 
     int r = tt_pass_create(rec->pass, kind, rec->deployment.ref.ns, doc, err);
     if (r == TT_OK && replicas > 0) {
         report_scaling(rec, tt_pass_written_name(rec->pass), 0, replicas);
+    } else if (r != TT_OK && r != TT_EBUSY) {
+        tt_pass_event(rec->pass, &rec->deployment, TT_EVENT_WARNING, "ReplicaSetCreateError",
+                      "Failed to create new replica set: %s", tt_err_cause(err));
     }
     return r;
 }
@@ -385,8 +390,8 @@ static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_
         return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded",
                        TT_STR_ARG(set->ref.name));
     }
-    r = tt_pass_update(rec->pass, set, &object, TT_PART_MAIN, err);
-    if (r == TT_OK && replicas_now != replicas) {
+    r = tt_reviewed_update(rec->pass, &rec->deployment, set, &object, &rec->is_blocked, err);
+    if (r == TT_OK && !rec->is_blocked && replicas_now != replicas) {
         report_scaling(rec, set->ref.name, replicas_now, replicas);
     }
     return r;
@@ -422,7 +427,8 @@ static int roll(struct deployment_pass *rec, bool may_create, struct tt_err *err
     if (views[0] == NULL && may_create) {
         r = create_new_set(rec, sizes[0].next, err);
     }
-    for (size_t i = 0; r == TT_OK && i < count; i++) {
+    /* The size of each set depends on those before it. */
+    for (size_t i = 0; r == TT_OK && !rec->is_blocked && i < count; i++) {
         if (views[i] != NULL) {
             r = resize(rec, views[i], sizes[i].next, i == 0, err);
         }
@@ -442,7 +448,8 @@ static int clean_history(struct deployment_pass *rec, struct tt_err *err)
             tt_view_i64(set, "status.replicas", 0) != 0) {
             continue;
         }
-        r = tt_pass_delete(rec->pass, set, -1, err);
+        bool is_blocked;
+        r = tt_reviewed_delete(rec->pass, &rec->deployment, set, &is_blocked, err);
         surplus--;
     }
     return r;
@@ -742,5 +749,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_deployment_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

@@ -39,6 +39,7 @@ struct job_pass {
     size_t terminating, ready;           /* terminating and ready pods */
     size_t counted;                      /* pods counted in this pass */
     size_t surplus;                      /* pods deleted because their index is out of range */
+    size_t blocked;                      /* further active pods, whose deletion is blocked */
     int64_t succeeded, failed, restarts; /* finished pods, and restarts of active ones */
     struct indexes done, failed_indexes, busy; /* succeeded, failed and active indexes */
     uint32_t *tries;                           /* failures per index; in the arena */
@@ -196,6 +197,18 @@ static bool is_surplus(const struct job_pass *rec, const struct tt_view *pod)
            tt_str_to_u64(annotation_of(pod, INDEX), &index) && index >= rec->done.size;
 }
 
+/* Deletes an active pod and increments *deleted, unless admission blocks the deletion. */
+static int delete_pod(struct job_pass *rec, const struct tt_item *pod, size_t *deleted,
+                      struct tt_err *err)
+{
+    bool is_blocked;
+    int r = pod_delete(rec->pass, &rec->job, pod, &is_blocked, err);
+    rec->blocked += is_blocked;
+    rec->terminating += !is_blocked;
+    *deleted += !is_blocked;
+    return r;
+}
+
 static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct job_pass *rec = ctx;
@@ -209,9 +222,10 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return TT_OK;
     }
     if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
-        rec->owners_changed = true;
-        return owned ? release_owned(rec->pass, &rec->job, pod, err)
-                     : adopt_orphan(rec->pass, &rec->job, pod, err);
+        int r = owned ? release_owned(rec->pass, &rec->job, pod, err)
+                      : adopt_orphan(rec->pass, &rec->job, pod, err);
+        rec->owners_changed |= tt_pass_has_written(rec->pass, pod->item->key);
+        return r;
     }
     if (!matches || !owned) {
         return TT_OK;
@@ -230,9 +244,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return TT_OK;
     }
     if (is_surplus(rec, pod)) {
-        rec->surplus++;
-        rec->terminating++;
-        return pod_delete(rec->pass, &rec->job, pod->item, err);
+        return delete_pod(rec, pod->item, &rec->surplus, err);
     }
     return visit_active(rec, pod, err);
 }
@@ -269,7 +281,7 @@ static void check_failure(struct job_pass *rec)
 
 static void check_success(struct job_pass *rec)
 {
-    bool is_idle = rec->active_count == 0 && rec->terminating == 0;
+    bool is_idle = rec->active_count + rec->blocked + rec->terminating == 0;
     if (rec->is_indexed && job_has_succeeded(rec->spec, &rec->done, rec->pass->arena)) {
         set_outcome(rec, "Complete", "SuccessPolicy", "Matched rules of the success policy");
     } else if (rec->completions < 0 ? rec->succeeded > 0 && is_idle
@@ -412,12 +424,12 @@ static int create_pods(struct job_pass *rec, int64_t count, struct tt_err *err)
 static int delete_pods(struct job_pass *rec, size_t left, struct tt_err *err)
 {
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && rec->active_count > left; i++) {
-        if (i == CHANGES_MAX) {
+    size_t deleted = 0;
+    while (r == TT_OK && rec->active_count > left) {
+        if (deleted == CHANGES_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
-        r = pod_delete(rec->pass, &rec->job, rec->active[--rec->active_count], err);
-        rec->terminating++;
+        r = delete_pod(rec, rec->active[--rec->active_count], &deleted, err);
     }
     return r;
 }
@@ -432,7 +444,7 @@ static int scale(struct job_pass *rec, struct tt_err *err)
     if (tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed")) {
         current += (int64_t)rec->terminating; /* replace pods only when fully terminated */
     }
-    return create_pods(rec, desired - current, err);
+    return create_pods(rec, desired - current - (int64_t)rec->blocked, err);
 }
 
 /* ---- status ---- */
@@ -459,7 +471,7 @@ static bool put_outcome(struct job_pass *rec, struct tt_object *object)
         return true;
     }
     const char *target = has_succeeded ? "SuccessCriteriaMet" : "FailureTarget";
-    bool is_idle = rec->active_count == 0 && rec->terminating == 0;
+    bool is_idle = rec->active_count + rec->blocked + rec->terminating == 0;
     return set_condition(rec, object, target, "True", rec->reason, rec->message) &&
            (!is_idle ||
             set_condition(rec, object, rec->outcome, "True", rec->reason, rec->message)) &&
@@ -516,7 +528,7 @@ static int write_status(struct job_pass *rec, struct tt_err *err)
     bool ok =
         (yyjson_mut_obj_get(object.root, "status") != NULL ||
          tt_json_put(object.doc, object.root, TT_STR("status"), yyjson_mut_obj(object.doc))) &&
-        put_count(&object, "active", (int64_t)rec->active_count, false) &&
+        put_count(&object, "active", (int64_t)(rec->active_count + rec->blocked), false) &&
         put_count(&object, "succeeded", rec->succeeded, false) &&
         put_count(&object, "failed", rec->failed, false) &&
         put_count(&object, "ready", (int64_t)rec->ready, true) &&
@@ -545,8 +557,17 @@ static int expire_job(struct job_pass *rec, struct tt_err *err)
     }
     uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;
     if (due_ms <= rec->pass->now_ms) {
+        bool is_blocked;
+        size_t before = rec->pass->write_count;
         int r = tt_pass_record_expiry(rec->pass, &rec->job, err);
-        return r != TT_OK ? r : tt_pass_delete(rec->pass, &rec->job, -1, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        r = tt_reviewed_delete(rec->pass, &rec->job, &rec->job, &is_blocked, err);
+        if (is_blocked) {
+            tt_pass_truncate(rec->pass, before); /* the Job has not expired */
+        }
+        return r;
     }
     rec->pass->requeue_after_ms = due_ms - rec->pass->now_ms;
     return TT_OK;
@@ -634,5 +655,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_job_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

@@ -82,7 +82,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     if (owned != matches && !tt_pass_is_full(rec->pass)) {
         int r = owned ? release_owned(rec->pass, &rec->set, pod, err)
                       : adopt_orphan(rec->pass, &rec->set, pod, err);
-        if (r != TT_OK) {
+        if (r != TT_OK || !tt_pass_has_written(rec->pass, pod->item->key)) {
             return r;
         }
         rec->owners_changed = true;
@@ -165,11 +165,13 @@ static int scale(struct replicaset_pass *rec, struct tt_err *err)
     if (missing < 0) {
         qsort(rec->pods, rec->pod_count, sizeof *rec->pods, compare_rank);
     }
-    for (int64_t i = 0; r == TT_OK && i < -missing; i++) {
-        if (i == DELETE_MAX) {
+    for (int64_t i = 0, deleted = 0; r == TT_OK && i < -missing; i++) {
+        bool is_blocked;
+        if (deleted == DELETE_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
-        r = pod_delete(rec->pass, &rec->set, rec->pods[i].item, err);
+        r = pod_delete(rec->pass, &rec->set, rec->pods[i].item, &is_blocked, err);
+        deleted += !is_blocked;
     }
     return r;
 }
@@ -280,7 +282,7 @@ static const struct tt_controller replicaset_declaration = {
 
 struct tt_controller *tt_replicaset_controller_new(void)
 {
-    return tt_controller_new(&replicaset_declaration);
+    return tt_reviewed_controller_new(&replicaset_declaration);
 }
 
 static const struct tt_controller replication_declaration = {
@@ -293,5 +295,5 @@ static const struct tt_controller replication_declaration = {
 
 struct tt_controller *tt_replication_controller_new(void)
 {
-    return tt_controller_new(&replication_declaration);
+    return tt_reviewed_controller_new(&replication_declaration);
 }

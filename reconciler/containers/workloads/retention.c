@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "lib/json/build.h"
+#include "reconciler/engine/admission/reviewed.h"
 
 enum { NEEDLE_SIZE_MAX = 1024 };
 
@@ -113,8 +114,8 @@ static bool has_desired_owner(const struct retention *retention, const struct tt
     return has_owner && managed == (owner != NULL ? 1 : 0);
 }
 
-static int set_owner(const struct retention *retention, const struct tt_view *claim,
-                     struct tt_str pod, const struct tt_view *owner, struct tt_err *err)
+static int set_owner(struct retention *retention, const struct tt_view *claim, struct tt_str pod,
+                     const struct tt_view *owner, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(retention->pass, claim, &object, err);
@@ -137,8 +138,13 @@ static int set_owner(const struct retention *retention, const struct tt_view *cl
     } else {
         ok = ok && tt_json_set(object.doc, object.root, "metadata.ownerReferences", list);
     }
-    return ok ? tt_pass_update(retention->pass, claim, &object, TT_PART_MAIN, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "set the claim's owner: memory limit exceeded");
+    if (!ok) {
+        return TT_FAIL(err, TT_ETOOLARGE, "set the claim's owner: memory limit exceeded");
+    }
+    bool is_blocked;
+    r = tt_reviewed_update(retention->pass, retention->set, claim, &object, &is_blocked, err);
+    retention->is_blocked |= is_blocked;
+    return r;
 }
 
 /* Reports whether a pod of this name owns the claim, so that the claim is deleted after it. */
@@ -168,7 +174,7 @@ static bool has_pod(const struct retention *retention, const struct tt_view *pod
  * same name, so it gets an owner only while this set has its pod. */
 static int reconcile_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
 {
-    const struct retention *retention = ctx;
+    struct retention *retention = ctx;
     struct tt_object_ref ref = {.resource = TT_STR("pods"), .ns = claim->ref.ns};
     const struct tt_view *owner = retention->deletes_with_set ? retention->set : NULL;
     struct tt_view pod = {.item = NULL};

@@ -18,6 +18,7 @@ struct retention {
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
     struct tt_str *templates;  /* the names of the claim templates, sorted; in the arena */
     size_t template_count;
+    bool is_blocked; /* admission blocks the update of a claim */
 };
 /* Reads the policy and the claim templates of `set`. Returns false if the arena is full. */
 bool retention_init(struct retention *retention, struct tt_pass *pass,

@@ -250,11 +250,14 @@ static int trim(struct history *history,
     for (size_t i = 0; r == TT_OK && i < found->count && deleted < TRIM_MAX; i++) {
         const struct revision *revision = &found->items[i];
         struct tt_view view;
+        bool is_blocked = false;
         if (!tt_str_eq(revision->name, found->newest.name) && !is_used(ctx, revision) &&
             ++kept > limit) {
             r = view_revision(history, revision, &view, err);
-            r = r == TT_OK ? tt_pass_delete(history->pass, &view, -1, err) : r;
-            deleted++;
+            if (r == TT_OK) {
+                r = tt_reviewed_delete(history->pass, history->owner, &view, &is_blocked, err);
+            }
+            deleted += !is_blocked;
         }
     }
     return r;

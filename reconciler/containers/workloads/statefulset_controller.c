@@ -27,6 +27,7 @@ struct member {
     struct tt_str revision; /* its revision label; in the arena */
     bool is_unscheduled;    /* it has no node yet */
     bool is_deleting;
+    bool is_blocked;  /* admission blocks its deletion */
     bool is_finished; /* Succeeded or Failed */
     bool is_ready;
     bool is_available; /* Ready for minReadySeconds */
@@ -109,9 +110,10 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return TT_OK;
     }
     if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
-        rec->owners_changed = true;
-        return owned ? release_owned(rec->pass, &rec->set, pod, err)
-                     : adopt_orphan(rec->pass, &rec->set, pod, err);
+        int r = owned ? release_owned(rec->pass, &rec->set, pod, err)
+                      : adopt_orphan(rec->pass, &rec->set, pod, err);
+        rec->owners_changed |= tt_pass_has_written(rec->pass, pod->item->key);
+        return r;
     }
     return owned && matches ? add_member(rec, pod, ordinal, err) : TT_OK;
 }
@@ -302,14 +304,22 @@ static int create_if_free(struct statefulset_pass *rec, int64_t ordinal, struct 
 
 static int delete_pod(struct statefulset_pass *rec, struct member *pod, struct tt_err *err)
 {
-    rec->changes++;
-    pod->is_deleting = true;
-    return pod_delete(rec->pass, &rec->set, pod->item, err);
+    /* A claim with an outdated owner could be collected with the pod. */
+    pod->is_blocked |= rec->retention.is_blocked;
+    if (pod->is_blocked) {
+        return TT_OK;
+    }
+    int r = pod_delete(rec->pass, &rec->set, pod->item, &pod->is_blocked, err);
+    pod->is_deleting = !pod->is_blocked;
+    rec->changes += pod->is_deleting;
+    return r;
 }
 
+/* Counts a pod whose deletion is blocked as unhealthy, so that an update does not skip it. */
 static bool is_healthy(const struct member *pod)
 {
-    return pod->item != NULL && pod->is_available && !pod->is_deleting && !pod->is_finished;
+    return pod->item != NULL && pod->is_available && !pod->is_deleting && !pod->is_finished &&
+           !pod->is_blocked;
 }
 
 /* Recreates claims that were deleted before their pod was scheduled, because the pod would wait for
@@ -592,5 +602,5 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_statefulset_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    return tt_reviewed_controller_new(&declaration);
 }

@@ -26,6 +26,7 @@ struct tt_rounds {
 struct entry {
     uint64_t inputs;
     size_t skip_count;
+    uint32_t seed;
     uint64_t backoff_ms; /* after the last complete round; 0: none is complete */
     uint64_t retry_ms;   /* monotonic start of the next round; 0: this one is incomplete */
 };
@@ -70,7 +71,11 @@ struct tt_round tt_round_begin(struct tt_rounds *rounds, const struct tt_pass *p
         entry->skip_count = 0;
         entry->retry_ms = 0;
     }
-    return (struct tt_round){.inputs = inputs, .skip_count = entry != NULL ? entry->skip_count : 0};
+    if (entry == NULL || entry->skip_count == 0) {
+        return (struct tt_round){.inputs = inputs, .seed = (uint32_t)pass->replay.seed};
+    }
+    return (struct tt_round){
+        .inputs = inputs, .skip_count = entry->skip_count, .seed = entry->seed};
 }
 
 bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass)
@@ -165,6 +170,7 @@ void tt_round_end(struct tt_rounds *rounds, struct tt_pass *pass, const struct t
     }
     entry->inputs = round->inputs;
     entry->skip_count = round->position;
+    entry->seed = round->seed;
     if (round->is_full) {
         entry->retry_ms = 0;
         tt_pass_requeue_after(pass, CONTINUE_MS);

@@ -24,6 +24,7 @@ struct tt_round {
     size_t position;      /* objects that were skipped, or reviewed and not deleted */
     size_t webhook_count; /* reviewed objects that match a webhook */
     bool is_full;         /* an object is left to the next pass */
+    uint32_t seed;        /* for a random order of the objects that lasts for the round */
 };
 
 struct tt_rounds;

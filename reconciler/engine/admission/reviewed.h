@@ -1,0 +1,36 @@
+/* Submits the deletions and updates that a controller makes on its own behalf to the admission
+ * policies and webhooks, in rounds (round.h).
+ *
+ * A write is *blocked* if admission denies it, if a webhook call fails, or if it waits for a later
+ * pass of the round. A blocked write is not an error: the pass continues, and its key is requeued.
+ * The caller must treat the object as unchanged, and must not count it against its limit of writes
+ * per pass. If no rule matches the kind and the operation, the write skips admission.
+ *
+ * Ownership: views are borrowed.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). */
+#ifndef RECONCILER_ENGINE_ADMISSION_REVIEWED_H
+#define RECONCILER_ENGINE_ADMISSION_REVIEWED_H
+
+#include "reconciler/engine/admission/round.h"
+
+/* Creates a controller like tt_controller_new, whose passes have pass->round. The other functions
+ * of this file require that. The declaration must set reconcile_object, and no finalizer. */
+struct tt_controller *tt_reviewed_controller_new(const struct tt_controller *declaration);
+
+/* Reviews the deletion of an existing object. Returns TT_ECONFLICT and the reason for a denial, and
+ * TT_EPENDING if the object must wait for another pass. */
+int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view,
+                             struct tt_err *err) TT_MUST_USE;
+/* Calls tt_pass_delete with the default grace period, unless the deletion is blocked. Reports a
+ * denial in a FailedDelete Event about `owner`. */
+int tt_reviewed_delete(struct tt_pass *pass, const struct tt_view *owner,
+                       const struct tt_view *view, bool *ret_is_blocked,
+                       struct tt_err *err) TT_MUST_USE;
+/* Adds an update of the object, except its status, unless the update is blocked. An update that a
+ * mutation reverts is blocked too. Reports a denial in a FailedUpdate Event about `owner`. */
+int tt_reviewed_update(struct tt_pass *pass, const struct tt_view *owner,
+                       const struct tt_view *view, struct tt_object *object, bool *ret_is_blocked,
+                       struct tt_err *err) TT_MUST_USE;
+
+#endif
