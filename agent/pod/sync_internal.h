@@ -64,6 +64,7 @@ struct sync_pod {
     struct sync_slot sandbox;     /* for pod-level steps */
     struct sync_slot *containers; /* one per container */
     size_t container_count;       /* never shrinks; at least the pod's count */
+    size_t reserved_count;        /* containers within the namespace's share; 0 = unknown */
     size_t steps;                 /* running steps, which pin this entry */
     size_t check_count;           /* how many of those are probes */
     uint64_t next_sync_ms;        /* monotonic time of the next sync; 0 = none */
@@ -179,8 +180,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action);
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
-/* Stops waiting for the running postStart hooks of a deleted pod, so that its containers can be
- * stopped. */
+/* Stops waiting for the postStart hooks of a deleted pod, so that its containers can be stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
 /* Starts updating the content of the pod's volumes on the thread pool. `sp` is not freed until that
  * is done. Defers the update during a retry backoff, another update of the pod or several of its

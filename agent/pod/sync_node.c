@@ -140,24 +140,42 @@ bool sync_reject_out_of_extended(struct sync_pod *sp)
 
 /* ---- containers in the runtime ---- */
 
+/* Returns how many of the pod's containers count against the share. Ephemeral containers come last
+ * and are only appended, so the last one that exists restores the number after a restart. */
+static size_t reserved_count_of(struct sync_pod *sp)
+{
+    if (sp->reserved_count == 0) {
+        const struct rt_pod observed = sync_observed(sp->sync, sp);
+        size_t count = sp->pod->container_count;
+        while (count > sp->pod->main_end &&
+               rt_pod_container(&observed, tt_str_c(sp->pod->containers[count - 1].name), 0) ==
+                   NULL) {
+            count--;
+        }
+        sp->reserved_count = count;
+    }
+    return sp->reserved_count;
+}
+
 /* Returns the number of containers that the runtime has for the pod, or will have if it is
  * admitted and they restart. */
-static size_t containers_of(const struct sync_pod *sp)
+static size_t containers_of(struct sync_pod *sp)
 {
     size_t present = sync_observed(sp->sync, sp).container_count;
     size_t reserved =
-        sp->is_admitted && !has_ended(sp) ? PLAN_KEEP_INSTANCES * sp->pod->container_count : 0;
+        sp->is_admitted && !has_ended(sp) ? PLAN_KEEP_INSTANCES * reserved_count_of(sp) : 0;
     return present > reserved ? present : reserved;
 }
 
-bool sync_reject_out_of_containers(struct sync_pod *sp)
+/* Reports whether the containers of the pod's namespace are within its share. */
+static bool fits_share(const struct sync_pod *sp)
 {
     struct tt_map *counts = tt_map_new(tt_map_count(sp->sync->pods), tt_free); /* by namespace */
     size_t own = 0, total = 0;
     struct tt_str key;
     void *value;
     for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &key, &value);) {
-        const struct sync_pod *other = value;
+        struct sync_pod *other = value;
         size_t *count = tt_map_get(counts, tt_str_c(other->namespace));
         if (count == NULL) {
             count = TT_NEW(size_t);
@@ -168,15 +186,37 @@ bool sync_reject_out_of_containers(struct sync_pod *sp)
         }
         *count += containers_of(other);
     }
-    /* Ephemeral containers are added after admission, so a namespace can exceed its share. The
-     * excess must not cause the rejection of other namespaces' pods. */
+    /* A restarted agent adopts all running pods, so a namespace can exceed its share. The excess
+     * must not cause the rejection of other namespaces' pods. */
     for (size_t cursor = 0; tt_map_next(counts, &cursor, &key, &value);) {
         size_t count = *(const size_t *)value;
         total += count < NAMESPACE_CONTAINERS_MAX ? count : NAMESPACE_CONTAINERS_MAX;
         own += tt_str_eq_c(key, sp->namespace) ? count : 0;
     }
     tt_map_free(counts);
-    if (tt_share_fits(own, total, SHARED_CONTAINERS_MAX)) {
+    return tt_share_fits(own, total, SHARED_CONTAINERS_MAX);
+}
+
+int sync_reserve_container(struct sync_pod *sp, size_t index, struct tt_err *err)
+{
+    size_t previous = reserved_count_of(sp);
+    if (index < previous) {
+        return TT_OK;
+    }
+    sp->reserved_count = index + 1;
+    if (fits_share(sp)) {
+        return TT_OK;
+    }
+    sp->reserved_count = previous;
+    return TT_FAIL(err, TT_EUNAVAILABLE,
+                   "namespace %s has too many containers on this node; delete finished pods or "
+                   "pods with ephemeral containers",
+                   sp->namespace);
+}
+
+bool sync_reject_out_of_containers(struct sync_pod *sp)
+{
+    if (fits_share(sp)) {
         return false;
     }
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,

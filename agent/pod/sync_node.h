@@ -22,6 +22,9 @@ bool sync_reject_out_of_extended(struct sync_pod *sp);
 /* Rejects a new pod if its namespace would exceed its share of the runtime's containers, including
  * those of finished and force-deleted pods. Returns true if so. sp->is_admitted must be set. */
 bool sync_reject_out_of_containers(struct sync_pod *sp);
+/* Counts the container `index`, if it is an ephemeral one, and those before it against the share of
+ * the pod's namespace. Returns TT_EUNAVAILABLE, and counts none, if they exceed it. */
+int sync_reserve_container(struct sync_pod *sp, size_t index, struct tt_err *err) TT_MUST_USE;
 /* Marks an active pod as failed during a node shutdown: a new pod with the reason NodeShutdown, any
  * other with Terminated. Spares an existing pod of system-critical priority until the stage has
  * includes_critical. Does nothing without a shutdown or for a pod that is being deleted. */

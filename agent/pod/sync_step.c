@@ -541,6 +541,11 @@ static void begin_start(struct step *step)
     struct tt_err err;
     tt_err_init(&err);
     context.pod = step->pod;
+    if (sync_reserve_container(step->sp, step->action.index, &err) != TT_OK) {
+        record_failure(step, "Failed", "Error: ", &err);
+        step_failed(step, "OutOfcontainers", &err);
+        return;
+    }
     if (pull_secrets_find(&context, container->image, step->arena, &auth, &err) != TT_OK) {
         config_failed(step, &err);
         return;

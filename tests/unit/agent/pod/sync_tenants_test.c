@@ -4,6 +4,8 @@
 #include <semaphore.h>
 #include <stdio.h>
 
+#include "agent/pod/sync_internal.h"
+
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
 enum { CONTAINER_SHARE = 6144 };
 
@@ -86,11 +88,58 @@ static void step_above_limit(struct test *test)
     step_exited(test);
 }
 
-/* A namespace can exceed its share by adding ephemeral containers to admitted pods. */
+/* A restarted agent can find more containers than a namespace's share. */
 static void excess_containers_do_not_reject_another_namespace(void **state)
 {
     (void)state;
     sync_world_run(step_above_limit);
+}
+
+static void set_debugged_pod(struct test *test, const char *ephemeral)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p1\",\"namespace\":\"flood\",\"uid\":\"flood1\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}],\"ephemeralContainers\":[%s]}}",
+        ephemeral);
+    sync_pod_changed(test->sync, tt_str_c(json));
+}
+
+static bool is_waiting_for_share(const struct test *test, size_t index)
+{
+    const struct sync_pod *sp = tt_map_get(test->sync->pods, TT_STR("flood1"));
+    return strcmp(sp->containers[index].reason, "OutOfcontainers") == 0;
+}
+
+static void step_ephemeral(struct test *test)
+{
+    if (test->phase == 0) {
+        test->sim.exited_count = CONTAINER_SHARE - 6; /* room for shop0 and two containers */
+        step_exited(test);
+    } else if (test->phase == 1 && running(test, "shop0") != NULL) {
+        set_debugged_pod(test, "");
+        test->phase++;
+    } else if (test->phase == 2 && test->sim.starts == 2) {
+        set_debugged_pod(test, "{\"name\":\"d1\",\"image\":\"i:1\"},"
+                               "{\"name\":\"d2\",\"image\":\"i:1\"}");
+        test->phase++;
+    } else if (test->phase == 3 && test->sim.starts >= 3 && is_waiting_for_share(test, 2)) {
+        assert_int_equal(test->sim.starts, 3);
+        test->sim.exited_count = 0;
+        sync_runtime_changed(test->sync);
+        test->phase++;
+    } else if (test->phase == 4 && test->sim.starts < 4) {
+        struct sync_pod *sp = tt_map_get(test->sync->pods, TT_STR("flood1"));
+        sp->containers[2].retry_ms = 0; /* skips the backoff */
+        sync_requeue(sp, 0);
+    } else if (test->phase == 4) {
+        sync_world_end(test);
+    }
+}
+
+static void ephemeral_containers_wait_for_their_share(void **state)
+{
+    (void)state;
+    sync_world_run(step_ephemeral);
 }
 
 /* Occupies the threads of libuv's pool, so that no file job finishes. */
@@ -146,6 +195,7 @@ int main(void)
         cmocka_unit_test(slow_starts_do_not_block_another_namespace),
         cmocka_unit_test(exited_containers_count_against_their_namespace),
         cmocka_unit_test(excess_containers_do_not_reject_another_namespace),
+        cmocka_unit_test(ephemeral_containers_wait_for_their_share),
         cmocka_unit_test(volume_updates_do_not_queue_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
