@@ -11,5 +11,7 @@
 
 #define CRI_RUNTIME "/runtime.v1.RuntimeService/"
 #define CRI_IMAGES  "/runtime.v1.ImageService/"
+/* containerd's own service on the same socket (proto/containerd.proto). */
+#define CONTAINERD_IMAGES "/containerd.services.images.v1.Images/"
 
 #endif

@@ -4,10 +4,10 @@
  *   resize   UpdateContainerResources
  *   stop     StopContainer
  *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
- *   image    ImageStatus -> ListImages -> PullImage -> ImageStatus
  *   exec     ExecSync
- * Recover is in cri_recover.c and sessions are in cri_session.c. Stop and remove treat NOT_FOUND as
- * success. A name that is still reserved yields TT_EEXISTS; the next attempt uses another name. */
+ * Recover is in cri_recover.c, pulls are in cri_image.c and sessions are in cri_session.c. Stop and
+ * remove treat NOT_FOUND as success. A name that is still reserved yields TT_EEXISTS; the next
+ * attempt uses another name. */
 #include "agent/runtime/cri_driver_internal.h"
 
 #include <stdio.h>
@@ -19,7 +19,6 @@
 enum {
     STEP_MS = 120000,      /* timeout of create and remove calls */
     QUICK_MS = 20000,      /* timeout of status calls */
-    PULL_MS = 900000,      /* timeout of an image pull */
     STOP_SLACK_MS = 60000, /* added to the grace period */
     EXEC_SLACK_MS = 5000,
     EXEC_OUTPUT_MAX = 256 << 10,
@@ -43,6 +42,9 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
     if (op->has_intent) {
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
+    if (op->pull != NULL) {
+        cri_pull_end(op);
+    }
     if (op->cgroup[0] != '\0') {
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
     }
@@ -56,12 +58,13 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
 static void op_done(struct tt_unary *cri, const struct tt_err *err)
 {
     struct cri_op *op = cri->ctx;
-    tt_share_release(TT_TAKE(op->share));
+    if (op->pull == NULL) {
+        tt_share_release(TT_TAKE(op->share));
+    }
     op->next(op, err);
 }
 
-/* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. */
-static int take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
+int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
                       struct tt_err *err)
 {
     const char *ns = op->call->namespace != NULL ? op->call->namespace : "";
@@ -76,7 +79,12 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
                  struct tt_err *err)
 {
+    static const char key[] = "containerd-namespace", value[] = "k8s.io";
+    static const struct tt_http_header cri_namespace = {{key, sizeof key - 1},
+                                                        {value, sizeof value - 1}};
     tt_unary_fini(&op->cri);
+    op->cri.metadata =
+        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_IMAGES)) ? &cri_namespace : NULL;
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
@@ -342,7 +350,7 @@ static void done_ignore_missing(struct cri_op *op, const struct tt_err *err)
 
 static int start_stop(struct cri_op *op, struct tt_err *err)
 {
-    int r = take_share(op, op->driver->stops, "container stops", err);
+    int r = cri_op_take_share(op, op->driver->stops, "container stops", err);
     if (r != TT_OK) {
         return r;
     }
@@ -430,7 +438,7 @@ static void executed(struct cri_op *op, const struct tt_err *err)
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
-    int r = take_share(op, op->driver->execs, "exec probes and hooks", err);
+    int r = cri_op_take_share(op, op->driver->execs, "exec probes and hooks", err);
     if (r != TT_OK) {
         return r;
     }
@@ -450,160 +458,6 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
     return cri_op_first(op, CRI_RUNTIME "ExecSync", &request.base,
                         &tutti__cri__exec_sync_response__descriptor,
                         call->timeout_ms + EXEC_SLACK_MS, err);
-}
-
-/* ---- images ---- */
-
-static int start_pull(struct cri_op *op, struct tt_err *err);
-static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err);
-
-/* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
-static void store_image(struct rt_image *found, const Tutti__Cri__Image *image)
-{
-    copy_id(found->id, image->id);
-    found->uid = image->uid != NULL ? image->uid->value : 0;
-    (void)snprintf(found->user, sizeof found->user, "%s",
-                   image->uid != NULL ? "" : image->username);
-}
-
-static void image_status_done(struct cri_op *op, const struct tt_err *err)
-{
-    struct tt_err local_err;
-    tt_err_init(&local_err);
-    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
-    if (err != NULL) {
-        cri_op_end(op, err);
-    } else if (reply->image != NULL &&
-               pull_records_allow(op->driver->records, reply->image, &op->call->auth)) {
-        store_image(&op->call->found, reply->image);
-        cri_op_end(op, NULL);
-    } else if (op->call->policy == RT_IMAGE_NEVER) {
-        (void)TT_FAIL(&local_err, TT_ENOTFOUND,
-                      "Container image \"%s\" is not present with pull policy of Never",
-                      op->call->image);
-        cri_op_end(op, &local_err);
-    } else if (start_pull(op, &local_err) != TT_OK) {
-        cri_op_end(op, &local_err);
-    }
-}
-
-static void pulled_status_done(struct cri_op *op, const struct tt_err *err)
-{
-    struct tt_err local_err;
-    tt_err_init(&local_err);
-    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
-    struct rt_call *call = op->call;
-    if (cri_image_is_oversized(op, err)) {
-        cri_reject_image(op);
-    } else if (err != NULL) {
-        cri_op_end(op, err);
-    } else if (reply->image == NULL) {
-        (void)TT_FAIL(&local_err, TT_EBUSY, "image \"%s\" was removed after it was pulled",
-                      call->image);
-        cri_op_end(op, &local_err);
-    } else {
-        op->is_settled = pull_records_add(op->driver->records, call->image, reply->image,
-                                          &call->auth, &local_err) == TT_OK;
-        store_image(&call->found, reply->image);
-        cri_op_end(op, op->is_settled ? NULL : &local_err);
-    }
-}
-
-static void pulled(struct cri_op *op, const struct tt_err *err)
-{
-    struct tt_err local_err;
-    tt_err_init(&local_err);
-    op->call->pulled = err == NULL;
-    if (err != NULL) {
-        op->is_settled =
-            err->code != TT_ECANCELED && err->code != TT_ECLOSED && err->code != TT_EUNAVAILABLE;
-        cri_op_end(op, err);
-        return;
-    }
-    /* Another pull may move the tag, so the image is identified by the reference. */
-    const Tutti__Cri__PullImageResponse *reply = (const void *)op->cri.reply;
-    TT_AUTO_FREE char *reference = tt_str_xdup(tt_str_c(reply->image_ref));
-    copy_id(op->id, reference);
-    op->next = pulled_status_done;
-    if (send_image_status(op, reference, &local_err) != TT_OK) {
-        cri_op_end(op, &local_err);
-    }
-}
-
-static int send_pull(struct cri_op *op, struct tt_err *err)
-{
-    int r = take_share(op, op->driver->pulls, "image pulls", err);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = pull_records_begin(op->driver->records, op->call->image, (const void *)op->cri.reply, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    op->has_intent = true;
-    if (op->call->pulling != NULL) {
-        op->call->pulling(op->call);
-    }
-    Tutti__Cri__ImageSpec image;
-    tutti__cri__image_spec__init(&image);
-    image.image = cri_text(op->call->image);
-    Tutti__Cri__PullImageRequest request;
-    tutti__cri__pull_image_request__init(&request);
-    request.image = &image;
-    Tutti__Cri__AuthConfig auth;
-    tutti__cri__auth_config__init(&auth);
-    if (op->call->auth.user != NULL) {
-        auth.username = cri_text(op->call->auth.user);
-        auth.password = cri_text(op->call->auth.password);
-        request.auth = &auth;
-    }
-    op->next = pulled;
-    return cri_op_first(op, CRI_IMAGES "PullImage", &request.base,
-                        &tutti__cri__pull_image_response__descriptor, PULL_MS, err);
-}
-
-static void images_listed(struct cri_op *op, const struct tt_err *err)
-{
-    struct tt_err local_err;
-    tt_err_init(&local_err);
-    /* A failed pull can leave an oversized image behind, which must not prevent other pulls. */
-    if (err != NULL && !cri_image_is_oversized(op, err)) {
-        cri_op_end(op, err);
-    } else if (send_pull(op, &local_err) != TT_OK) {
-        op->is_settled = true;
-        cri_op_end(op, &local_err);
-    }
-}
-
-/* Lists the images first, because the pull must not restrict those that are preloaded. */
-static int start_pull(struct cri_op *op, struct tt_err *err)
-{
-    Tutti__Cri__Empty request;
-    tutti__cri__empty__init(&request);
-    op->next = images_listed;
-    return cri_op_first(op, CRI_IMAGES "ListImages", &request.base,
-                        &tutti__cri__list_images_response__descriptor, QUICK_MS, err);
-}
-
-static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err)
-{
-    Tutti__Cri__ImageSpec image;
-    tutti__cri__image_spec__init(&image);
-    image.image = cri_text(name);
-    Tutti__Cri__ImageStatusRequest request;
-    tutti__cri__image_status_request__init(&request);
-    request.image = &image;
-    return cri_op_first(op, CRI_IMAGES "ImageStatus", &request.base,
-                        &tutti__cri__image_status_response__descriptor, QUICK_MS, err);
-}
-
-static int start_image(struct cri_op *op, struct tt_err *err)
-{
-    if (op->call->policy == RT_IMAGE_ALWAYS) {
-        return start_pull(op, err);
-    }
-    op->next = image_status_done;
-    return send_image_status(op, op->call->image, err);
 }
 
 /* ---- driver ---- */
@@ -627,7 +481,7 @@ static int start_op(struct cri_op *op, struct tt_err *err)
     case RT_EXEC:
         return start_exec(op, err);
     case RT_IMAGE:
-        return start_image(op, err);
+        return cri_image_start(op, err);
     case RT_REOPEN_LOG:
         return start_by_id(op, CRI_RUNTIME "ReopenContainerLog", err);
     case RT_SESSION:
@@ -678,6 +532,7 @@ static const struct rt_network_dirs *driver_network_dirs(const struct rt_driver 
 
 static void driver_free(struct cri_driver *driver)
 {
+    cri_pruner_free(driver->pruner);
     pull_records_free(driver->records);
     tt_map_free(driver->details);
     tt_map_free(driver->image_uses);
@@ -771,9 +626,13 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     }
     int r = pull_records_new(config->root, &driver->records, err);
     if (r == TT_OK) {
+        r = cri_pruner_new(driver, config->root, &driver->pruner, err);
+    }
+    if (r == TT_OK) {
         r = create_clients(driver, path.ptr, err);
     }
     if (r != TT_OK) {
+        cri_pruner_free(driver->pruner);
         pull_records_free(driver->records);
         tt_free(driver);
         return r;

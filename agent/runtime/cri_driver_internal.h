@@ -10,6 +10,7 @@
 #include "agent/runtime/cri.h"
 #include "agent/runtime/cri_config.h"
 #include "agent/runtime/cri_driver.h"
+#include "agent/runtime/cri_prune.h"
 #include "agent/runtime/pids_limit.h"
 #include "agent/runtime/pod_cgroup.h"
 #include "agent/runtime/pull_records.h"
@@ -24,6 +25,7 @@ struct cri_driver {
     struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
     struct tt_http_client *event_client;         /* separate connection for the event stream */
     struct pull_records *records;                /* owned */
+    struct cri_pruner *pruner;                   /* owned */
     struct devices *devices;                     /* borrowed; may be NULL */
     char pids_limit[TT_U64_DIGITS_MAX + 1];      /* decimal; "" = unlimited */
     bool is_unified;                             /* the runtime applies pids_limit */
@@ -58,6 +60,7 @@ struct cri_op {
     struct cri_driver *driver;  /* borrowed; closing it ends the op */
     struct tt_share *share;     /* held during a call on long_client, or NULL */
     struct allocation *devices; /* owned; of the container that starts, or NULL */
+    struct cri_pull *pull;      /* cri_pull_end is due unless NULL */
     bool has_intent;            /* pull_records_end is due */
     bool is_settled;            /* the pull has left no unrecorded image */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
@@ -67,6 +70,10 @@ struct cri_op {
     char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
 
+/* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. Returns TT_EBUSY,
+ * with `what` in the message, if the namespace has used its share. */
+int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
+                      struct tt_err *err) TT_MUST_USE;
 /* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. `path`
  * is the gRPC method. On failure, op->next is not called and the caller still owns `op`. */
 int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
@@ -86,6 +93,8 @@ int cri_recover_start(struct cri_driver *driver, struct rt_call *call,
 void cri_details_free(void *detail);
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Starts the RT_IMAGE operation `op`, which pulls the image if its policy requires that. */
+int cri_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_STORAGE operation `op`, which fills in op->call->storage: the mount point of the
  * image file system and, unless `layers` is NULL, the usage of each container's writable layer. */
 int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;

@@ -86,6 +86,7 @@ static void report_unready(struct cri_driver *driver, const struct tt_err *err)
 static void report_ready(struct cri_driver *driver)
 {
     report_condition(driver, true, "");
+    cri_pruner_run(driver->pruner);
     if (!driver->events_running) {
         start_events(driver);
     }

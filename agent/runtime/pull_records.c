@@ -19,7 +19,7 @@
 #include "base/file.h"
 #include "base/map.h"
 
-enum { DIR_SIZE = 512, PATH_SIZE = 640, REPOSITORY_SIZE = 320, INTENTS_MAX = 1024 };
+enum { DIR_SIZE = 512, PATH_SIZE = 640, INTENTS_MAX = 1024 };
 
 struct pull_records {
     char dir[DIR_SIZE];
@@ -67,9 +67,7 @@ static int put(const struct pull_records *records, struct record record, struct 
     return TT_OK;
 }
 
-/* Formats the repository of an image name as runtimes do: "nginx:1" is in
- * "docker.io/library/nginx". */
-static void repository_of(const char *name, char out[REPOSITORY_SIZE])
+void pull_records_repository_of(const char *name, char out[PULL_REPOSITORY_SIZE])
 {
     struct tt_str path = tt_str(name, strcspn(name, "@"));
     struct tt_str host = TT_STR("docker.io");
@@ -83,24 +81,26 @@ static void repository_of(const char *name, char out[REPOSITORY_SIZE])
     ptrdiff_t colon = tt_str_find(path, ':');
     path = colon >= 0 ? tt_str_head(path, (size_t)colon) : path;
     bool is_official = tt_str_eq_c(host, "docker.io") && tt_str_find(path, '/') < 0;
-    (void)snprintf(out, REPOSITORY_SIZE, "%.*s/%s%.*s", TT_STR_ARG(host),
+    (void)snprintf(out, PULL_REPOSITORY_SIZE, "%.*s/%s%.*s", TT_STR_ARG(host),
                    is_official ? "library/" : "", TT_STR_ARG(path)); /* valid names fit */
 }
 
 /* Formats the repository of the image's name number `index`. Returns false after the last name. */
-static bool repository_at(const Tutti__Cri__Image *image, size_t index, char out[REPOSITORY_SIZE])
+static bool repository_at(const Tutti__Cri__Image *image, size_t index,
+                          char out[PULL_REPOSITORY_SIZE])
 {
     size_t tags = image->n_repo_tags;
     if (index >= tags + image->n_repo_digests) {
         return false;
     }
-    repository_of(index < tags ? image->repo_tags[index] : image->repo_digests[index - tags], out);
+    pull_records_repository_of(
+        index < tags ? image->repo_tags[index] : image->repo_digests[index - tags], out);
     return true;
 }
 
 static bool is_in(const Tutti__Cri__Image *image, const char *repository)
 {
-    char other[REPOSITORY_SIZE];
+    char other[PULL_REPOSITORY_SIZE];
     for (size_t i = 0; repository_at(image, i, other); i++) {
         if (strcmp(other, repository) == 0) {
             return true;
@@ -111,7 +111,7 @@ static bool is_in(const Tutti__Cri__Image *image, const char *repository)
 
 static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image)
 {
-    char repository[REPOSITORY_SIZE];
+    char repository[PULL_REPOSITORY_SIZE];
     size_t i = 0;
     for (; repository_at(image, i, repository); i++) {
         if (look_up(records, (struct record){"intent", {repository}}) == ENOENT &&
@@ -138,8 +138,8 @@ bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Im
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
                              const char *sandbox_image)
 {
-    char repository[REPOSITORY_SIZE];
-    repository_of(sandbox_image, repository);
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(sandbox_image, repository);
     bool may_remove =
         !is_in(image, repository) && look_up(records, (struct record){"pulled", {image->id}}) == 0;
     for (size_t i = 0; may_remove && repository_at(image, i, repository); i++) {
@@ -175,11 +175,25 @@ static int classify(const struct pull_records *records, const char *repository,
     return TT_OK;
 }
 
+void pull_records_publish(const struct pull_records *records,
+                          const Tutti__Cri__ListImagesResponse *present)
+{
+    for (size_t i = 0; i < present->n_images; i++) {
+        const Tutti__Cri__Image *image = present->images[i];
+        const struct record public = {"public", {image->id}};
+        /* A running pull can register the ID of its image before the names. */
+        bool has_name = image->n_repo_tags + image->n_repo_digests > 0;
+        if (has_name && look_up(records, public) != 0 && is_preloaded(records, image)) {
+            (void)put(records, public, NULL); /* a pull of its repository tries again */
+        }
+    }
+}
+
 int pull_records_begin(struct pull_records *records, const char *name,
                        const Tutti__Cri__ListImagesResponse *present, struct tt_err *err)
 {
-    char repository[REPOSITORY_SIZE];
-    repository_of(name, repository);
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(name, repository);
     struct intent *intent = tt_map_get(records->running, tt_str_c(repository));
     if (intent != NULL) {
         intent->pulls++;
@@ -212,8 +226,8 @@ int pull_records_begin(struct pull_records *records, const char *name,
 int pull_records_add(struct pull_records *records, const char *name, const Tutti__Cri__Image *image,
                      const struct rt_auth *auth, struct tt_err *err)
 {
-    char repository[REPOSITORY_SIZE];
-    repository_of(name, repository);
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(name, repository);
     /* A runtime may resolve a short name to another registry. All names then count as pulled. */
     bool is_alias = !is_in(image, repository);
     int r = put_pulled(records, image, repository, err);
@@ -228,8 +242,8 @@ int pull_records_add(struct pull_records *records, const char *name, const Tutti
 
 void pull_records_end(struct pull_records *records, const char *name, bool is_settled)
 {
-    char repository[REPOSITORY_SIZE], path[PATH_SIZE];
-    repository_of(name, repository);
+    char repository[PULL_REPOSITORY_SIZE], path[PATH_SIZE];
+    pull_records_repository_of(name, repository);
     struct intent *intent = tt_map_get(records->running, tt_str_c(repository));
     intent->is_unsettled |= !is_settled;
     if (--intent->pulls > 0) {

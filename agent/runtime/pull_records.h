@@ -11,7 +11,12 @@
 #include "agent/runtime/runtime.h"
 #include "proto/cri.pb-c.h"
 
+enum { PULL_REPOSITORY_SIZE = 320 };
 struct pull_records;
+
+/* Formats the repository of an image name as runtimes do: "nginx:1" is in
+ * "docker.io/library/nginx". */
+void pull_records_repository_of(const char *name, char out[PULL_REPOSITORY_SIZE]);
 
 /* Opens the records in the agent's data directory `root`, and creates their directory. */
 int pull_records_new(const char *root, struct pull_records **ret_records,
@@ -25,6 +30,10 @@ bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Im
  * its names, and it is not in the repository of `sandbox_image`. */
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
                              const char *sandbox_image);
+/* Records that all pods may use the preloaded images among `present`, so that a later pull cannot
+ * restrict them even if it has no list of images. */
+void pull_records_publish(const struct pull_records *records,
+                          const Tutti__Cri__ListImagesResponse *present);
 /* Records on disk that a pull of the image `name` is starting, so that new images of its repository
  * do not count as preloaded, even after a crash. `present` lists the node's images; the preloaded
  * ones stay available to all pods. If it is NULL, those of the repository may need credentials from

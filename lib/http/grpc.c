@@ -238,6 +238,9 @@ static void prepare_headers(struct tt_grpc_call *call)
                                                    tt_str(call->timeout_text, (size_t)len)};
         call->http.header_count = 3;
     }
+    if (call->metadata != NULL) {
+        call->headers[call->http.header_count++] = *call->metadata;
+    }
     call->http.headers = call->headers;
 }
 

@@ -36,9 +36,10 @@ enum { TT_GRPC_TEXT_SIZE = 512 };
 
 struct tt_grpc_call {
     /* Set before start. */
-    const char *path;        /* "/runtime.v1.RuntimeService/Version", static */
-    uint64_t timeout_ms;     /* also sent as grpc-timeout; 0 = none */
-    size_t message_size_max; /* per response message; 0 = 16 MiB */
+    const char *path;                      /* "/runtime.v1.RuntimeService/Version", static */
+    uint64_t timeout_ms;                   /* also sent as grpc-timeout; 0 = none */
+    size_t message_size_max;               /* per response message; 0 = 16 MiB */
+    const struct tt_http_header *metadata; /* one further request header, static; may be NULL */
     /* Receives each protobuf message, valid until it returns. NULL selects a unary call; see
      * `reply`. */
     void (*message)(struct tt_grpc_call *call, struct tt_str bytes);
@@ -52,7 +53,7 @@ struct tt_grpc_call {
     struct tt_http_call http;
     struct tt_buf request; /* 5-byte prefix and the message */
     struct tt_buf in;      /* bytes of incomplete messages */
-    struct tt_http_header headers[3];
+    struct tt_http_header headers[4];
     char timeout_text[24]; /* grpc-timeout value: digits and "m" */
     int decode_error;      /* decoding error code; 0: none */
 };

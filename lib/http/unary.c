@@ -63,6 +63,7 @@ int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const c
         .path = path,
         .timeout_ms = timeout_ms,
         .message_size_max = call->reply_size_max > 0 ? call->reply_size_max : REPLY_SIZE_MAX,
+        .metadata = call->metadata,
         .done = grpc_done,
         .ctx = call};
     call->arena = NULL;

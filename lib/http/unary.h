@@ -16,6 +16,7 @@ struct tt_unary {
     const ProtobufCMessageDescriptor *reply_type; /* set by the caller */
     size_t reply_size_max;                        /* set by the caller; encoded bytes; 0: 16 MiB */
     size_t memory_size_max;                       /* set by the caller; decoded bytes; 0: 64 MiB */
+    const struct tt_http_header *metadata;        /* set by the caller; as in grpc.h */
     struct tt_arena *arena;                       /* owned; holds the reply */
     ProtobufCMessage *reply;                      /* NULL on failure */
     /* Called once. If `err` is NULL, `reply` is set. */

@@ -1,15 +1,18 @@
 """Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
 import base64
 import hashlib
+import itertools
 import json
 import os
 import re
+import signal
 import socket
 import socketserver
 import struct
 import sys
 import tarfile
 import threading
+import time
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -24,6 +27,7 @@ TENANT = {"Impersonate-User": "tenant"}
 RBAC = "rbac.authorization.k8s.io"
 SLEEP = "exec sleep 1000"
 PULL_SHARE = 24
+IMAGE_NAMES = 32
 LOGIN = base64.b64encode(b"user:secret").decode()
 DNS = ("10.96.0.10", 53)
 QUERY = b"\0\7\1\0\0\1\0\0\0\0\0\0\7cluster\5local\0\0\1\0\1"
@@ -75,7 +79,7 @@ class PrivateRegistry(socketserver.BaseRequestHandler):
             self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
 
 
-def private_blobs():
+def private_blobs(padding=b" "):
     """Returns the blobs of the preloaded BusyBox image (tag `copy`) and of a variant (`own`)."""
     with tarfile.open(f"{ROOT}/build/images/sys.tar") as archive:
         files = [archive.extractfile(member).read() for member in archive if member.isfile()]
@@ -84,10 +88,19 @@ def private_blobs():
     blobs["copy"] = next(blobs[entry["digest"]] for entry in index["manifests"]
                          if "busybox" in entry["annotations"].values())  # fmt: skip
     manifest = json.loads(blobs["copy"])
-    config = blobs[manifest["config"]["digest"]] + b" "
+    config = blobs[manifest["config"]["digest"]] + padding
     manifest["config"].update(digest=digest_of(config), size=len(config))
     own = json.dumps(manifest).encode()
     return {**blobs, "own": own, digest_of(own): own, digest_of(config): config}
+
+
+def layerless_blobs(tag, config):
+    """Returns the blobs of an image that containerd stores before it fails to unpack it."""
+    kind = "application/vnd.oci.image"
+    manifest = json.dumps({"schemaVersion": 2, "layers": [], "config": {
+        "mediaType": f"{kind}.config.v1+json", "digest": digest_of(config), "size": len(config),
+    }}).encode()  # fmt: skip
+    return {tag: manifest, digest_of(manifest): manifest, digest_of(config): config}
 
 
 class TenantPodsTest(unittest.TestCase):
@@ -293,6 +306,100 @@ class TenantPodsTest(unittest.TestCase):
         run_with_login("owner-again", "own", "Never")
         self.create("tenant", pod("preloaded", "n2", SLEEP))
         self.wait_running("tenant", "preloaded")
+
+    def start_tenant_registry(self, padding):
+        """Returns a registry on n2, a repository in it, and a function that pulls a tag."""
+        registry = self.start_registry("n2", PrivateRegistry)
+        registry.blobs = private_blobs(padding)
+        host = f"127.0.0.1:{registry.server_address[1]}"
+        secret = f"login-{registry.server_address[1]}"
+        self.call("POST", "/api/v1/namespaces/tenant/secrets", {
+            "metadata": {"name": secret}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})}})
+
+        def pull(name, tag, expected):
+            manifest = pod(name, "n2", SLEEP, image=f"{host}/app:{tag}", imagePullPolicy="Always")
+            manifest["spec"]["imagePullSecrets"] = [{"name": secret}]
+            self.create("tenant", manifest)
+            path = f"/api/v1/namespaces/tenant/pods/{name}"
+            if expected is not None:
+                wait_for(expected, lambda: expected in str(self.call("GET", path)), HANG_S, 0.1)
+                self.call("DELETE", f"{path}?gracePeriodSeconds=0")
+
+        return registry, f"{host}/app", pull
+
+    def wait_for_tags(self, repository, tags):
+        node = self.nodes["n2"]
+
+        def has_tags():
+            names = node.ctr("images", "ls", "-q").split()
+            found = {name.rpartition(":")[2] for name in names if f"{repository}:" in name}
+            return found == tags and not os.listdir(f"{node.data_dir}/image-pulls/pending")
+
+        wait_for(f"the tags are {tags}", has_tags, HANG_S, 0.2)
+
+    def test_failed_pull_leaves_no_image(self):
+        node = self.nodes["n2"]
+        registry, repository, pull = self.start_tenant_registry(b"\n")
+        config = {"os": "linux", "config": {"User": "u" * 1000},
+                  "rootfs": {"type": "layers", "diff_ids": [digest_of(b"")]}}  # fmt: skip
+        registry.blobs.update(layerless_blobs("broken", json.dumps(config).encode()))
+        pull("good", "own", "'Running'")
+        pull("broken", "broken", "failed to unpack")
+        self.wait_for_tags(repository, {"own"})
+
+        # A pull that writes nothing removes nothing, and one that moves a tag removes the tag.
+        node.ctr("images", "tag", f"{repository}:own", f"{repository}:imported")
+        pull("denied", "imported", "401 Unauthorized")
+        registry.blobs["own"] = registry.blobs["broken"]
+        pull("moved", "own", "failed to unpack")
+        self.wait_for_tags(repository, {"imported"})
+
+        # The agent is killed during two pulls, and an operator imports one of the images.
+        class Freezing(dict):
+            def get(self, key):
+                if key == "late" and not is_frozen.is_set():
+                    is_frozen.set()
+                    node.agent.process.send_signal(signal.SIGSTOP)
+                return super().get(key)
+
+        is_frozen = threading.Event()
+        registry.blobs = Freezing(registry.blobs, late=registry.blobs["broken"])
+        pull("late", "late", None)
+        wait_for("containerd has stored the image",
+                 lambda: f"{repository}:late" in node.ctr("images", "ls", "-q"), HANG_S, 0.1)
+        node.agent.kill()
+        self.call("DELETE", "/api/v1/namespaces/tenant/pods/late?gracePeriodSeconds=0")
+        path = f"{node.data_dir}/image-pulls/pending/{time.time_ns() // 10**6}-test"
+        with open(path, "w", encoding="ascii") as file:
+            file.write(f"{repository}:rescued")
+        node.ctr("images", "tag", f"{repository}:imported", f"{repository}:rescued")
+        node.agent.start()
+        self.wait_for_tags(repository, {"imported", "rescued"})
+
+    def test_image_keeps_a_limited_number_of_names(self):
+        node = self.nodes["n2"]
+        registry, repository, pull = self.start_tenant_registry(b"\t")
+        registry.blobs["surplus"] = manifest = registry.blobs["own"] + b" "
+        registry.blobs[digest_of(manifest)] = manifest
+        pull("first", "own", "'Running'")
+        tags = {f"t{i}" for i in range(IMAGE_NAMES)}
+        node.ctr("images", "tag", f"{repository}:own", *(f"{repository}:{tag}" for tag in tags))
+        attempts = itertools.count()
+
+        def is_removed():  # CRI learns of the new tags asynchronously
+            pull(f"surplus-{next(attempts)}", "surplus", "'Running'")
+            wait_for("the cleanup has ended",
+                     lambda: not os.listdir(f"{node.data_dir}/image-pulls/pending"), HANG_S, 0.1)
+            names = node.ctr("images", "ls", "-q").split()
+            left = {f"{repository}:surplus", f"{repository}@{digest_of(manifest)}"} & set(names)
+            if left:
+                node.ctr("images", "rm", *left)
+            return not left
+
+        wait_for("the new names are removed", is_removed, HANG_S, 0.1)
+        pull("again", "own", "'Running'")
+        self.wait_for_tags(repository, {"own", *tags})
 
     def test_containers_have_a_process_limit(self):
         status = self.call("GET", "/api/v1/namespaces/tenant/pods/attacker")["status"]

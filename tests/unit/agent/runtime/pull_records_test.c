@@ -54,9 +54,36 @@ static void only_preloaded_images_survive_an_interrupted_pull(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void a_pull_without_a_list_does_not_restrict_a_published_image(void **state)
+{
+    char root[] = "/tmp/tutti-pulls-XXXXXX", id[] = "1", tag[] = "docker.io/library/app:1";
+    char *tags[] = {tag};
+    Tutti__Cri__Image image = {.id = id, .n_repo_tags = 1, .repo_tags = tags}, *images = &image;
+    const Tutti__Cri__ListImagesResponse present = {.n_images = 1, .images = &images};
+    const struct rt_auth anonymous = {NULL, NULL}, tenant = {"user", "secret"};
+    struct pull_records *records;
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
+    pull_records_publish(records, &present);
+    assert_int_equal(pull_records_begin(records, "app:1", NULL, NULL), TT_OK);
+    assert_int_equal(pull_records_add(records, "app:1", &image, &tenant, NULL), TT_OK);
+    pull_records_end(records, "app:1", true);
+    assert_true(pull_records_allow(records, &image, &anonymous));
+
+    id[0] = '2';
+    image.n_repo_tags = 0; /* a running pull has registered only the ID */
+    pull_records_publish(records, &present);
+    assert_int_equal(pull_records_add(records, "app:1", &image, &tenant, NULL), TT_OK);
+    assert_false(pull_records_allow(records, &image, &anonymous));
+    pull_records_free(records);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pull_without_a_list_does_not_restrict_a_published_image),
         cmocka_unit_test(only_preloaded_images_survive_an_interrupted_pull)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,414 @@
+/* Cleans up after each pull, one at a time. CRI can remove only whole images, and does not show
+ * those that containerd cannot parse, so single names go through containerd's images service:
+ *   failed pull     Get -> List -> Delete    the name, if this pull wrote it and none completed it
+ *   too many names  Get -> Delete            each name that this pull added
+ *   too many images as in cri_collect_image_start
+ * A file for each pull holds its name until the cleanup has ended. A restarted agent treats the
+ * pulls of the remaining files as failed. */
+#include "agent/runtime/cri_prune.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/runtime/cri_driver_internal.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/queue.h"
+#include "proto/containerd.pb-c.h"
+
+enum {
+    CALL_MS = 20000,
+    NAME_SIZE = 640,
+    NAMES_SIZE_MAX = 64 << 10,
+    IMAGE_NAMES_MAX = 32,  /* tags and digests of one image */
+    NODE_NAMES_MAX = 4096, /* beyond it, CROWDED_NAMES_MAX applies */
+    CROWDED_NAMES_MAX = 2,
+    NODE_IMAGES_MAX = 2048,
+    IMAGE_AGE_MS = 120000, /* lets a pod create its container after the pull */
+    PUBLISH_MS = 10000,
+};
+
+struct cri_pull {
+    struct tt_list link;          /* in pruner->queue once the pull has ended */
+    struct tt_share *share;       /* owned while queued; may be NULL */
+    char *path;                   /* owned; its file */
+    uint64_t began_ms;            /* Unix time */
+    char name[NAME_SIZE];         /* as containerd stores it */
+    char previous_id[RT_ID_SIZE]; /* the image that had this name before, or "" */
+    size_t names_max;             /* of the pulled image */
+    bool has_image;               /* the pull succeeded */
+    bool has_moved;               /* it moved `name` from another image */
+    bool collects;                /* the node has too many images */
+    struct tt_buf names;          /* candidates for removal, each NUL-terminated */
+    size_t offset;                /* of the current one */
+};
+struct cri_pruner {
+    struct cri_driver *driver; /* borrowed */
+    char *dir;                 /* owned */
+    struct tt_list queue;      /* of struct cri_pull; the first is being cleaned up */
+    struct rt_call call;       /* the running cleanup */
+    bool is_running;
+    uint64_t pull_count;     /* makes file names unique */
+    uint64_t publish_due_ms; /* monotonic; see pull_records_publish */
+};
+
+static bool is_containerd(const struct cri_driver *driver)
+{
+    return strcmp(driver->base.name, "containerd") == 0;
+}
+
+static struct cri_pull *pull_new(char *path, uint64_t began_ms)
+{
+    struct cri_pull *pull = TT_NEW(struct cri_pull);
+    pull->path = path;
+    pull->began_ms = began_ms;
+    tt_list_init(&pull->link);
+    tt_buf_init(&pull->names, NAMES_SIZE_MAX);
+    return pull;
+}
+
+static void pull_free(struct cri_pull *pull)
+{
+    tt_list_remove(&pull->link);
+    tt_share_release(pull->share);
+    tt_buf_fini(&pull->names);
+    tt_free(pull->path);
+    tt_free(pull);
+}
+
+static void pull_remove(struct cri_pull *pull)
+{
+    (void)unlink(pull->path); /* otherwise the next agent repeats the cleanup */
+    pull_free(pull);
+}
+
+static void add_candidate(struct cri_pull *pull, const char *name)
+{
+    if (pull->names.len + strlen(name) + 1 < NAMES_SIZE_MAX) {
+        tt_buf_append(&pull->names, name, strlen(name) + 1);
+    }
+}
+
+/* ---- cleanup ---- */
+
+static struct cri_pull *first_pull(const struct cri_pruner *pruner)
+{
+    return TT_CONTAINER_OF(pruner->queue.next, struct cri_pull, link);
+}
+
+static const char *candidate_of(const struct cri_pull *pull)
+{
+    return tt_buf_view(&pull->names).ptr + pull->offset;
+}
+
+static void send_name(struct cri_op *op, const char *path, const ProtobufCMessageDescriptor *type)
+{
+    Tutti__Containerd__ImageName request = TUTTI__CONTAINERD__IMAGE_NAME__INIT;
+    request.name = cri_text(candidate_of(first_pull(op->driver->pruner)));
+    cri_op_send(op, path, &request.base, type, CALL_MS);
+}
+
+static void continue_cleanup(struct cri_op *op);
+
+static void candidate_done(struct cri_op *op, const struct tt_err *err)
+{
+    struct cri_pull *pull = first_pull(op->driver->pruner);
+    if (err != NULL && op->cri.grpc.status != TT_GRPC_NOT_FOUND) {
+        cri_op_end(op, err);
+        return;
+    }
+    pull->offset += strlen(candidate_of(pull)) + 1;
+    continue_cleanup(op);
+}
+
+static void delete_candidate(struct cri_op *op)
+{
+    op->next = candidate_done;
+    send_name(op, CONTAINERD_IMAGES "Delete", &tutti__cri__empty__descriptor);
+}
+
+static void ids_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ListImagesResponse *reply = (const void *)op->cri.reply;
+    if (err == NULL && reply->n_images == 0) {
+        delete_candidate(op);
+    } else {
+        candidate_done(op, err);
+    }
+}
+
+/* Looks for an image ID with the manifest `digest`. A completed pull or import has one. */
+static void list_ids(struct cri_op *op, const char *digest)
+{
+    TT_AUTO_FREE char *filter =
+        tt_xasprintf("name~=\"^sha[0-9]+:[0-9a-f]+$\",target.digest==\"%s\"", digest);
+    Tutti__Containerd__ListImagesRequest request = TUTTI__CONTAINERD__LIST_IMAGES_REQUEST__INIT;
+    request.filters = &filter;
+    request.n_filters = 1;
+    op->next = ids_listed;
+    cri_op_send(op, CONTAINERD_IMAGES "List", &request.base,
+                &tutti__containerd__list_images_response__descriptor, CALL_MS);
+}
+
+/* Reports whether `time` lies between the start of the pull and now. */
+static bool is_since(const struct cri_pull *pull, const Tutti__Containerd__Timestamp *time)
+{
+    uint64_t time_ms =
+        time != NULL ? (uint64_t)time->seconds * 1000 + (uint64_t)time->nanos / 1000000 : 0;
+    return time_ms >= pull->began_ms && time_ms <= tt_clock_wall_ms(tt_clock_real());
+}
+
+/* Reports whether CRI manages the name. An imported name gets this label only after its ID. */
+static bool is_managed(const Tutti__Containerd__Image *image)
+{
+    for (size_t i = 0; i < image->n_labels; i++) {
+        if (strcmp(image->labels[i]->key, "io.cri-containerd.image") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void candidate_read(struct cri_op *op, const struct tt_err *err)
+{
+    const struct cri_pull *pull = first_pull(op->driver->pruner);
+    const Tutti__Containerd__GetImageResponse *reply = (const void *)op->cri.reply;
+    const Tutti__Containerd__Image *image = err == NULL ? reply->image : NULL;
+    if (image == NULL || image->target == NULL || !is_managed(image)) {
+        candidate_done(op, err);
+    } else if (!pull->has_image && is_since(pull, image->updated_at)) {
+        list_ids(op, image->target->digest);
+    } else if (pull->has_image && (is_since(pull, image->created_at) ||
+                                   (pull->has_moved && strcmp(image->name, pull->name) == 0))) {
+        delete_candidate(op);
+    } else {
+        candidate_done(op, NULL);
+    }
+}
+
+static void continue_cleanup(struct cri_op *op)
+{
+    const struct cri_pull *pull = first_pull(op->driver->pruner);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (pull->offset < pull->names.len) {
+        op->next = candidate_read;
+        send_name(op, CONTAINERD_IMAGES "Get", &tutti__containerd__get_image_response__descriptor);
+    } else if (!pull->has_image || !pull->collects) {
+        cri_op_end(op, NULL);
+    } else if (cri_collect_image_start(op, &err) != TT_OK) {
+        cri_op_end(op, &err);
+    }
+}
+
+static void cleanup_done(struct rt_call *call, const struct tt_err *err)
+{
+    struct cri_pruner *pruner = call->ctx;
+    struct cri_pull *pull = first_pull(pruner);
+    int code = err != NULL ? err->code : TT_OK;
+    pruner->is_running = false;
+    if (code == TT_ECANCELED || code == TT_ECLOSED || code == TT_EUNAVAILABLE ||
+        code == TT_ETIMEOUT) {
+        return; /* the next health check or the next agent retries */
+    }
+    if (code != TT_OK && code != TT_ENOTFOUND) {
+        TT_LOG(TT_LOG_WARN, "agent", "cannot clean up after an image pull",
+               TT_F_C("image", pull->name), TT_F_ERR(err));
+    }
+    pull_remove(pull);
+    cri_pruner_run(pruner);
+}
+
+void cri_pruner_run(struct cri_pruner *pruner)
+{
+    struct cri_driver *driver = pruner->driver;
+    if (pruner->is_running || !driver->ready || driver->closing) {
+        return;
+    }
+    while (!is_containerd(driver) && !tt_list_empty(&pruner->queue)) {
+        pull_remove(first_pull(pruner));
+    }
+    if (tt_list_empty(&pruner->queue)) {
+        return;
+    }
+    pruner->is_running = true;
+    pruner->call = (struct rt_call){.verb = RT_COLLECT_IMAGE,
+                                    .image_age_ms = IMAGE_AGE_MS,
+                                    .done = cleanup_done,
+                                    .ctx = pruner};
+    struct cri_op *op = TT_NEW(struct cri_op);
+    op->driver = driver;
+    op->call = &pruner->call;
+    continue_cleanup(op);
+}
+
+/* ---- pulls ---- */
+
+/* Formats `name` as containerd stores it: with its registry, and with a digest or else a tag. */
+static void normalize(const char *name, char out[NAME_SIZE])
+{
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(name, repository);
+    const char *slash = strrchr(name, '/');
+    const char *suffix = strchr(name, '@');
+    if (suffix == NULL) {
+        suffix = strchr(slash != NULL ? slash : name, ':');
+    }
+    (void)snprintf(out, NAME_SIZE, "%s%s", repository, suffix != NULL ? suffix : ":latest");
+}
+
+/* Sets the pull's limits and previous_id from the node's images. */
+static void read_present(struct cri_pull *pull, const Tutti__Cri__ListImagesResponse *present)
+{
+    size_t name_count = 0;
+    for (size_t i = 0; i < present->n_images; i++) {
+        const Tutti__Cri__Image *image = present->images[i];
+        name_count += image->n_repo_tags + image->n_repo_digests;
+        for (size_t j = 0; j < image->n_repo_tags; j++) {
+            if (strcmp(image->repo_tags[j], pull->name) == 0) {
+                (void)snprintf(pull->previous_id, sizeof pull->previous_id, "%s", image->id);
+            }
+        }
+    }
+    pull->names_max = name_count > NODE_NAMES_MAX ? CROWDED_NAMES_MAX : IMAGE_NAMES_MAX;
+    pull->collects = present->n_images >= NODE_IMAGES_MAX;
+}
+
+/* Writes the pull's file. Omits fsync, because a tenant cannot cause a power failure. */
+static int save(const struct cri_pull *pull, struct tt_err *err)
+{
+    int fd = open(pull->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "create %s", pull->path);
+    }
+    int r = dprintf(fd, "%s", pull->name) < 0 ? TT_FAIL_ERRNO(err, errno, "write %s", pull->path)
+                                              : TT_OK;
+    (void)close(fd);
+    return r;
+}
+
+int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *present,
+                   struct tt_err *err)
+{
+    struct cri_pruner *pruner = op->driver->pruner;
+    uint64_t now_ms = tt_clock_ms(tt_clock_real()), wall_ms = tt_clock_wall_ms(tt_clock_real());
+    /* Other runtimes may store a running pull in a repository that has no intent. */
+    if (present != NULL && is_containerd(op->driver) && now_ms >= pruner->publish_due_ms) {
+        pruner->publish_due_ms = now_ms + PUBLISH_MS;
+        pull_records_publish(op->driver->records, present);
+    }
+    struct cri_pull *pull = pull_new(
+        tt_xasprintf("%s/%" PRIu64 "-%" PRIu64, pruner->dir, wall_ms, pruner->pull_count++),
+        wall_ms);
+    normalize(op->call->image, pull->name);
+    pull->names_max = CROWDED_NAMES_MAX;
+    if (present != NULL) {
+        read_present(pull, present);
+    }
+    int r = save(pull, err);
+    if (r != TT_OK) {
+        pull_remove(pull);
+        return r;
+    }
+    op->pull = pull;
+    return TT_OK;
+}
+
+bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
+{
+    struct cri_pull *pull = op->pull;
+    char repository[PULL_REPOSITORY_SIZE], other[PULL_REPOSITORY_SIZE];
+    size_t tags = image->n_repo_tags, count = tags + image->n_repo_digests;
+    bool has_name = false;
+    pull_records_repository_of(pull->name, repository);
+    pull->has_image = true;
+    pull->has_moved = pull->previous_id[0] != '\0' && strcmp(pull->previous_id, image->id) != 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *name = i < tags ? image->repo_tags[i] : image->repo_digests[i - tags];
+        pull_records_repository_of(name, other);
+        if (strcmp(other, repository) != 0) {
+            continue;
+        }
+        has_name = true;
+        if (count > pull->names_max && (i >= tags || strcmp(name, pull->name) == 0)) {
+            add_candidate(pull, name);
+        }
+    }
+    return has_name || !is_containerd(op->driver);
+}
+
+void cri_pull_end(struct cri_op *op)
+{
+    struct cri_pull *pull = TT_TAKE(op->pull);
+    if (!pull->has_image) {
+        add_candidate(pull, pull->name);
+    }
+    if (pull->names.len == 0 && !pull->collects) {
+        pull_remove(pull);
+        return;
+    }
+    pull->share = TT_TAKE(op->share);
+    tt_list_push_back(&op->driver->pruner->queue, &pull->link);
+    cri_pruner_run(op->driver->pruner);
+}
+
+/* ---- lifecycle ---- */
+
+static void load_pull(struct cri_pruner *pruner, const char *file)
+{
+    uint64_t began_ms;
+    if (!tt_str_to_u64(tt_str(file, strcspn(file, "-")), &began_ms)) {
+        return;
+    }
+    struct cri_pull *pull = pull_new(tt_xasprintf("%s/%s", pruner->dir, file), began_ms);
+    TT_AUTO_BUF struct tt_buf name;
+    tt_buf_init(&name, NAME_SIZE);
+    if (tt_file_read(pull->path, NAME_SIZE, &name, NULL) != TT_OK || name.len == 0) {
+        pull_remove(pull);
+        return;
+    }
+    (void)snprintf(pull->name, sizeof pull->name, "%.*s", TT_STR_ARG(tt_buf_view(&name)));
+    add_candidate(pull, pull->name);
+    tt_list_push_back(&pruner->queue, &pull->link);
+}
+
+int cri_pruner_new(struct cri_driver *driver, const char *root, struct cri_pruner **ret_pruner,
+                   struct tt_err *err)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/image-pulls/pending", root);
+    int r = tt_dir_create(path, 0700, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return TT_FAIL_ERRNO(err, errno, "open %s", path);
+    }
+    struct cri_pruner *pruner = TT_NEW(struct cri_pruner);
+    pruner->driver = driver;
+    pruner->dir = TT_TAKE(path);
+    tt_list_init(&pruner->queue);
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        load_pull(pruner, entry->d_name);
+    }
+    (void)closedir(dir);
+    *ret_pruner = pruner;
+    return TT_OK;
+}
+
+void cri_pruner_free(struct cri_pruner *pruner)
+{
+    if (pruner == NULL) {
+        return;
+    }
+    while (!tt_list_empty(&pruner->queue)) {
+        pull_free(first_pull(pruner));
+    }
+    tt_free(pruner->dir);
+    tt_free(pruner);
+}

@@ -1,0 +1,37 @@
+/* Removes what a pull added to containerd and must not remain, so that tenants cannot grow the
+ * list of images beyond the size of a CRI response (ADR 0494).
+ *
+ * Ownership: the driver owns the pruner, and the pruner owns its pulls.
+ * Thread: the loop thread.
+ * Errors: a cleanup is retried while the runtime is unreachable; other failures are logged. */
+#ifndef AGENT_RUNTIME_CRI_PRUNE_H
+#define AGENT_RUNTIME_CRI_PRUNE_H
+
+#include "base/err.h"
+#include "proto/cri.pb-c.h"
+
+struct cri_driver;
+struct cri_op;
+struct cri_pruner;
+struct cri_pull;
+
+/* Creates a pruner, and queues the pulls that an earlier agent with the data directory `root` did
+ * not clean up. */
+int cri_pruner_new(struct cri_driver *driver, const char *root, struct cri_pruner **ret_pruner,
+                   struct tt_err *err) TT_MUST_USE;
+void cri_pruner_free(struct cri_pruner *pruner);
+/* Starts the next cleanup, unless one is running or the runtime is not ready. */
+void cri_pruner_run(struct cri_pruner *pruner);
+
+/* Records on disk that `op` is about to pull, and sets op->pull. `present` lists the node's images,
+ * or is NULL. On success, the caller must call cri_pull_end. */
+int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *present,
+                   struct tt_err *err) TT_MUST_USE;
+/* Notes that the pull of `op` yielded `image`. Returns false if the pruner has meanwhile removed
+ * the names that it pulled. */
+bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image);
+/* Queues the cleanup of op->pull. Takes op->share until then, so that a namespace cannot pull
+ * faster than the pruner removes. */
+void cri_pull_end(struct cri_op *op);
+
+#endif
