@@ -6,14 +6,22 @@
 #include "lib/json/build.h"
 #include "model/kinds/network/service_address.h"
 #include "model/object/keys.h"
+#include "reconciler/containers/revision_cache.h"
 #include "reconciler/engine/condition.h"
 
 #define PREFIX "o/core/services/"
-enum { SERVICES_MAX = 1 << 20, CACHED_SIZE_MIN = 4 << 10, FIELD_SIZE_MAX = 64 };
+enum { CACHED_SIZE_MIN = 4 << 10, FIELD_SIZE_MAX = 64 };
 
 struct entry {
-    uint64_t revision;
+    struct revision_entry header;
     struct tt_buf summary; /* empty: the Service is skipped */
+};
+struct scan {
+    struct tt_map *cache;
+    struct tt_pass *pass;
+    struct tt_arena *scratch; /* reset after each Service */
+    int (*each)(void *ctx, const struct tt_view *service, struct tt_err *err);
+    void *ctx;
 };
 
 static void free_entry(void *value)
@@ -24,7 +32,7 @@ static void free_entry(void *value)
 
 struct tt_map *service_cache_new(void)
 {
-    return tt_map_new(SERVICES_MAX, free_entry);
+    return revision_cache_new(free_entry);
 }
 
 static bool may_be_balancer(const struct tt_item *item)
@@ -76,28 +84,22 @@ static yyjson_mut_val *summarize(const struct tt_view *service, yyjson_mut_doc *
         TT_IN(tt_json_get(service->root, "status.loadBalancer.ingress")));
 }
 
-/* Returns the entry for the item's revision, or NULL if the Service cannot be cached. */
-static const struct entry *find_entry(struct tt_map *cache, struct tt_pass *pass,
-                                      const struct tt_item *item, struct tt_arena *scratch)
+/* Caches the Service and returns its entry, or NULL if it cannot be cached. */
+static const struct entry *add_entry(const struct scan *scan, const struct tt_item *item)
 {
-    struct entry *entry = tt_map_get(cache, item->key);
-    if (entry != NULL && entry->revision == item->mod_revision) {
-        return entry;
-    }
-    entry = TT_NEW(struct entry);
-    entry->revision = item->mod_revision;
+    struct entry *entry = TT_NEW(struct entry);
     tt_buf_init(&entry->summary, item->value.bytes.len);
     bool ok = true;
     if (may_be_balancer(item)) {
         struct tt_view view;
-        ok = tt_pass_peek(pass, item, &view, NULL) == TT_OK && view.root != NULL;
-        yyjson_mut_val *summary = ok ? summarize(&view, tt_json_new(scratch)) : NULL;
+        ok = tt_pass_peek(scan->pass, item, &view, NULL) == TT_OK && view.root != NULL;
+        yyjson_mut_val *summary = ok ? summarize(&view, tt_json_new(scan->scratch)) : NULL;
         if (summary != NULL) {
             tt_json_mut_write(&entry->summary, summary);
         }
         ok = summary != NULL && tt_buf_ok(&entry->summary);
     }
-    if (!ok || tt_map_set(cache, item->key, entry, NULL) != TT_OK) {
+    if (!ok || revision_cache_set(scan->cache, item, &entry->header, NULL) != TT_OK) {
         free_entry(entry);
         return NULL;
     }
@@ -105,22 +107,23 @@ static const struct entry *find_entry(struct tt_map *cache, struct tt_pass *pass
 }
 
 /* Stores the Service or its summary in *ret_view. Its item is NULL if the Service is skipped. */
-static int read_service(struct tt_map *cache, struct tt_pass *pass, const struct tt_item *item,
-                        struct tt_arena *scratch, struct tt_view *ret_view, struct tt_err *err)
+static int read_service(const struct scan *scan, const struct tt_item *item,
+                        const struct entry *entry, struct tt_view *ret_view, struct tt_err *err)
 {
-    const struct entry *entry =
-        item->value.bytes.len >= CACHED_SIZE_MIN ? find_entry(cache, pass, item, scratch) : NULL;
+    if (entry == NULL && item->value.bytes.len >= CACHED_SIZE_MIN) {
+        entry = add_entry(scan, item);
+    }
     *ret_view = (struct tt_view){.item = NULL};
     if (entry == NULL) {
-        return may_be_balancer(item) ? tt_pass_peek(pass, item, ret_view, err) : TT_OK;
+        return may_be_balancer(item) ? tt_pass_peek(scan->pass, item, ret_view, err) : TT_OK;
     }
     struct tt_str summary = tt_buf_view(&entry->summary);
     if (summary.len == 0) {
         return TT_OK;
     }
     yyjson_doc *doc;
-    tt_arena_reset(scratch);
-    int r = tt_json_read(scratch, summary, &doc, err);
+    tt_arena_reset(scan->scratch);
+    int r = tt_json_read(scan->scratch, summary, &doc, err);
     if (r == TT_OK) {
         *ret_view = (struct tt_view){.item = item, .root = yyjson_doc_get_root(doc)};
         (void)tt_key_parse(item->key, &ret_view->ref); /* it was parsed with the Service */
@@ -128,16 +131,17 @@ static int read_service(struct tt_map *cache, struct tt_pass *pass, const struct
     return r;
 }
 
-static void remove_outdated(struct tt_map *cache, const struct tt_version *version)
+static int visit_service(void *ctx, const struct tt_item *item, const void *entry,
+                         struct tt_err *err)
 {
-    struct tt_str key;
-    void *value;
-    for (size_t i = 0; tt_map_next(cache, &i, &key, &value);) {
-        const struct tt_item *item = tt_version_get(version, key);
-        if (item == NULL || item->mod_revision != ((const struct entry *)value)->revision) {
-            (void)tt_map_remove(cache, key); /* present */
-        }
+    const struct scan *scan = ctx;
+    struct tt_view view;
+    int r = read_service(scan, item, entry, &view, err);
+    if (r == TT_OK && view.item != NULL) {
+        r = scan->each(scan->ctx, &view, err);
     }
+    tt_arena_reset(scan->scratch);
+    return r;
 }
 
 int service_cache_each(struct tt_map *cache, struct tt_pass *pass,
@@ -145,17 +149,6 @@ int service_cache_each(struct tt_map *cache, struct tt_pass *pass,
                        void *ctx, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
-    TT_AUTO(tt_scan) scan = NULL;
-    TT_AUTO_BUF struct tt_buf end;
-    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX);
-    tt_key_prefix_end(TT_STR(PREFIX), &end);
-    remove_outdated(cache, pass->version);
-    int r = tt_scan_new(pass->version, TT_STR(PREFIX), tt_buf_view(&end), 0, &scan, err);
-    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
-        struct tt_view view;
-        r = read_service(cache, pass, item, scratch, &view, err);
-        r = r == TT_OK && view.item != NULL ? each(ctx, &view, err) : r;
-        tt_arena_reset(scratch);
-    }
-    return r;
+    struct scan scan = {cache, pass, scratch, each, ctx};
+    return revision_cache_each(cache, pass->version, TT_STR(PREFIX), visit_service, &scan, err);
 }

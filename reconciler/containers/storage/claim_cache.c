@@ -5,25 +5,30 @@
 #include "base/mem.h"
 #include "lib/json/find.h"
 #include "model/kinds/storage/volume.h"
-#include "model/object/keys.h"
+#include "reconciler/containers/revision_cache.h"
 
 #define PREFIX "o/core/persistentvolumeclaims/"
-enum { CLAIMS_MAX = 1 << 20 };
 
 struct span {
     uint32_t offset, len;
 };
 struct entry {
-    uint64_t revision;
+    struct revision_entry header;
     tt_i128 size;
     struct span uid, volume, class, node;
     unsigned modes;
     bool is_block, is_bound, has_finalizer, is_deleting, has_selector;
 };
+struct scan {
+    struct tt_map *cache;
+    struct tt_pass *pass;
+    int (*each)(void *ctx, const struct claim *claim, struct tt_err *err);
+    void *ctx;
+};
 
 struct tt_map *claim_cache_new(void)
 {
-    return tt_map_new(CLAIMS_MAX, tt_free);
+    return revision_cache_new(tt_free);
 }
 
 static struct span span_of(struct tt_str text, struct tt_str part)
@@ -52,7 +57,6 @@ static int parse_claim(struct tt_pass *pass, const struct tt_item *item, struct 
     struct tt_str node = tt_json_find_str(tt_json_find_value(text, TT_STR("metadata")),
                                           TT_STR("annotations"), TT_STR(TT_VOLUME_SELECTED_NODE));
     *out = (struct entry){
-        .revision = item->mod_revision,
         .size = request.size,
         .uid = span_of(text, tt_json_find_str(text, TT_STR("metadata"), TT_STR("uid"))),
         .volume = span_of(text, tt_json_find_str(text, TT_STR("spec"), TT_STR("volumeName"))),
@@ -67,66 +71,44 @@ static int parse_claim(struct tt_pass *pass, const struct tt_item *item, struct 
     return TT_OK;
 }
 
-static int read_claim(struct tt_map *cache, struct tt_pass *pass, const struct tt_item *item,
-                      struct claim *out, struct tt_err *err)
+static int visit_claim(void *ctx, const struct tt_item *item, const void *cached,
+                       struct tt_err *err)
 {
-    struct entry *entry = tt_map_get(cache, item->key);
-    if (entry == NULL || entry->revision != item->mod_revision) {
-        entry = TT_NEW(struct entry);
-        int r = parse_claim(pass, item, entry, err);
-        if (r != TT_OK || (r = tt_map_set(cache, item->key, entry, err)) != TT_OK) {
-            tt_free(entry);
+    const struct scan *scan = ctx;
+    const struct entry *entry = cached;
+    if (entry == NULL) {
+        TT_AUTO_FREE struct entry *parsed = TT_NEW(struct entry);
+        int r = parse_claim(scan->pass, item, parsed, err);
+        if (r != TT_OK ||
+            (r = revision_cache_set(scan->cache, item, &parsed->header, err)) != TT_OK) {
             return r;
         }
+        entry = TT_TAKE(parsed);
     }
     struct tt_str key = tt_str_skip(item->key, sizeof PREFIX - 1), name = key, ns = key;
     (void)tt_str_cut(&name, '/', &ns); /* the key was parsed with the claim */
-    *out = (struct claim){.item = item,
-                          .key = key,
-                          .ns = ns,
-                          .name = name,
-                          .uid = text_of(item, entry->uid),
-                          .volume = text_of(item, entry->volume),
-                          .request = {.class = text_of(item, entry->class),
-                                      .node = text_of(item, entry->node),
-                                      .size = entry->size,
-                                      .modes = entry->modes,
-                                      .is_block = entry->is_block},
-                          .is_bound = entry->is_bound,
-                          .has_finalizer = entry->has_finalizer,
-                          .is_deleting = entry->is_deleting,
-                          .has_selector = entry->has_selector};
-    return TT_OK;
-}
-
-static void remove_deleted(struct tt_map *cache, const struct tt_version *version)
-{
-    struct tt_str key;
-    void *value;
-    for (size_t i = 0; tt_map_next(cache, &i, &key, &value);) {
-        if (tt_version_get(version, key) == NULL) {
-            (void)tt_map_remove(cache, key); /* present */
-        }
-    }
+    const struct claim claim = {.item = item,
+                                .key = key,
+                                .ns = ns,
+                                .name = name,
+                                .uid = text_of(item, entry->uid),
+                                .volume = text_of(item, entry->volume),
+                                .request = {.class = text_of(item, entry->class),
+                                            .node = text_of(item, entry->node),
+                                            .size = entry->size,
+                                            .modes = entry->modes,
+                                            .is_block = entry->is_block},
+                                .is_bound = entry->is_bound,
+                                .has_finalizer = entry->has_finalizer,
+                                .is_deleting = entry->is_deleting,
+                                .has_selector = entry->has_selector};
+    return scan->each(scan->ctx, &claim, err);
 }
 
 int claim_cache_each(struct tt_map *cache, struct tt_pass *pass,
                      int (*each)(void *ctx, const struct claim *claim, struct tt_err *err),
                      void *ctx, struct tt_err *err)
 {
-    TT_AUTO(tt_scan) scan = NULL;
-    TT_AUTO_BUF struct tt_buf end;
-    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX);
-    tt_key_prefix_end(TT_STR(PREFIX), &end);
-    size_t count = 0;
-    int r = tt_scan_new(pass->version, TT_STR(PREFIX), tt_buf_view(&end), 0, &scan, err);
-    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL; count++) {
-        struct claim claim;
-        r = read_claim(cache, pass, item, &claim, err);
-        r = r == TT_OK ? each(ctx, &claim, err) : r;
-    }
-    if (r != TT_OK || tt_map_count(cache) > count) {
-        remove_deleted(cache, pass->version);
-    }
-    return r;
+    struct scan scan = {cache, pass, each, ctx};
+    return revision_cache_each(cache, pass->version, TT_STR(PREFIX), visit_claim, &scan, err);
 }
