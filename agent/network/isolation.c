@@ -2,8 +2,9 @@
  * an isolated pod, a verdict map continues from there:
  *   pod address -> entering-ADDRESS: jump to each of the pod's policies, then drop
  *   policy      -> entering/NAMESPACE/INDEX: accept the allowed peers
- * Only the policies of local pods are written. Each namespace is one section, so no packet sees a
- * partial update. */
+ * Only the policies of local pods are written. The policies of a namespace are one section, and
+ * each pod is a child of it, so a pod starts or stops without an update of the policies. A commit
+ * is atomic, so no packet sees a partial update. See ADR 0495. */
 #include "agent/network/isolation.h"
 
 #include <stdio.h>
@@ -19,7 +20,9 @@ enum {
     ARENA_MAX = 64 << 20,
     POLICIES_MAX = 1 << 14,
     SETS_MAX = 1024, /* anonymous sets of a namespace; adding one searches all sets of the table */
-    POLICIES_TEXT_MAX = 6 << 20
+    POLICIES_TEXT_MAX = 6 << 20, /* of a namespace, including the chains of its pods */
+    RELEASES = 4096,             /* addresses that share a slot only cause earlier updates */
+    REVOCATION_MS = 10000        /* time for the leader to remove a released address */
 };
 
 static const struct side {
@@ -29,12 +32,15 @@ static const struct side {
 } sides[SIDES] = {{"ingress", "entering", "saddr"}, {"egress", "leaving", "daddr"}};
 
 struct ns_state {
-    char *json;      /* owned; NULL if the object does not exist */
-    bool is_changed; /* not yet applied to the ruleset */
+    char *json;          /* owned; NULL if the object does not exist */
+    uint64_t applied_ms; /* time of the last update of the ruleset */
+    bool is_changed;     /* not yet applied to the ruleset */
+    bool is_urgent;      /* the pacer cannot defer the change */
 };
 struct isolation {
-    struct tt_map *namespaces; /* owned; namespace -> struct ns_state */
-    bool is_dirty;             /* at least one namespace has changed */
+    struct tt_map *namespaces;      /* owned; namespace -> struct ns_state */
+    bool is_dirty;                  /* at least one namespace has changed */
+    uint64_t released_ms[RELEASES]; /* by address modulo RELEASES; 0 = never */
 };
 /* A namespace's ruleset section under construction. */
 struct section {
@@ -42,9 +48,8 @@ struct section {
     struct tt_str ns;                     /* borrowed */
     yyjson_val *root;                     /* the object; NULL if unusable */
     struct tt_buf policies;               /* commands that add policy chains */
-    struct tt_buf pods;                   /* commands that add pod chains and elements */
-    struct tt_buf remove;                 /* commands that delete elements and pod chains */
-    struct tt_buf remove_policies;        /* commands that delete policy chains; run last */
+    struct tt_buf remove_policies;        /* commands that delete policy chains */
+    size_t pods_size;                     /* of the commands that add pod chains and elements */
     size_t set_count;                     /* anonymous sets in `policies` */
     uint8_t is_used[SIDES][POLICIES_MAX]; /* a local pod needs the policy */
 };
@@ -209,7 +214,7 @@ static yyjson_val *find_pod(const struct section *section, const struct attachme
 }
 
 static void jump_to_policies(struct section *section, size_t side, const char *chain,
-                             yyjson_val *indexes)
+                             yyjson_val *indexes, struct tt_buf *out)
 {
     size_t i, n;
     yyjson_val *item;
@@ -222,19 +227,19 @@ static void jump_to_policies(struct section *section, size_t side, const char *c
         if (tt_json_to_i64(item, &index) && index >= 0 && (uint64_t)index < count) {
             section->is_used[side][index] = 1;
             policy_chain(section, side, (size_t)index, policy);
-            tt_buf_printf(&section->pods, "add rule ip %s %s jump %s\n", section->to->table, chain,
-                          policy);
+            tt_buf_printf(out, "add rule ip %s %s jump %s\n", section->to->table, chain, policy);
         }
     }
 }
 
-static void write_pod(struct section *section, const struct attachment *pod, struct tt_buf *chains)
+/* Appends the rules of a pod with the object's `entry`. A NULL entry isolates the pod, and
+ * then `section` may be NULL. */
+static void write_pod(struct section *section, const char *table, uint32_t pod, yyjson_val *entry,
+                      struct tt_buf *add, struct tt_buf *remove)
 {
-    const char *table = section->to->table;
-    yyjson_val *entry = find_pod(section, pod);
     char address[TT_IPV4_TEXT_SIZE];
     char chain[NAME_SIZE];
-    tt_ipv4_format(pod->address, address);
+    tt_ipv4_format(pod, address);
     for (size_t side = 0; side < SIDES; side++) {
         const char *map = sides[side].chain;
         yyjson_val *indexes = yyjson_obj_get(entry, sides[side].list);
@@ -242,34 +247,73 @@ static void write_pod(struct section *section, const struct attachment *pod, str
             continue; /* no policy selects the pod */
         }
         (void)snprintf(chain, sizeof chain, "%s-%s", map, address); /* always fits */
-        tt_buf_printf(&section->pods, "add chain ip %s %s\n", table, chain);
-        jump_to_policies(section, side, chain, indexes);
-        tt_buf_printf(&section->pods,
-                      "add rule ip %s %s drop\nadd element ip %s %s { %s : goto %s }\n", table,
+        tt_buf_printf(add, "add chain ip %s %s\n", table, chain);
+        if (entry != NULL) {
+            jump_to_policies(section, side, chain, indexes, add);
+        }
+        tt_buf_printf(add, "add rule ip %s %s drop\nadd element ip %s %s { %s : goto %s }\n", table,
                       chain, table, map, address, chain);
-        tt_buf_printf(&section->remove, "delete element ip %s %s { %s }\n", table, map, address);
-        tt_buf_printf(chains, "delete chain ip %s %s\n", table, chain);
+        tt_buf_printf(remove, "delete element ip %s %s { %s }\ndelete chain ip %s %s\n", table, map,
+                      address, table, chain);
     }
 }
 
 /* ---- sections ---- */
 
-static void write_section(struct section *section)
+/* Returns the pod's namespace, or an empty string if its name has none. */
+static struct tt_str namespace_of(const struct attachment *pod)
 {
-    TT_AUTO_BUF struct tt_buf chains;
-    size_t cursor = 0;
+    struct tt_str name = tt_str_c(pod->name), ns = TT_STR("");
+    return tt_str_find(name, '/') >= 0 && tt_str_cut(&name, '/', &ns) ? ns : TT_STR("");
+}
+
+static struct ruleset_child child_of(const struct attachment *pod)
+{
+    return (struct ruleset_child){"isolation", namespace_of(pod), tt_str_c(pod->sandbox)};
+}
+
+/* Puts the rules of one pod. Their fallback isolates the pod, and so does a NULL `section`. */
+static int put_pod(struct section *section, const struct attachment *pod,
+                   const struct isolation_target *to, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf add, remove, add_fallback, remove_fallback;
+    tt_buf_init(&add, TEXT_MAX);
+    tt_buf_init(&remove, TEXT_MAX);
+    tt_buf_init(&add_fallback, TEXT_MAX);
+    tt_buf_init(&remove_fallback, TEXT_MAX);
+    yyjson_val *entry = section != NULL ? find_pod(section, pod) : NULL;
+    write_pod(section, to->table, pod->address, entry, &add, &remove);
+    write_pod(NULL, to->table, pod->address, NULL, &add_fallback, &remove_fallback);
+    if (section != NULL) {
+        section->pods_size += add.len;
+    }
+    const struct ruleset_child child = child_of(pod);
+    const struct ruleset_scripts desired = {tt_buf_view(&add), tt_buf_view(&remove)};
+    const struct ruleset_scripts fallback = {tt_buf_view(&add_fallback),
+                                             tt_buf_view(&remove_fallback)};
+    return ruleset_put_child(to->rules, &child, tt_buf_ok(&add) ? &desired : &fallback, &fallback,
+                             err);
+}
+
+/* Puts the rules of the namespace's local pods. A NULL `section` isolates them. */
+static int put_pods(struct section *section, struct tt_str ns, const struct isolation_target *to,
+                    struct tt_err *err)
+{
     const struct attachment *pod;
-    size_t index, n;
-    yyjson_val *policy;
-    tt_buf_init(&chains, TEXT_MAX);
-    while ((pod = attachments_next(section->to->pods, &cursor)) != NULL) {
-        struct tt_str name = tt_str_c(pod->name);
-        if (pod != section->to->removed && tt_str_starts(name, section->ns) &&
-            name.len > section->ns.len && name.ptr[section->ns.len] == '/') {
-            write_pod(section, pod, &chains);
+    int r = TT_OK;
+    for (size_t cursor = 0; r == TT_OK && (pod = attachments_next(to->pods, &cursor)) != NULL;) {
+        bool fits = section != NULL && section->pods_size <= POLICIES_TEXT_MAX;
+        if (pod != to->removed && tt_str_eq(namespace_of(pod), ns)) {
+            r = put_pod(fits ? section : NULL, pod, to, err);
         }
     }
-    tt_buf_str(&section->remove, tt_buf_view(&chains));
+    return r;
+}
+
+static void write_policies(struct section *section)
+{
+    size_t index, n;
+    yyjson_val *policy;
     yyjson_arr_foreach(yyjson_obj_get(section->root, "policies"), index, n, policy)
     {
         for (size_t side = 0; index < POLICIES_MAX && side < SIDES; side++) {
@@ -278,51 +322,35 @@ static void write_section(struct section *section)
             }
         }
     }
-    tt_buf_str(&section->remove, tt_buf_view(&section->remove_policies));
-    tt_buf_str(&section->policies, tt_buf_view(&section->pods));
 }
 
-/* Returns the rules for the object `root`. A NULL root isolates all pods of the namespace. */
-static struct section *section_new(struct tt_str ns, yyjson_val *root,
-                                   const struct isolation_target *to)
+/* Puts the rules for the object `root`. Fails closed: if `root` is NULL, the rules are too large or
+ * nftables rejects them, all pods of the namespace are isolated. */
+static int put_section(struct tt_str ns, yyjson_val *root, const struct isolation_target *to,
+                       struct tt_err *err)
 {
-    struct section *section = TT_NEW(struct section);
+    TT_AUTO_FREE struct section *section = TT_NEW(struct section);
     section->to = to;
     section->ns = ns;
     section->root = root;
     tt_buf_init(&section->policies, POLICIES_TEXT_MAX);
-    tt_buf_init(&section->pods, TEXT_MAX);
-    tt_buf_init(&section->remove, TEXT_MAX);
     tt_buf_init(&section->remove_policies, TEXT_MAX);
-    write_section(section);
-    return section;
-}
-
-static void section_free(struct section *section)
-{
+    int r = put_pods(section, ns, to, err);
+    write_policies(section);
+    size_t size = section->policies.len + section->pods_size;
+    bool fits = tt_buf_ok(&section->policies) && size <= POLICIES_TEXT_MAX;
+    pacer_add(to->pacer, ns, size + 1); /* parsing is charged even if there are no rules */
+    if (r == TT_OK && !fits) {
+        r = put_pods(NULL, ns, to, err);
+    }
+    if (r == TT_OK) {
+        const struct ruleset_scripts none = {TT_STR(""), TT_STR("")};
+        const struct ruleset_scripts desired = {tt_buf_view(&section->policies),
+                                                tt_buf_view(&section->remove_policies)};
+        r = ruleset_put_guarded(to->rules, "isolation", ns, fits ? &desired : &none, &none, err);
+    }
     tt_buf_fini(&section->policies);
-    tt_buf_fini(&section->pods);
-    tt_buf_fini(&section->remove);
     tt_buf_fini(&section->remove_policies);
-    tt_free(section);
-}
-
-/* Fails closed: if the rules are too large or nftables rejects them, all pods of the namespace are
- * isolated. */
-static int put_section(struct tt_str ns, yyjson_val *root, const struct isolation_target *to,
-                       struct tt_err *err)
-{
-    struct section *open = section_new(ns, root, to), *closed = section_new(ns, NULL, to);
-    const struct ruleset_scripts desired = {tt_buf_view(&open->policies),
-                                            tt_buf_view(&open->remove)};
-    const struct ruleset_scripts fallback = {tt_buf_view(&closed->policies),
-                                             tt_buf_view(&closed->remove)};
-    bool fits = tt_buf_ok(&open->policies) && tt_buf_ok(&open->remove);
-    pacer_add(to->pacer, ns, open->policies.len);
-    int r = ruleset_put_guarded(to->rules, "isolation", ns, fits ? &desired : &fallback, &fallback,
-                                err);
-    section_free(open);
-    section_free(closed);
     return r;
 }
 
@@ -348,11 +376,14 @@ int isolation_apply(struct isolation *isolation, const struct isolation_target *
     int r = TT_OK;
     while (r == TT_OK && tt_map_next(isolation->namespaces, &cursor, &ns, &value)) {
         struct ns_state *state = value;
-        if (!target->is_new && (!state->is_changed || !pacer_has_time(target->pacer, ns))) {
+        if (!target->is_new && !state->is_urgent &&
+            (!state->is_changed || !pacer_has_time(target->pacer, ns))) {
             continue;
         }
         r = apply_namespace(ns, state, target, err);
         state->is_changed = r != TT_OK;
+        state->is_urgent = r != TT_OK;
+        state->applied_ms = tt_clock_ms(tt_clock_real());
         if (r == TT_OK && state->json == NULL) {
             (void)tt_map_remove(isolation->namespaces, ns); /* safe during iteration */
         }
@@ -382,13 +413,39 @@ void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str 
     mark_dirty(isolation, state);
 }
 
-void isolation_touch(struct isolation *isolation, struct tt_str pod)
+/* Marks a namespace's pending change as urgent if its applied rules may still allow the previous
+ * pod with `address` as a peer. */
+static void expedite_revocations(struct isolation *isolation, uint32_t address)
 {
-    struct tt_str ns = TT_STR("");
-    struct ns_state *state =
-        tt_str_cut(&pod, '/', &ns) ? tt_map_get(isolation->namespaces, ns) : NULL;
+    uint64_t released_ms = isolation->released_ms[address % RELEASES];
+    struct tt_str ns;
+    void *value;
+    for (size_t i = 0; released_ms != 0 && tt_map_next(isolation->namespaces, &i, &ns, &value);) {
+        struct ns_state *state = value;
+        state->is_urgent |= state->is_changed && state->applied_ms < released_ms + REVOCATION_MS;
+    }
+}
+
+int isolation_add_pod(struct isolation *isolation, const struct attachment *pod,
+                      const struct isolation_target *target, struct tt_err *err)
+{
+    struct ns_state *state = tt_map_get(isolation->namespaces, namespace_of(pod));
+    expedite_revocations(isolation, pod->address);
+    if (state == NULL) {
+        return TT_OK;
+    }
+    mark_dirty(isolation, state); /* the object may already list the pod */
+    return put_pod(NULL, pod, target, err);
+}
+
+void isolation_remove_pod(struct isolation *isolation, const struct isolation_target *target)
+{
+    const struct ruleset_child child = child_of(target->removed);
+    struct ns_state *state = tt_map_get(isolation->namespaces, child.parent);
+    isolation->released_ms[target->removed->address % RELEASES] = tt_clock_ms(tt_clock_real());
+    ruleset_drop_child(target->rules, &child);
     if (state != NULL) {
-        mark_dirty(isolation, state);
+        mark_dirty(isolation, state); /* some of its policies may now be unused */
     }
 }
 

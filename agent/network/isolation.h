@@ -20,9 +20,6 @@ void isolation_free(struct isolation *isolation); /* accepts NULL */
 /* Records the NetworkIsolation object (compiled NetworkPolicies) of the namespace `ns` for the next
  * isolation_apply. Empty `json` means that it was deleted, which lifts isolation. */
 void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str json);
-/* Marks the NetworkPolicy rules of the namespace of `pod` (namespace/name) for reapplying. Call
- * when the pod is added or removed. Does nothing if the namespace has no NetworkIsolation. */
-void isolation_touch(struct isolation *isolation, struct tt_str pod);
 /* Reports whether there are NetworkPolicy changes that isolation_apply has not applied yet. */
 bool isolation_is_dirty(const struct isolation *isolation);
 
@@ -39,5 +36,13 @@ struct isolation_target {
  * too large, its pods can communicate only with the node. */
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
                     struct tt_err *err) TT_MUST_USE;
+/* Writes rules that isolate a starting pod to target->rules, if its namespace has a
+ * NetworkIsolation. Their size does not depend on the policies. The next isolation_apply that does
+ * not defer the namespace replaces them. If the pod reuses a recently released address, that call
+ * does not defer the changes that may revoke the permissions of the address. */
+int isolation_add_pod(struct isolation *isolation, const struct attachment *pod,
+                      const struct isolation_target *target, struct tt_err *err) TT_MUST_USE;
+/* Removes the rules of target->removed from target->rules, and marks its namespace as changed. */
+void isolation_remove_pod(struct isolation *isolation, const struct isolation_target *target);
 
 #endif

@@ -117,19 +117,32 @@ static void write_result(const struct cni_request *request, const struct pod_lin
     tt_json_object_end(&json);
 }
 
-/* Applies network policies and namespace limits to `rules`, excluding the pod `removed` unless
- * NULL. A `pacer` may defer policies. The caller commits. */
-static int apply_policies(struct network *network, struct ruleset *rules, struct pacer *pacer,
-                          const struct attachment *removed, struct tt_err *err)
+static struct isolation_target target_of(const struct network *network, struct ruleset *rules)
 {
-    const struct isolation_target target = {.pods = network->attachments,
-                                            .removed = removed,
-                                            .rules = rules,
-                                            .table = network->table,
-                                            .pacer = pacer,
-                                            .is_new = rules != network->rules};
-    int r = throttle_apply(network->throttle, rules, target.is_new, err);
-    return r != TT_OK ? r : isolation_apply(network->isolation, &target, err);
+    return (struct isolation_target){.pods = network->attachments,
+                                     .rules = rules,
+                                     .table = network->table,
+                                     .pacer = network->pacer,
+                                     .is_new = rules != network->rules};
+}
+
+/* Adds namespace limits and network policies to the rules, and commits them. Charges the CPU time
+ * since `began_ns` to the namespaces that changed, and schedules the deferred changes. */
+static int commit_rules(struct network *network, const struct isolation_target *target,
+                        uint64_t began_ns, struct tt_err *err)
+{
+    int r = throttle_apply(network->throttle, target->rules, target->is_new, err);
+    r = r != TT_OK ? r : isolation_apply(network->isolation, target, err);
+    r = r != TT_OK ? r : ruleset_commit(target->rules, err);
+    uint64_t cpu_ms = target->is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
+    uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
+    const uv_handle_t *batch = (uv_handle_t *)&network->batch.uv;
+    network->is_dirty |= r != TT_OK || delay_ms > 0;
+    if (delay_ms > 0 && !uv_is_closing(batch) &&
+        (!uv_is_active(batch) || delay_ms < uv_timer_get_due_in(&network->batch.uv))) {
+        tt_timer_start(&network->batch, delay_ms, 0);
+    }
+    return r;
 }
 
 static int detach(struct network *network, struct tt_str sandbox, struct tt_err *err)
@@ -141,9 +154,10 @@ static int detach(struct network *network, struct tt_str sandbox, struct tt_err 
     if (r == TT_OK && pod != NULL) {
         pod_rules_drop(network->rules, sandbox);
         throttle_remove_pod(network->throttle, pod->address);
-        isolation_touch(network->isolation, tt_str_c(pod->name));
-        r = apply_policies(network, network->rules, NULL, pod, err);
-        r = r != TT_OK ? r : ruleset_commit(network->rules, err);
+        struct isolation_target target = target_of(network, network->rules);
+        target.removed = pod;
+        isolation_remove_pod(network->isolation, &target);
+        r = commit_rules(network, &target, tt_clock_thread_ns(), err);
         service_proxy_sync_pod(network->proxy, pod);
     }
     if (r == TT_OK) { /* the address is now safe to reuse */
@@ -158,10 +172,10 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
 {
     link->address = pod->address;
     throttle_add_pod(network->throttle, pod->address, tt_str_c(pod->name));
-    isolation_touch(network->isolation, tt_str_c(pod->name));
+    const struct isolation_target target = target_of(network, network->rules);
     int r = pod_rules_put(network->rules, network->table, pod, err);
-    r = r != TT_OK ? r : apply_policies(network, network->rules, NULL, NULL, err);
-    r = r != TT_OK ? r : ruleset_commit(network->rules, err);
+    r = r != TT_OK ? r : isolation_add_pod(network->isolation, pod, &target, err);
+    r = r != TT_OK ? r : commit_rules(network, &target, tt_clock_thread_ns(), err);
     r = r != TT_OK ? r : pod_link_remove(link->name, err); /* left by an interrupted attempt */
     return r != TT_OK ? r : pod_link_add(link, err);
 }
@@ -319,14 +333,9 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
     services_set_node(network->services, network->config.node_name, own.node.address, own.gateway);
     uint64_t began_ns = tt_clock_thread_ns();
     int r = services_apply(network->services, rules, network->table, is_new, err);
-    r = r != TT_OK ? r : apply_policies(network, rules, network->pacer, NULL, err);
-    r = r != TT_OK ? r : ruleset_commit(rules, err);
-    uint64_t cpu_ms = is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
-    uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
-    network->is_dirty = r != TT_OK || delay_ms > 0;
-    if (delay_ms > 0 && !uv_is_closing((uv_handle_t *)&network->batch.uv)) {
-        tt_timer_start(&network->batch, delay_ms, 0);
-    }
+    const struct isolation_target target = target_of(network, rules);
+    network->is_dirty = r != TT_OK;
+    r = r != TT_OK ? r : commit_rules(network, &target, began_ns, err);
     if (r == TT_OK) {
         service_proxy_sync(network->proxy);
     }
@@ -438,20 +447,6 @@ static void sync_network(struct network *network)
 
 /* ---- Node events ---- */
 
-static bool read_address(yyjson_val *node, uint32_t *ret_address)
-{
-    size_t index;
-    size_t count;
-    yyjson_val *address;
-    yyjson_arr_foreach(tt_json_get(node, "status.addresses"), index, count, address)
-    {
-        if (tt_str_eq_c(tt_json_get_str(address, "type"), "InternalIP")) {
-            return tt_ipv4_parse(tt_json_get_str(address, "address"), ret_address);
-        }
-    }
-    return false;
-}
-
 static void set_pod_cidr(struct network *network, struct tt_cidr range)
 {
     char text[TT_CIDR_TEXT_SIZE];
@@ -486,7 +481,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
         set_pod_cidr(network, node.range);
     }
     if (!is_own) {
-        bool is_routable = has_range && read_address(root, &node.address);
+        bool is_routable = has_range && peers_read_address(root, &node.address);
         network->is_dirty |= peers_set(network->peers, object->name, is_routable ? &node : NULL);
         sync_network(network);
     }

@@ -175,3 +175,17 @@ void peers_free(struct peers *peers)
         tt_free(peers);
     }
 }
+
+bool peers_read_address(yyjson_val *node, uint32_t *ret_address)
+{
+    size_t index;
+    size_t count;
+    yyjson_val *address;
+    yyjson_arr_foreach(tt_json_get(node, "status.addresses"), index, count, address)
+    {
+        if (tt_str_eq_c(tt_json_get_str(address, "type"), "InternalIP")) {
+            return tt_ipv4_parse(tt_json_get_str(address, "address"), ret_address);
+        }
+    }
+    return false;
+}

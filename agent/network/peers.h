@@ -11,6 +11,7 @@
 
 #include "agent/network/overlay.h"
 #include "agent/network/ruleset.h"
+#include "lib/json/json.h"
 
 struct peers;
 struct peers *peers_new(void);
@@ -32,5 +33,8 @@ struct peers_local {
  * adds those of all nodes again. Skips a node whose CIDR overlaps this or another node's, or whose
  * address a third node has. A node that shares this node's address gets rules but no route. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
+/* Stores the first InternalIP of the Node object `node` in *ret_address. Returns false if there is
+ * none or it is not an IPv4 address. */
+bool peers_read_address(yyjson_val *node, uint32_t *ret_address);
 
 #endif

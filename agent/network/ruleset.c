@@ -30,7 +30,9 @@ struct section {
     struct scripts desired;  /* none if dropped */
     struct scripts fallback; /* none unless the section is guarded */
     char *applied;           /* owned; reverts the kernel's state; NULL = none */
-    bool uses_fallback;
+    struct section *parent;  /* NULL unless the section is a child */
+    struct tt_map *children; /* owned; name -> struct section; NULL = none */
+    bool uses_fallback;      /* unused in a child */
 };
 struct ruleset {
     char table[NAME_MAX_SIZE];
@@ -49,14 +51,30 @@ static void set_scripts(struct scripts *scripts, const struct ruleset_scripts *f
     scripts->remove = from != NULL ? tt_str_xdup(from->remove) : NULL;
 }
 
+static bool uses_fallback(const struct section *section)
+{
+    return (section->parent != NULL ? section->parent : section)->uses_fallback;
+}
+
 static const struct scripts *scripts_of(const struct section *section)
 {
-    return section->uses_fallback ? &section->fallback : &section->desired;
+    return uses_fallback(section) ? &section->fallback : &section->desired;
+}
+
+/* Returns the next child of `section`, or NULL after the last. Start with *cursor set to 0. */
+static struct section *next_child(const struct section *section, size_t *cursor)
+{
+    struct tt_str key;
+    void *child;
+    bool exists = section->children != NULL && tt_map_next(section->children, cursor, &key, &child);
+    return exists ? child : NULL;
 }
 
 static void section_free(void *value)
 {
     struct section *section = value;
+    tt_list_remove(&section->link);
+    tt_map_free(section->children);
     tt_free(section->key);
     set_scripts(&section->desired, NULL);
     set_scripts(&section->fallback, NULL);
@@ -84,34 +102,78 @@ static struct tt_str key_of(const char *kind, struct tt_str name, char out[KEY_S
     return tt_str(out, (size_t)size);
 }
 
-int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
-                        const struct ruleset_scripts *desired,
-                        const struct ruleset_scripts *fallback, struct tt_err *err)
+/* Stores the section `key` of `sections` in *ret_section, and creates it if necessary. */
+static int ensure_section(struct tt_map *sections, struct tt_str key, struct section **ret_section,
+                          struct tt_err *err)
 {
-    char text[KEY_SIZE];
-    struct tt_str key = key_of(kind, name, text);
-    struct section *section = tt_map_get(ruleset->sections, key);
+    struct section *section = tt_map_get(sections, key);
     if (section == NULL) {
         section = TT_NEW(struct section);
         section->key = tt_str_xdup(key);
         tt_list_init(&section->link);
         tt_list_init(&section->rejected);
-        int r = tt_map_set(ruleset->sections, key, section, err);
+        int r = tt_map_set(sections, key, section, err);
         if (r != TT_OK) {
             section_free(section);
             return TT_WRAP(err, r, "add a section to the nftables ruleset");
         }
     }
+    *ret_section = section;
+    return TT_OK;
+}
+
+static void set_desired(struct ruleset *ruleset, struct section *section,
+                        const struct ruleset_scripts *desired,
+                        const struct ruleset_scripts *fallback)
+{
     /* A rejected section stays rejected until a retry succeeds, so that a tenant who keeps
      * changing it does not cause a search each time. */
     const char *current = scripts_of(section)->add;
-    const struct ruleset_scripts *next = section->uses_fallback ? fallback : desired;
+    const struct ruleset_scripts *next = uses_fallback(section) ? fallback : desired;
     if (current == NULL || next == NULL || !tt_str_eq_c(next->add, current)) {
         mark_changed(ruleset, section);
     }
     set_scripts(&section->desired, desired);
     set_scripts(&section->fallback, fallback);
-    return TT_OK;
+}
+
+int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
+                        const struct ruleset_scripts *desired,
+                        const struct ruleset_scripts *fallback, struct tt_err *err)
+{
+    char text[KEY_SIZE];
+    struct section *section = NULL;
+    int r = ensure_section(ruleset->sections, key_of(kind, name, text), &section, err);
+    if (r == TT_OK) {
+        set_desired(ruleset, section, desired, fallback);
+    }
+    return r;
+}
+
+int ruleset_put_child(struct ruleset *ruleset, const struct ruleset_child *child,
+                      const struct ruleset_scripts *desired, const struct ruleset_scripts *fallback,
+                      struct tt_err *err)
+{
+    char text[KEY_SIZE];
+    struct section *parent = NULL, *section = NULL;
+    int r =
+        ensure_section(ruleset->sections, key_of(child->kind, child->parent, text), &parent, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (parent->desired.add == NULL) {
+        const struct ruleset_scripts empty = {TT_STR(""), TT_STR("")};
+        set_desired(ruleset, parent, &empty, &empty);
+    }
+    if (parent->children == NULL) {
+        parent->children = tt_map_new(SECTIONS_MAX, section_free);
+    }
+    r = ensure_section(parent->children, child->name, &section, err);
+    if (r == TT_OK) {
+        section->parent = parent;
+        set_desired(ruleset, section, desired, fallback);
+    }
+    return r;
 }
 
 int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
@@ -125,11 +187,27 @@ void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
 {
     char text[KEY_SIZE];
     struct section *section = tt_map_get(ruleset->sections, key_of(kind, name, text));
+    if (section == NULL) {
+        return;
+    }
+    struct section *child;
+    for (size_t cursor = 0; (child = next_child(section, &cursor)) != NULL;) {
+        set_desired(ruleset, child, NULL, NULL);
+    }
+    set_desired(ruleset, section, NULL, NULL);
+    clear_rejection(section);
+}
+
+void ruleset_drop_child(struct ruleset *ruleset, const struct ruleset_child *child)
+{
+    char text[KEY_SIZE];
+    const struct section *parent =
+        tt_map_get(ruleset->sections, key_of(child->kind, child->parent, text));
+    struct section *section = parent != NULL && parent->children != NULL
+                                  ? tt_map_get(parent->children, child->name)
+                                  : NULL;
     if (section != NULL) {
-        set_scripts(&section->desired, NULL);
-        set_scripts(&section->fallback, NULL);
-        clear_rejection(section);
-        mark_changed(ruleset, section);
+        set_desired(ruleset, section, NULL, NULL);
     }
 }
 
@@ -169,6 +247,31 @@ static int run(const struct tt_buf *commands, bool is_dry, struct tt_err *err)
     return r;
 }
 
+static void write_script(const char *script, struct tt_buf *commands)
+{
+    tt_buf_c(commands, script != NULL ? script : "");
+}
+
+/* Appends the commands that install a section and then its children. */
+static void write_add(const struct section *section, struct tt_buf *commands)
+{
+    const struct section *child;
+    write_script(scripts_of(section)->add, commands);
+    for (size_t cursor = 0; (child = next_child(section, &cursor)) != NULL;) {
+        write_script(scripts_of(child)->add, commands);
+    }
+}
+
+/* Appends the commands that remove the children of a section and then the section. */
+static void write_remove(const struct section *section, struct tt_buf *commands)
+{
+    const struct section *child;
+    for (size_t cursor = 0; (child = next_child(section, &cursor)) != NULL;) {
+        write_script(child->applied, commands);
+    }
+    write_script(section->applied, commands);
+}
+
 static void write_all(struct ruleset *ruleset, struct tt_buf *commands)
 {
     size_t cursor = 0;
@@ -177,30 +280,38 @@ static void write_all(struct ruleset *ruleset, struct tt_buf *commands)
     tt_buf_printf(commands, "add table ip %s\ndelete table ip %s\nadd table ip %s\n%s",
                   ruleset->table, ruleset->table, ruleset->table, ruleset->base);
     while (tt_map_next(ruleset->sections, &cursor, &key, &value)) {
-        const char *add = scripts_of(value)->add;
-        tt_buf_c(commands, add != NULL ? add : "");
+        write_add(value, commands);
     }
 }
 
-static void write_changes(struct ruleset *ruleset, struct tt_buf *commands)
+/* Calls `write` for the changed sections, except for children whose parent has also changed. */
+static void write_changes(struct ruleset *ruleset,
+                          void (*write)(const struct section *section, struct tt_buf *commands),
+                          struct tt_buf *commands)
 {
     const struct tt_list *head = &ruleset->changed;
     for (const struct tt_list *node = head->next; node != head; node = node->next) {
         const struct section *section = TT_CONTAINER_OF(node, const struct section, link);
-        tt_buf_c(commands, section->applied != NULL ? section->applied : "");
-    }
-    for (const struct tt_list *node = head->next; node != head; node = node->next) {
-        const struct section *section = TT_CONTAINER_OF(node, const struct section, link);
-        const char *add = scripts_of(section)->add;
-        tt_buf_c(commands, add != NULL ? add : "");
+        if (section->parent == NULL || tt_list_empty(&section->parent->link)) {
+            write(section, commands);
+        }
     }
 }
 
-static void record_applied(struct section *section)
+static void set_applied(struct section *section)
 {
     const char *remove = scripts_of(section)->remove;
     tt_free(section->applied);
     section->applied = remove != NULL ? tt_xstrdup(remove) : NULL;
+}
+
+static void record_applied(struct section *section)
+{
+    struct section *child;
+    set_applied(section);
+    for (size_t cursor = 0; (child = next_child(section, &cursor)) != NULL;) {
+        set_applied(child);
+    }
 }
 
 static void mark_applied(struct ruleset *ruleset)
@@ -211,7 +322,9 @@ static void mark_applied(struct ruleset *ruleset)
         record_applied(section);
         if (section->desired.add == NULL) {
             TT_AUTO_FREE char *key = TT_TAKE(section->key); /* the map reads it while freeing */
-            (void)tt_map_remove(ruleset->sections, tt_str_c(key)); /* always present */
+            struct tt_map *owner =
+                section->parent != NULL ? section->parent->children : ruleset->sections;
+            (void)tt_map_remove(owner, tt_str_c(key)); /* always present */
         }
     }
 }
@@ -301,9 +414,9 @@ static void retry_rejected(struct ruleset *ruleset)
         if (section == first_failed) {
             return;
         }
-        tt_buf_c(&commands, section->applied);
-        tt_buf_c(&commands, section->desired.add);
         clear_rejection(section);
+        write_remove(section, &commands);
+        write_add(section, &commands);
         if (run(&commands, false, NULL) == TT_OK) {
             record_applied(section);
         } else {
@@ -320,7 +433,8 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
     if (ruleset->is_in_sync) {
         TT_AUTO_BUF struct tt_buf commands;
         tt_buf_init(&commands, TEXT_MAX);
-        write_changes(ruleset, &commands);
+        write_changes(ruleset, write_remove, &commands);
+        write_changes(ruleset, write_add, &commands);
         r = run(&commands, false, NULL); /* on any error, try a full replacement */
     }
     if (r != TT_OK) {

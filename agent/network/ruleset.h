@@ -6,6 +6,9 @@
  * whole table. If nftables rejects a section that has a fallback, the fallback takes its place and
  * the other sections are applied.
  *
+ * A section can have children, whose rules may refer to its objects. A change to a child is applied
+ * alone. A change to the parent also reinstalls its children, and they fall back together with it.
+ *
  * Ownership: scripts are copied.
  * Thread: a single thread that may block (about 250 ms for 1,000 Services).
  * Errors: the message from nftables; the desired state is retained. */
@@ -35,9 +38,21 @@ struct ruleset_scripts {
 int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
                         const struct ruleset_scripts *desired,
                         const struct ruleset_scripts *fallback, struct tt_err *err) TT_MUST_USE;
-/* Marks the group of nftables rules identified by `kind` and `name` for removal by the next
- * ruleset_commit. Does nothing if there is no such group. */
+struct ruleset_child {
+    const char *kind;     /* of the parent */
+    struct tt_str parent; /* the parent's name */
+    struct tt_str name;   /* unique within the parent */
+};
+/* Records rules like ruleset_put_guarded, as a child of a guarded section. Creates the parent
+ * without rules if it does not exist. */
+int ruleset_put_child(struct ruleset *ruleset, const struct ruleset_child *child,
+                      const struct ruleset_scripts *desired, const struct ruleset_scripts *fallback,
+                      struct tt_err *err) TT_MUST_USE;
+/* Marks the group of nftables rules identified by `kind` and `name`, and its children, for removal
+ * by the next ruleset_commit. Does nothing if there is no such group. */
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name);
+/* Marks one child for removal by the next ruleset_commit. Does nothing if it does not exist. */
+void ruleset_drop_child(struct ruleset *ruleset, const struct ruleset_child *child);
 /* Applies the recorded rule changes to the kernel's nftables table atomically. Replaces the whole
  * table on the first call and if the incremental update fails. On error, the changes stay recorded
  * for the next call. */

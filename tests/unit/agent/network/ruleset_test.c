@@ -1,5 +1,5 @@
-/* Tests how the ruleset handles sections that nftables rejects, against the kernel in a network
- * namespace of the test's own. */
+/* Tests how the ruleset handles children and sections that nftables rejects, against the kernel in
+ * a network namespace of the test's own. */
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -44,7 +44,7 @@ static bool kernel_has(const char *element)
 {
     struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
     assert_int_equal(nft_ctx_buffer_output(nft), 0);
-    assert_int_equal(nft_run_cmd_from_buffer(nft, "list map ip t m"), 0);
+    assert_int_equal(nft_run_cmd_from_buffer(nft, "list table ip t"), 0);
     bool found = strstr(nft_ctx_get_output_buffer(nft), element) != NULL;
     nft_ctx_free(nft);
     return found;
@@ -90,11 +90,99 @@ static void unguarded_section_fails_the_commit_and_rejects_no_other(void **state
     ruleset_free(rules);
 }
 
+/* Adds a chain that no section owns, and that therefore disappears if the table is replaced. The
+ * comment in the parent's chain disappears if the parent is reinstalled. */
+static void add_markers(void)
+{
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    assert_int_equal(nft_run_cmd_from_buffer(nft,
+                                             "add chain ip t same_table\n"
+                                             "add rule ip t parent accept comment same_parent"),
+                     0);
+    nft_ctx_free(nft);
+}
+
+static void put_parent(struct ruleset *rules, int port)
+{
+    char add[128];
+    (void)snprintf(add, sizeof add, "add chain ip t parent\nadd rule ip t parent tcp dport %d\n",
+                   port);
+    const struct ruleset_scripts desired = {tt_str_c(add), TT_STR("delete chain ip t parent\n")};
+    const struct ruleset_scripts fallback = {TT_STR(""), TT_STR("")};
+    assert_int_equal(ruleset_put_guarded(rules, "s", TT_STR("p"), &desired, &fallback, NULL),
+                     TT_OK);
+}
+
+/* Puts a child with the chain `name` that jumps to the parent, and whose fallback drops. */
+static void put_child(struct ruleset *rules, const char *name)
+{
+    char add[2][128], remove[64];
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(add[i], sizeof add[i], "add chain ip t %s\nadd rule ip t %s %s comment %s\n",
+                       name, name, i == 0 ? "jump parent" : "drop", name);
+    }
+    (void)snprintf(remove, sizeof remove, "delete chain ip t %s\n", name);
+    const struct ruleset_child child = {"s", TT_STR("p"), tt_str_c(name)};
+    const struct ruleset_scripts desired = {tt_str_c(add[0]), tt_str_c(remove)};
+    const struct ruleset_scripts fallback = {tt_str_c(add[1]), tt_str_c(remove)};
+    assert_int_equal(ruleset_put_child(rules, &child, &desired, &fallback, NULL), TT_OK);
+}
+
+static void child_changes_alone_and_follows_its_parent(void **state)
+{
+    struct ruleset *rules = new_ruleset();
+    (void)state;
+    put_child(rules, "web");
+    put_child(rules, "old");
+    put_parent(rules, 4001);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    add_markers();
+    put_child(rules, "db");
+    put_parent(rules, 4001);
+    ruleset_drop_child(rules, &(struct ruleset_child){"s", TT_STR("p"), TT_STR("old")});
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has("same_parent") && kernel_has("jump parent comment \"db\""));
+    assert_false(kernel_has("chain old"));
+
+    put_parent(rules, 4002);
+    ruleset_drop_child(rules, &(struct ruleset_child){"s", TT_STR("p"), TT_STR("db")});
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has("4002") && kernel_has("jump parent comment \"web\""));
+    assert_false(kernel_has("same_parent") || kernel_has("chain db"));
+
+    ruleset_drop(rules, "s", TT_STR("p"));
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has("same_table"));
+    assert_false(kernel_has("chain parent") || kernel_has("chain web"));
+    ruleset_free(rules);
+}
+
+static void children_fall_back_and_recover_with_their_parent(void **state)
+{
+    struct ruleset *rules = new_ruleset();
+    (void)state;
+    put_child(rules, "web");
+    put_parent(rules, 70000);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    put_child(rules, "db");
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has("drop comment \"web\"") && kernel_has("drop comment \"db\""));
+
+    put_parent(rules, 4001);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has("jump parent comment \"web\"") &&
+                kernel_has("jump parent comment \"db\""));
+    assert_false(kernel_has("drop"));
+    ruleset_free(rules);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rejected_section_falls_back_alone_and_recovers),
         cmocka_unit_test(unguarded_section_fails_the_commit_and_rejects_no_other),
+        cmocka_unit_test(child_changes_alone_and_follows_its_parent),
+        cmocka_unit_test(children_fall_back_and_recover_with_their_parent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
