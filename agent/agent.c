@@ -2,7 +2,7 @@
  *
  * Startup order: certificates, TLS contexts, driver and client, refs and sync, pod informer, Node
  * object and log server. Nothing is removed from the runtime until the informer has listed all pods
- * once.
+ * once, and the cluster is not paused (orphans.h).
  * Shutdown order: informer, node, sync (starts no new steps), driver (cancels running steps),
  * events and refs, client. */
 #include "agent/agent.h"
@@ -18,6 +18,7 @@
 #include "agent/metrics/sampler.h"
 #include "agent/network/network.h"
 #include "agent/node.h"
+#include "agent/orphans.h"
 #include "agent/pod/pod_cache.h"
 #include "agent/pod/refs.h"
 #include "agent/pod/sync.h"
@@ -76,6 +77,7 @@ struct agent {
     struct identity_files files;
     struct identity identity;     /* same lifetime as the client */
     struct revoked revoked;       /* same lifetime as the client */
+    struct orphans orphans;       /* stopped first */
     uv_signal_t signals[SIGNALS]; /* open while the loop runs */
     struct tt_timer tick;         /* renews and reloads certificates */
     unsigned ticks;
@@ -218,7 +220,9 @@ static void pod_changed(void *ctx, enum tt_informer_change change,
                         const struct tt_informer_object *object)
 {
     struct agent *agent = ctx;
-    if (change == TT_INFORMER_DELETED) {
+    if (change == TT_INFORMER_DELETED && object->json.len == 0) { /* missing from a list */
+        sync_pod_unlisted(agent->sync, object->uid);
+    } else if (change == TT_INFORMER_DELETED) {
         pod_cache_drop(agent->options.root, object->uid);
         tokens_drop(agent->tokens, object->uid);
         sync_pod_deleted(agent->sync, object->uid);
@@ -238,7 +242,7 @@ static void pod_cached(void *ctx, struct tt_str uid, struct tt_str json)
 static void pods_synced(void *ctx)
 {
     struct agent *agent = ctx;
-    sync_pods_complete(agent->sync);
+    orphans_listed(&agent->orphans, agent->pods);
 }
 
 static void pods_watch_failed(void *ctx, const struct tt_err *err)
@@ -317,6 +321,7 @@ static void tick_fired(struct tt_timer *timer)
     if (agent->devices != NULL) {
         devices_tick(agent->devices);
     }
+    orphans_tick(&agent->orphans);
     if (agent->shutdown.end_ms != 0) {
         advance_shutdown(agent);
     }
@@ -468,6 +473,8 @@ static void open_node(struct agent *agent, struct sync_limits capacity)
                                      .capacity = capacity,
                                      .limits = eviction_allocatable(&o->eviction, capacity)};
     agent->node = node_new(&node);
+    agent->orphans =
+        (struct orphans){.client = agent->client, .sync = agent->sync, .node = agent->node};
     const struct eviction_config eviction = {.loop = agent->loop,
                                              .clock = tt_clock_real(),
                                              .sync = agent->sync,
@@ -697,6 +704,7 @@ static void loop_stopping(void *ctx)
         uv_close((uv_handle_t *)&agent->signals[i], NULL);
     }
     tt_timer_close(&agent->tick, NULL);
+    orphans_stop(&agent->orphans);
     eviction_stop(agent->eviction);
     devices_stop(agent->devices);
     sampler_stop(agent->sampler);

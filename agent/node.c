@@ -76,6 +76,8 @@ struct node {
     bool has_volumes;          /* the disk holds the data of a volume */
     uint64_t volumes_since_ms; /* wall time of the last change of has_volumes */
     uint64_t volumes_due_ms;   /* monotonic time of the next check for volumes */
+    char *orphans;             /* owned; see node_set_orphans; NULL = none */
+    uint64_t orphans_since_ms; /* wall time at which `orphans` was set */
     uint64_t ready_since_ms;   /* wall time of the last Ready transition */
     uint64_t written_ms;       /* monotonic time of the last status write */
     uint64_t renewed_ms;       /* monotonic time of the last renewal attempt */
@@ -222,6 +224,11 @@ static void write_conditions(const struct node *node, struct tt_json_writer *jso
             TT_STR("The node stores the data of persistent volumes.")};
         write_condition(node, json, &volumes, node->volumes_since_ms);
     }
+    if (node->orphans != NULL) {
+        const struct tt_condition orphans = {TT_NODE_ORPHANS_PRESENT, "True", "ClusterPaused",
+                                             tt_str_c(node->orphans)};
+        write_condition(node, json, &orphans, node->orphans_since_ms);
+    }
     const struct tt_condition ready = {"Ready", "True", "AgentReady",
                                        TT_STR("The agent and its container runtime are ready.")};
     const struct tt_condition not_ready = {"Ready", "False", "ContainerRuntimeNotReady",
@@ -314,6 +321,7 @@ static void free_when_done(struct node *node)
         !node->is_renewing) {
         void (*closed)(void *) = node->closed;
         void *closed_ctx = node->closed_ctx;
+        tt_free(node->orphans);
         tt_free(node);
         closed(closed_ctx);
     }
@@ -445,6 +453,7 @@ static bool is_status_current(const struct node *node, yyjson_val *object)
     }
     return ready_condition_is(object, node->runtime_ready && !node->is_shutting_down) &&
            tt_condition_is_true(object, TT_NODE_VOLUMES_PRESENT) == node->has_volumes &&
+           tt_condition_is_true(object, TT_NODE_ORPHANS_PRESENT) == (node->orphans != NULL) &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
 }
@@ -563,6 +572,21 @@ void node_set_pressure(struct node *node, enum tt_pressure pressure, const char 
         events_node(node->config.events, node->uid, is_true ? EVENTS_WARNING : EVENTS_NORMAL,
                     is_true ? text->true_event : text->false_event, state->message);
     }
+}
+
+void node_set_orphans(struct node *node, struct tt_str names)
+{
+    if (tt_str_eq(names, tt_str_c(node->orphans))) {
+        return;
+    }
+    if (node->orphans == NULL) {
+        node->orphans_since_ms = wall_ms(node);
+        TT_LOG(TT_LOG_WARN, "node", "keeping pods that the restored cluster lacks until it resumes",
+               TT_F_STR("name", names));
+    }
+    tt_free(node->orphans);
+    node->orphans = names.len > 0 ? tt_str_xdup(names) : NULL;
+    node->is_stale = true;
 }
 
 struct node *node_new(const struct node_config *config)

@@ -41,6 +41,9 @@ void node_runtime_condition(struct node *node, bool ready, const char *reason, c
  * (copied), or false if `cause` is "". A transition records an Event and is written to the servers
  * asynchronously. A new `cause` is ignored while the condition stays true. */
 void node_set_pressure(struct node *node, enum tt_pressure pressure, const char *cause);
+/* Sets the condition OrphanedPodsPresent with the message `names` (copied), or removes the
+ * condition if `names` is empty. A change is written to the servers asynchronously. */
+void node_set_orphans(struct node *node, struct tt_str names);
 /* Reports the node as not ready from now on, because it is shutting down. */
 void node_shut_down(struct node *node);
 /* Stops maintaining the Node object and its heartbeat; the Node is not deleted. Frees `node` and

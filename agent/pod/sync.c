@@ -4,7 +4,8 @@
  *
  * A deleted pod keeps its entry until the runtime has no trace of it and its files are removed. An
  * orphaned sandbox or directory gets an entry without a pod and is removed the same way, but only
- * after the servers have listed all desired pods. */
+ * after the servers have listed all desired pods. A pod that a list omits keeps its desired state
+ * but is not synced, until sync_pods_complete drops it or the servers send it again. */
 #include "agent/pod/pod_cache.h"
 #include "agent/pod/sync_node.h"
 
@@ -14,7 +15,6 @@
 #include "base/cpu_share.h"
 #include "base/log.h"
 #include "base/share.h"
-#include "model/kinds/core/pod_slots.h"
 
 enum {
     SHARED_PODS_MAX = 6144,            /* in any phase; divided among namespaces */
@@ -161,6 +161,7 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     sp->pod = pod;
     sp->pod_changes++;
     sp->is_unparsed = false;
+    sp->is_unlisted = false;
     sp->sync->refs_stale = true;
 }
 
@@ -195,6 +196,7 @@ static void keep_unparsed(struct sync *sync, struct tt_str json)
             : NULL;
     if (sp != NULL) {
         sp->is_unparsed = true;
+        sp->is_unlisted = false;
         sp->is_cached = false;
     } else {
         sync->has_unparsed_pod = true;
@@ -267,44 +269,52 @@ static void adopt_files(struct sync *sync)
     (void)closedir(dir);
 }
 
-/* Drops pods that exist only in the cache; they were deleted while the agent was down. */
-static void drop_cached(struct sync *sync)
+void sync_pod_unlisted(struct sync *sync, struct tt_str uid)
 {
-    size_t cursor = 0;
-    struct tt_str uid;
-    void *value;
-    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
-        struct sync_pod *sp = value;
-        if (sp->is_cached) {
-            sp->is_cached = false;
-            pod_cache_drop(sync->root, uid);
-            set_pod(sp, NULL);
-        }
+    struct sync_pod *sp = tt_map_get(sync->pods, uid);
+    if (sp == NULL) {
+        pod_cache_drop(sync->root, uid);
+        return;
+    }
+    sp->is_cached = true;
+    sp->is_unlisted = true;
+    sync->refs_stale = true;
+    if (sync->config.tokens != NULL) {
+        tokens_drop(sync->config.tokens, uid);
     }
 }
 
-/* Forces all statuses to be resent. A relist may mean that the servers were restored from a backup
- * and have lost later updates. */
-static void resend_statuses(struct sync *sync)
+void sync_pods_listed(struct sync *sync, bool (*is_listed)(void *ctx, const struct pod *pod),
+                      void *ctx)
 {
-    size_t cursor = 0;
     struct tt_str uid;
     void *value;
-    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
         struct sync_pod *sp = value;
-        tt_buf_reset(&sp->sent);
+        if (sp->pod != NULL && !is_listed(ctx, sp->pod)) {
+            sync_pod_unlisted(sync, uid);
+        } else if (sync->has_listed) {
+            tt_buf_reset(&sp->sent); /* restored servers have lost the later statuses */
+        }
     }
+    sync->has_listed = true;
+    sync_requeue_all(sync);
 }
 
 void sync_pods_complete(struct sync *sync)
 {
-    if (sync->has_unparsed_pod) {
-        return; /* an apparent orphan may be the unparsable pod */
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
+        struct sync_pod *sp = value;
+        if (sp->is_unlisted) {
+            sp->is_cached = false;
+            pod_cache_drop(sync->root, uid);
+            sync_pod_deleted(sync, uid);
+        }
     }
-    drop_cached(sync);
-    if (sync->is_complete) {
-        resend_statuses(sync);
-    } else {
+    /* An apparent orphan may be the unparsable pod. */
+    if (!sync->is_complete && !sync->has_unparsed_pod) {
         sync->is_complete = true;
         adopt_files(sync);
     }
@@ -445,7 +455,7 @@ static void mark_refs(struct sync *sync)
     void *value;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         const struct sync_pod *sp = value;
-        if (sp->pod != NULL && !sp->pod->is_finished) {
+        if (sp->pod != NULL && !sp->pod->is_finished && !sp->is_unlisted) {
             refs_mark(sync->config.refs, sp->pod);
         }
     }
@@ -459,15 +469,6 @@ void sync_reject(struct sync_pod *sp, const char *reason)
            TT_F_C("name", sp->pod->name), TT_F_C("err", sp->rejected_message));
     events_pod(sp->sync->config.events, (struct events_subject){sp->pod, SIZE_MAX}, EVENTS_WARNING,
                reason, "%s", sp->rejected_message);
-}
-
-static void reject_out_of(struct sync_pod *sp, const char *reason, const char *what,
-                          int64_t requested, int64_t left)
-{
-    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
-                   "Node didn't have enough resource: %s, requested: %lld, free: %lld", what,
-                   (long long)requested, (long long)left);
-    sync_reject(sp, reason);
 }
 
 /* Enforces activeDeadlineSeconds, measured from status.startTime regardless of who set it. */
@@ -493,65 +494,6 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Pod was active on the node longer than the specified deadline");
     sync_reject(sp, "DeadlineExceeded");
-}
-
-static bool is_new(const struct sync_pod *sp)
-{
-    return sync_observed(sp->sync, sp).sandbox_count == 0 && !sp->pod->is_finished &&
-           !sp->pod->is_deleting;
-}
-
-static bool is_excluded(struct sync_pod *sp)
-{
-    return sync_reject_under_pressure(sp) || sync_reject_out_of_extended(sp) ||
-           sync_reject_out_of_containers(sp);
-}
-
-/* Rejects the pod if it does not fit alongside those already admitted. Runs once per pod; a pod
- * that already has a sandbox is always admitted. */
-static void admit(struct sync_pod *sp)
-{
-    struct sync *sync = sp->sync;
-    struct sync_limits used = {.pods = 0};
-    struct pod_resources requested = pod_requests(sp->pod);
-    size_t cursor = 0;
-    struct tt_str uid;
-    void *value;
-    bool has_port_conflict = false;
-    int64_t slots = tt_pod_slots_per_namespace(sync->config.limits.pods);
-    sp->is_admitted = true;
-    if (!is_new(sp) || is_excluded(sp)) {
-        return;
-    }
-    while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
-        const struct sync_pod *other = value;
-        if (other == sp || other->pod == NULL || !other->is_admitted ||
-            other->rejected_reason[0] != '\0' || other->pod->is_finished) {
-            continue;
-        }
-        struct pod_resources requests = pod_requests(other->pod);
-        used.cpu_milli += requests.cpu_milli;
-        used.memory += requests.memory;
-        used.pods++;
-        slots -= strcmp(other->pod->namespace, sp->pod->namespace) == 0;
-        has_port_conflict |= pod_ports_conflict(sp->pod, other->pod);
-    }
-    const struct sync_limits *limits = &sync->config.limits;
-    if (used.pods + 1 > limits->pods) {
-        reject_out_of(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
-    } else if (slots <= 0) {
-        reject_out_of(sp, "OutOfpods", "pods of one namespace", 1, 0);
-    } else if (used.cpu_milli + requested.cpu_milli > limits->cpu_milli) {
-        reject_out_of(sp, "OutOfcpu", "cpu", requested.cpu_milli,
-                      limits->cpu_milli - used.cpu_milli);
-    } else if (used.memory + requested.memory > limits->memory) {
-        reject_out_of(sp, "OutOfmemory", "memory", requested.memory, limits->memory - used.memory);
-    } else if (has_port_conflict) {
-        (void)snprintf(
-            sp->rejected_message, sizeof sp->rejected_message,
-            "Predicate NodePorts failed: another pod on the node uses a requested host port");
-        sync_reject(sp, "NodePorts");
-    }
 }
 
 static bool is_cleaned_up(const struct sync *sync, const struct sync_pod *sp)
@@ -611,7 +553,7 @@ static void before_plan(struct sync_pod *sp, struct plan_record *records)
     }
     if (sp->pod != NULL && sp->eviction == PLAN_NOT_EVICTED) {
         if (!sp->is_admitted) {
-            admit(sp);
+            sync_admit(sp);
         }
         check_deadline(sp, sync_wall_ms(sp->sync));
         if (sp->volumes_stale && !sp->pod->is_deleting) {
@@ -621,6 +563,13 @@ static void before_plan(struct sync_pod *sp, struct plan_record *records)
         sync_resize_pod(sp);
         fill_records(sp, records);
     }
+}
+
+/* Reports whether the sandbox's slot is busy or the pod still waits for admission. */
+static bool is_sandbox_blocked(const struct sync_pod *sp)
+{
+    return sync_slot_busy(sp->sync, &sp->sandbox) ||
+           (sp->pod != NULL && sp->eviction == PLAN_NOT_EVICTED && !sp->is_admitted);
 }
 
 static void plan_one(struct sync *sync, struct sync_pod *sp)
@@ -637,7 +586,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
                                      .observed = is_removed ? sync_observed(sync, sp)
                                                             : sync_recalled(sp, &recalled),
                                      .records = records,
-                                     .sandbox_busy = sync_slot_busy(sync, &sp->sandbox),
+                                     .sandbox_busy = is_sandbox_blocked(sp),
                                      .sandbox_retry_ms = sp->sandbox.retry_ms,
                                      .rejected = sp->rejected_reason[0] != '\0',
                                      .eviction = sp->eviction,
@@ -674,6 +623,16 @@ static bool is_due(struct sync_pod *sp, uint64_t now_ms, uint64_t *next_ms)
     return false;
 }
 
+/* Reports whether the pod must be left as it is, because its desired state is unknown. */
+static bool is_frozen(const struct sync_pod *sp)
+{
+    if (sp->pod == NULL) {
+        return sp->is_unparsed;
+    }
+    return sp->is_unlisted && !sp->pod->is_deleting && sp->eviction == PLAN_NOT_EVICTED &&
+           sp->sync->shutdown.end_ms == 0;
+}
+
 static void sync_due_pods(struct sync *sync, bool all)
 {
     size_t cursor = 0;
@@ -683,7 +642,7 @@ static void sync_due_pods(struct sync *sync, bool all)
     uint64_t next_ms = 0;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         struct sync_pod *sp = value;
-        if ((!is_due(sp, now_ms, &next_ms) && !all) || (sp->is_unparsed && sp->pod == NULL)) {
+        if ((!is_due(sp, now_ms, &next_ms) && !all) || is_frozen(sp)) {
             continue;
         }
         if (is_cleaned_up(sync, sp)) {

@@ -59,14 +59,23 @@ void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx);
  * schedules its sync. `json` is copied. Logs and ignores an invalid object, and a new pod that has
  * not started if its namespace has used its share of the node's pod entries. */
 void sync_pod_changed(struct sync *sync, struct tt_str json);
-/* Sets a pod's desired state from the on-disk cache, like sync_pod_changed. sync_pods_complete
- * drops the pod unless the servers have sent it by then. */
+/* Sets a pod's desired state from the on-disk cache, like sync_pod_changed. */
 void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
-/* Signals that the list of desired pods is complete, so any other pod in the runtime is an orphan.
- * Drops the pods known only from the on-disk cache and requeues all pods; later calls also resend
- * the pod statuses. Does nothing if the servers have sent a pod whose UID could not be read. */
+/* Stops syncing a pod that a list from the servers omits. The pod keeps its containers, files and
+ * resources until sync_pods_complete, an eviction or a node shutdown. */
+void sync_pod_unlisted(struct sync *sync, struct tt_str uid);
+/* Signals the end of a list from the servers, and calls sync_pod_unlisted for each pod for which
+ * `is_listed` returns false. Later calls also resend the statuses of the other pods. */
+void sync_pods_listed(struct sync *sync, bool (*is_listed)(void *ctx, const struct pod *pod),
+                      void *ctx);
+/* Signals that the latest list contains all desired pods, and starts removing the unlisted ones.
+ * Any other pod in the runtime is an orphan and is removed too, unless the servers have sent a pod
+ * whose UID could not be read. */
 void sync_pods_complete(struct sync *sync);
+/* Appends the comma-separated names of the pods that sync_pods_complete would remove, or their UIDs
+ * if the names are unknown. Truncates the list after about 4 KiB. */
+void sync_write_orphans(const struct sync *sync, struct tt_buf *out);
 /* Schedules a new list of the container runtime's sandboxes and containers, after which all pods
  * are synced. Call when the runtime reports a change. The list is repeated several times over 2.5
  * s, because it may lag behind the report. */

@@ -4,9 +4,11 @@
 #include <stdio.h>
 
 #include "agent/eviction/usage.h"
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
+#include "model/kinds/core/pod_slots.h"
 
 #define EVICTED "Evicted"
+#define WAITING "WaitingForOrphanedPod"
 
 static bool is_present(const struct sync_pod *sp, const struct rt_pod *observed)
 {
@@ -109,7 +111,8 @@ static bool tolerates(const struct pod *pod, const char *taint)
     return false;
 }
 
-bool sync_reject_under_pressure(struct sync_pod *sp)
+/* Rejects a new pod if a pressure condition excludes it. Returns true if it did. */
+static bool reject_under_pressure(struct sync_pod *sp)
 {
     for (enum tt_pressure i = 0; i < TT_PRESSURES; i++) {
         if (!sp->sync->has_pressure[i] || usage_is_critical(sp->pod) ||
@@ -124,4 +127,146 @@ bool sync_reject_under_pressure(struct sync_pod *sp)
         return true;
     }
     return false;
+}
+
+/* What a new pod lacks. */
+struct shortage {
+    const char *reason; /* NULL if the pod fits */
+    const char *what;   /* NULL for a host port */
+    int64_t requested, left;
+};
+
+/* Reports whether the pod has a sandbox although the servers have not listed it. */
+static bool is_unconfirmed(const struct sync_pod *sp)
+{
+    return sp->is_cached && sp->pod != NULL && !sp->pod->is_finished &&
+           sync_observed(sp->sync, sp).sandbox_count > 0;
+}
+
+static bool holds_resources(const struct sync_pod *sp)
+{
+    return is_unconfirmed(sp) || (sp->pod != NULL && sp->is_admitted && !sp->is_unlisted &&
+                                  sp->rejected_reason[0] == '\0' && !sp->pod->is_finished);
+}
+
+static struct shortage find_shortage(const struct sync_pod *sp)
+{
+    const struct sync_limits *limits = &sp->sync->config.limits;
+    struct sync_limits left = *limits;
+    struct pod_resources requested = pod_requests(sp->pod);
+    struct tt_str uid;
+    void *value;
+    bool has_port_conflict = false;
+    int64_t slots = tt_pod_slots_per_namespace(limits->pods);
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *other = value;
+        if (other == sp || !holds_resources(other)) {
+            continue;
+        }
+        struct pod_resources requests = pod_requests(other->pod);
+        left.cpu_milli -= requests.cpu_milli;
+        left.memory -= requests.memory;
+        left.pods--;
+        slots -= strcmp(other->pod->namespace, sp->pod->namespace) == 0;
+        has_port_conflict |= pod_ports_conflict(sp->pod, other->pod);
+    }
+    if (left.pods < 1) {
+        return (struct shortage){"OutOfpods", "pods", 1, left.pods};
+    }
+    if (slots <= 0) {
+        return (struct shortage){"OutOfpods", "pods of one namespace", 1, 0};
+    }
+    if (requested.cpu_milli > left.cpu_milli) {
+        return (struct shortage){"OutOfcpu", "cpu", requested.cpu_milli, left.cpu_milli};
+    }
+    if (requested.memory > left.memory) {
+        return (struct shortage){"OutOfmemory", "memory", requested.memory, left.memory};
+    }
+    return (struct shortage){.reason = has_port_conflict ? "NodePorts" : NULL};
+}
+
+static bool shares_claim(const struct pod *a, const struct pod *b)
+{
+    yyjson_val *volumes = yyjson_obj_get(a->spec, "volumes"), *volume;
+    struct tt_map *claims = tt_map_new(yyjson_arr_size(volumes) + 1, NULL);
+    bool is_shared = false;
+    size_t index, count;
+    yyjson_arr_foreach(volumes, index, count, volume)
+    {
+        struct tt_str claim = tt_json_get_str(volume, "persistentVolumeClaim.claimName");
+        if (claim.len > 0) {
+            TT_IGNORE(tt_map_set(claims, claim, volume, NULL)); /* it has room for all */
+        }
+    }
+    yyjson_arr_foreach(yyjson_obj_get(b->spec, "volumes"), index, count, volume)
+    {
+        struct tt_str claim = tt_json_get_str(volume, "persistentVolumeClaim.claimName");
+        is_shared |= claim.len > 0 && tt_map_get(claims, claim) != NULL;
+    }
+    tt_map_free(claims);
+    return is_shared;
+}
+
+/* Reports whether `other` may be another instance of the new pod, with which it must not run. */
+static bool is_predecessor(const struct sync_pod *other, const struct sync_pod *sp)
+{
+    if (strcmp(other->namespace, sp->namespace) != 0) {
+        return false;
+    }
+    if (other->pod == NULL) { /* the pod that `sp` waits for may still be terminating */
+        const struct rt_pod observed = sync_observed(other->sync, other);
+        return strcmp(sp->sandbox.reason, WAITING) == 0 && plan_is_running(&observed);
+    }
+    return is_unconfirmed(other) &&
+           (strcmp(other->pod->name, sp->pod->name) == 0 || shares_claim(sp->pod, other->pod));
+}
+
+/* Reports whether a new pod must wait for an unlisted one. The scheduler does not know that pod, so
+ * it would bind the replacement of a rejected pod to this node again. */
+static bool must_wait(const struct sync_pod *sp, bool fits)
+{
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        if ((!fits && is_unconfirmed(value)) || is_predecessor(value, sp)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void reject_for(struct sync_pod *sp, struct shortage shortage)
+{
+    if (shortage.what != NULL) {
+        (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
+                       "Node didn't have enough resource: %s, requested: %lld, free: %lld",
+                       shortage.what, (long long)shortage.requested, (long long)shortage.left);
+    } else {
+        (void)snprintf(
+            sp->rejected_message, sizeof sp->rejected_message,
+            "Predicate NodePorts failed: another pod on the node uses a requested host port");
+    }
+    sync_reject(sp, shortage.reason);
+}
+
+void sync_admit(struct sync_pod *sp)
+{
+    struct sync_slot *slot = &sp->sandbox;
+    bool is_new = sync_observed(sp->sync, sp).sandbox_count == 0 && !sp->pod->is_finished &&
+                  !sp->pod->is_deleting;
+    struct shortage shortage = is_new ? find_shortage(sp) : (struct shortage){0};
+    sp->is_admitted = !is_new || !must_wait(sp, shortage.reason == NULL);
+    (void)snprintf(slot->reason, sizeof slot->reason, "%s", sp->is_admitted ? "" : WAITING);
+    (void)snprintf(slot->message, sizeof slot->message, "%s",
+                   sp->is_admitted ? ""
+                                   : "a pod that the cluster does not list holds this pod's name, "
+                                     "claim or resources on the node; after a restore, see "
+                                     "\"tuttictl cluster plan\"");
+    if (!is_new || !sp->is_admitted || reject_under_pressure(sp) ||
+        sync_reject_out_of_extended(sp) || sync_reject_out_of_containers(sp)) {
+        return;
+    }
+    if (shortage.reason != NULL) {
+        reject_for(sp, shortage);
+    }
 }

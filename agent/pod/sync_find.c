@@ -12,7 +12,7 @@ static const struct sync_pod *find_by_name(const struct sync *sync, struct tt_st
     void *value;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         const struct sync_pod *sp = value;
-        if (sp->pod != NULL && tt_str_eq_c(ns, sp->pod->namespace) &&
+        if (sp->pod != NULL && !sp->is_unlisted && tt_str_eq_c(ns, sp->pod->namespace) &&
             tt_str_eq_c(name, sp->pod->name)) {
             return sp;
         }
@@ -110,5 +110,31 @@ void sync_each_running(const struct sync *sync,
         if (sp->pod != NULL && observed.sandbox_count > 0 && observed.sandboxes[0].ready) {
             each(ctx, sp->pod, &observed);
         }
+    }
+}
+
+void sync_write_orphans(const struct sync *sync, struct tt_buf *out)
+{
+    enum { NAMES_SIZE_MAX = 4096 };
+    size_t omitted = 0;
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *sp = value;
+        const char *separator = out->len > 0 ? ", " : "";
+        bool is_unknown = sp->pod == NULL && !sp->is_deleted && !sp->is_unparsed;
+        if (!sp->is_unlisted && !is_unknown) {
+            continue;
+        }
+        if (out->len >= NAMES_SIZE_MAX) {
+            omitted++;
+        } else if (sp->pod != NULL) {
+            tt_buf_printf(out, "%s%s/%s", separator, sp->pod->namespace, sp->pod->name);
+        } else {
+            tt_buf_printf(out, "%s%s", separator, sp->uid);
+        }
+    }
+    if (omitted > 0) {
+        tt_buf_printf(out, " and %zu more", omitted);
     }
 }

@@ -69,6 +69,7 @@ struct sync_pod {
     size_t check_count;           /* how many of those are probes */
     uint64_t next_sync_ms;        /* monotonic time of the next sync; 0 = none */
     bool is_cached;               /* known only from the on-disk cache */
+    bool is_unlisted;             /* is_cached, and missing from the latest list */
     bool is_unparsed;             /* its latest version failed to parse; not an orphan */
     bool is_deleted;              /* the servers reported its deletion */
     bool has_files;               /* may have directories to remove */
@@ -116,6 +117,7 @@ struct sync {
     uint64_t list_due_ms;         /* monotonic; earliest start of the next list */
     bool list_running;
     bool list_pending;     /* another snapshot is needed */
+    bool has_listed;       /* sync_pods_listed has been called */
     bool is_complete;      /* all desired pods are known */
     bool has_unparsed_pod; /* a pod has no readable UID; remove no orphans */
     bool refs_stale;       /* pods changed, so their references may have */
@@ -238,8 +240,6 @@ void sync_report(struct sync_pod *sp);
 void sync_delete_object(struct sync_pod *sp);
 /* Marks the pod as permanently failed. sp->rejected_message must already be set. */
 void sync_reject(struct sync_pod *sp, const char *reason);
-/* Rejects a new pod if a pressure condition excludes it. Returns true if it did. */
-bool sync_reject_under_pressure(struct sync_pod *sp);
 /* Moves an evicted pod to the next stage of its eviction. */
 void sync_advance_eviction(struct sync_pod *sp);
 /* Saves the current status as sp->final_status, the only one reported during PLAN_PURGING. */

@@ -16,6 +16,10 @@ void sync_link_logs(struct sync *sync);
  * the volumes of a finished pod that is not being deleted. Does nothing while a container may be
  * running. */
 void sync_release_resources(struct sync_pod *sp);
+/* Admits the pod, or rejects it if it does not fit alongside those already admitted. Always admits
+ * a pod that has a sandbox. Leaves sp->is_admitted false while a new pod must wait for a pod that
+ * the servers have not listed; call it again in the next pass. */
+void sync_admit(struct sync_pod *sp);
 /* Rejects a new pod that needs more of an extended resource than is free. Returns true if so.
  * Checks only resources that were patched into the Node, not those of device plugins. */
 bool sync_reject_out_of_extended(struct sync_pod *sp);

@@ -1,8 +1,9 @@
 /* tuttictl cluster plan lists the work that waits while a restored cluster is paused. tuttictl
  * cluster resume shows the same plan, asks for confirmation and ends the pause.
  *
- * The plan consists of the open effects and of the objects whose controllers are suspended. If any
- * of them cannot be listed, both commands fail, because a partial plan could hide a deletion. */
+ * The plan consists of the open effects, the objects whose controllers are suspended and the pods
+ * that nodes report as orphaned. If any of them cannot be listed, both commands fail, because a
+ * partial plan could hide a deletion. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -11,6 +12,8 @@
 #include "ctl/common/resources.h"
 #include "ctl/common/table.h"
 #include "lib/json/json.h"
+#include "model/kinds/workloads/node_pressure.h"
+#include "model/object/condition.h"
 #include "model/object/placeholder.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
@@ -24,6 +27,7 @@ enum section {
     REPAIRS,
     EXECUTIONS,
     DELIVERIES,
+    ORPHANS,
     OTHERS,
     SECTION_COUNT
 };
@@ -40,6 +44,8 @@ static const struct {
     [EXECUTIONS] = {"Executions that continue from the backup and repeat later steps",
                     "executions"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
+    [ORPHANS] = {"Nodes that remove pods that are not in the backup, with their ephemeral data",
+                 "nodes with orphaned pods"},
     [OTHERS] = {"Other objects that act again", "other objects"},
 };
 
@@ -170,14 +176,30 @@ static void add_object(struct plan *plan, yyjson_val *object)
     }
 }
 
+static void add_node(struct plan *plan, yyjson_val *node)
+{
+    yyjson_val *orphans = tt_condition_with_status(node, TT_NODE_ORPHANS_PRESENT, "True");
+    if (orphans != NULL) {
+        TT_AUTO_FREE char *label =
+            tt_xasprintf("node/%.*s", TT_STR_ARG(tt_json_get_str(node, "metadata.name")));
+        add_row(plan->tables[ORPHANS], TT_STR(""), tt_str_c(label),
+                tt_json_get_str(orphans, "message"));
+    }
+}
+
 static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
+    struct plan *plan = ctx;
     (void)err;
     yyjson_val *object;
     size_t i, n;
     yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, object)
     {
-        add_object(ctx, object);
+        if (is_kind(plan->resource, "", "Node")) {
+            add_node(plan, object);
+        } else {
+            add_object(plan, object);
+        }
     }
     return TT_OK;
 }
@@ -189,7 +211,8 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
         if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource) &&
-            !is_storage(resource) && other_action(resource) == NULL) {
+            !is_storage(resource) && !is_kind(resource, "", "Node") &&
+            other_action(resource) == NULL) {
             continue;
         }
         TT_AUTO_BUF struct tt_buf path;

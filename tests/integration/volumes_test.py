@@ -14,6 +14,7 @@ import lan  # noqa: E402
 from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, mounts_below, skip_reason  # noqa: E402
+from restore_test import restore  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 EXAMPLE = f"{ROOT}/docs/examples/workloads/volumes.yaml"  # pod notes-0 logs each of its starts
@@ -115,6 +116,59 @@ class VolumesTest(unittest.TestCase):
         self.ctl.ok("delete", "pod/fills", "pod/large", "pvc/fills", "pvc/large")
         wait_for("the volumes are deleted", lambda: "pvc-" not in self.ctl.ok("get", "pv"), HANG_S)
         self.assertEqual(mounts_below(volumes) + os.listdir(f"{volumes}/.images"), [])
+
+    def test_pods_created_after_a_backup_are_kept_until_the_resume(self):
+        node = self.nodes["n1"]
+
+        def create(name, volume):
+            script = f"echo started >> /data/{name}; exec sleep 1000"
+            spec = pod_spec(script, volumes=[{"name": "data", **volume}])
+            self.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+                        "spec": spec})  # fmt: skip
+
+        def starts():
+            """Returns the number of starts that the volumes record for each pod."""
+            patterns = ("volumes/pvc-*/before", "volumes/pvc-*/after", "pods/*/volumes/*/scratch")
+            return [sum(text_of(path).count("\n") for path in glob.glob(f"{node.data_dir}/{each}"))
+                    for each in patterns]  # fmt: skip
+
+        def plan():
+            return self.cluster.ctl("cluster", "plan", code=2)
+
+        def is_waiting():
+            pod = self.cluster.call("GET", "/api/v1/namespaces/default/pods/before")
+            return "WaitingForOrphanedPod" in json.dumps(pod["status"])
+
+        claim = {"persistentVolumeClaim": {"claimName": "db"}}
+        self.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "db"},
+                    "spec": {"accessModes": ["ReadWriteOnce"],
+                             "resources": {"requests": {"storage": "10Mi"}}}})  # fmt: skip
+        create("before", claim)
+        wait_for("the first start", lambda: starts() == [1, 0, 0])
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        self.ctl.ok("delete", "pod/before")
+        wait_for("the node is empty", lambda: not node.containers(), step_s=0.1)
+        create("after", claim)
+        create("scratch", {"emptyDir": {}})
+        wait_for("the later pods start", lambda: starts() == [1, 1, 1])
+        wait_for("two sandboxes and two containers run", lambda: len(node.tasks()) == 4, step_s=0.1)
+        tasks = node.tasks()
+
+        restore(self.cluster)
+        wait_for("the plan lists the pods", lambda: "default/scratch" in plan(), step_s=0.2)
+        wait_for("the restored pod waits for its claim", is_waiting)
+        node.agent.kill()
+        node.agent.start()
+        wait_for("the new agent keeps the pods", lambda: node.log().count("keeping pods that") == 2)
+        self.assertEqual(node.tasks(), tasks)
+        self.assertEqual(starts(), [1, 1, 1])
+
+        self.cluster.ctl("cluster", "resume", "--yes")
+        wait_for("the restored pod replaces the later ones", lambda: starts() == [2, 1, 0])
+        wait_for("the condition is removed", lambda: "OrphanedPodsPresent" not in json.dumps(
+            self.cluster.call("GET", "/api/v1/nodes/n1")["status"]))  # fmt: skip
+        self.ctl.ok("delete", "pod/before", "pvc/db")
+        wait_for("the volume is deleted", lambda: "pvc-" not in self.ctl.ok("get", "pv"), HANG_S)
 
     def test_a_static_volume_is_retained(self):
         path = f"{self.cluster.dir}/by-hand"

@@ -7,6 +7,10 @@
 #ifndef MODEL_KINDS_WORKLOADS_NODE_PRESSURE_H
 #define MODEL_KINDS_WORKLOADS_NODE_PRESSURE_H
 
+/* The condition of a Node that keeps pods that a restored, paused cluster lacks. Its message lists
+ * the pods. It causes no taint. */
+#define TT_NODE_ORPHANS_PRESENT "OrphanedPodsPresent"
+
 enum tt_pressure { TT_PRESSURE_MEMORY, TT_PRESSURE_DISK, TT_PRESSURE_PID, TT_PRESSURES };
 
 /* Returns the type of the Node condition. */

@@ -126,12 +126,91 @@ static void unparsable_pod_keeps_running(void **state)
     sync_world_run(unreadable);
 }
 
+struct desired {
+    const char *uid, *name, *cpu;
+};
+
+static void send_pod(struct test *test, const struct desired *pod,
+                     void (*send)(struct sync *sync, struct tt_str json))
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\",\"uid\":\"%s\"},\"spec\":{"
+                     "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\","
+                     "\"resources\":{\"requests\":{\"cpu\":\"%s\"}}}]}}",
+                     pod->name, pod->uid, pod->cpu);
+    send(test->sync, tt_str_c(json));
+}
+
+static bool is_in_backup(void *ctx, const struct pod *pod)
+{
+    (void)ctx;
+    return strcmp(pod->uid, "later") != 0;
+}
+
+static const struct desired later = {"later", "db", "3"};
+static const struct desired backup[] = {
+    {"namesake", "db", "1m"}, {"large", "large", "2"}, {"small", "small", "1m"}};
+
+static void send_backup(struct test *test, void (*send)(struct sync *sync, struct tt_str json))
+{
+    for (size_t i = 0; i < sizeof backup / sizeof backup[0]; i++) {
+        send_pod(test, &backup[i], send);
+    }
+}
+
+static void expect_kept(struct test *test)
+{
+    TT_AUTO_BUF struct tt_buf names;
+    tt_buf_init(&names, 64);
+    sync_write_orphans(test->sync, &names);
+    assert_string_equal(names.ptr, "d/db");
+    assert_non_null(running(test, "later"));
+    assert_int_equal(test->sim.starts, 2); /* "later" and "small" */
+}
+
+static void restored(struct test *test)
+{
+    if (test->phase == 0) {
+        send_pod(test, &later, sync_pod_changed);
+        sync_pods_complete(test->sync);
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "later")) {
+        send_backup(test, sync_pod_changed);
+        sync_pods_listed(test->sync, is_in_backup, NULL);
+        test->phase = 2;
+    } else if (test->phase == 2 && running(test, "small") && ++test->polls == QUIET_POLLS) {
+        expect_kept(test);
+        replace_agent(test);
+        send_pod(test, &later, sync_pod_cached);
+        send_backup(test, sync_pod_cached);
+        test->phase = 3;
+    } else if (test->phase == 3 && ++test->polls == 2 * QUIET_POLLS) {
+        send_backup(test, sync_pod_changed);
+        sync_pods_listed(test->sync, is_in_backup, NULL);
+        test->phase = 4;
+    } else if (test->phase == 4 && ++test->polls == 3 * QUIET_POLLS) {
+        expect_kept(test);
+        sync_pods_complete(test->sync);
+        test->phase = 5;
+    } else if (test->phase == 5 && running(test, "namesake") && running(test, "large")) {
+        assert_null(running(test, "later"));
+        sync_world_end(test);
+    }
+}
+
+static void unlisted_pod_keeps_its_name_and_resources_until_the_list_is_complete(void **state)
+{
+    (void)state;
+    sync_world_run(restored);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(interrupted_post_start_hook_is_rerun),
         cmocka_unit_test(passed_startup_probe_is_not_rerun),
         cmocka_unit_test(unparsable_pod_keeps_running),
+        cmocka_unit_test(unlisted_pod_keeps_its_name_and_resources_until_the_list_is_complete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
