@@ -565,13 +565,12 @@ static void renew_when_due(struct server *server)
 
 /* Checks the root key once, as soon as an encrypted object exists. With the wrong key, this server
  * cannot read Secrets, and other servers cannot read those that it encrypts. */
-static void check_keys(struct server *server)
+static void check_keys(struct server *server, struct tt_version *version)
 {
     uint64_t missing = 0;
     if (server->keys_checked) {
         return;
     }
-    TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     if (!server_keys_match(server->keys, version, &server->keys_checked, &missing)) {
         struct tt_err err;
         tt_err_init(&err);
@@ -588,9 +587,10 @@ static void check_keys(struct server *server)
 static void tick_fired(struct tt_timer *timer)
 {
     struct server *server = TT_CONTAINER_OF(timer, struct server, tick);
+    TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     reload(server);
-    check_keys(server);
-    server_store_clock_tick(&server->store_clock);
+    check_keys(server, version);
+    server_store_clock_tick(&server->store_clock, tt_version_time_ms(version));
     renew_when_due(server);
     rediscover_members(server);
     server_skew_tick(server->skew);
