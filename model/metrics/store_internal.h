@@ -19,6 +19,7 @@ struct metrics_namespace {
     struct tt_map *workloads; /* "kind/name" -> struct metrics_workload (summary.c) */
     struct tt_map *sources;   /* MetricSource name -> struct source (series.c) */
     size_t series_count;
+    size_t accumulator_count;
     uint64_t revision;
 };
 
@@ -56,7 +57,8 @@ static inline struct metrics_namespace *metrics_namespace_open(struct tt_metric_
 void metrics_series_expire(struct tt_metric_store *store, struct metrics_namespace *space);
 
 /* Returns a reference to the workload's accumulators, creating them if necessary. Returns NULL if
- * there are too many workloads, or the kind or name is too long or contains '/'. */
+ * there are too many workloads, the kind or name is too long or contains '/', or the kind
+ * contains ':'. */
 struct metrics_workload *metrics_workload_ref(struct metrics_namespace *space,
                                               const struct tt_workload_ref *ref);
 void metrics_workload_unref(struct metrics_workload *workload);

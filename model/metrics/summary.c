@@ -4,12 +4,13 @@
 #include <stdio.h>
 
 #include "base/intmath.h"
+#include "base/share.h"
 #include "model/metrics/store_internal.h"
 #include "model/metrics/usage.h"
 
 enum {
-    WORKLOADS_MAX = 10000, /* per namespace */
-    ACCUMULATORS_MAX = 50000,
+    WORKLOADS_MAX = 10000,    /* per namespace */
+    ACCUMULATORS_MAX = 50000, /* divided among namespaces */
     PARTS_MAX = TT_METRICS_CONTAINERS_MAX + 1,
     PENDING_MAX = 2 * PARTS_MAX,
     BUCKETS = 128, /* bucket i holds CPU up to 1.1^i millicores */
@@ -27,6 +28,7 @@ struct accumulator {
 };
 
 struct metrics_workload {
+    struct metrics_namespace *space; /* owner */
     size_t refs;
     struct accumulator *parts;
     size_t part_count;
@@ -47,8 +49,10 @@ struct metrics_workload *metrics_workload_ref(struct metrics_namespace *space,
 {
     char key[TT_USAGE_ID_SIZE - 100];
     int size = snprintf(key, sizeof key, "%.*s/%.*s", TT_STR_ARG(ref->kind), TT_STR_ARG(ref->name));
-    if (size < 0 || (size_t)size >= sizeof key || strchr(key, '/') != strrchr(key, '/')) {
-        return NULL; /* owner references are not validated, and row ids cannot contain a slash */
+    /* Owner references are not validated. A row ID cannot contain a slash, and a colon in the kind
+     * would give two workloads the same row. */
+    if (size < 0 || (size_t)size >= sizeof key || key + strcspn(key, ":/") != strrchr(key, '/')) {
+        return NULL;
     }
     if (space->workloads == NULL) {
         space->workloads = tt_map_new(WORKLOADS_MAX, workload_free);
@@ -58,6 +62,7 @@ struct metrics_workload *metrics_workload_ref(struct metrics_namespace *space,
         struct tt_err err;
         tt_err_init(&err);
         workload = TT_NEW(struct metrics_workload);
+        workload->space = space;
         if (tt_map_set(space->workloads, tt_str_c(key), workload, &err) != TT_OK) {
             tt_free(workload);
             return NULL;
@@ -82,10 +87,13 @@ static struct accumulator *open_part(struct tt_metric_store *store,
             return &workload->parts[i];
         }
     }
-    if (workload->part_count == PARTS_MAX || store->accumulator_count == ACCUMULATORS_MAX) {
+    if (workload->part_count == PARTS_MAX ||
+        !tt_share_fits(workload->space->accumulator_count + 1, store->accumulator_count + 1,
+                       ACCUMULATORS_MAX)) {
         return NULL;
     }
     store->accumulator_count++;
+    workload->space->accumulator_count++;
     workload->parts =
         tt_xrealloc(workload->parts, (workload->part_count + 1) * sizeof *workload->parts);
     struct accumulator *part = &workload->parts[workload->part_count++];
@@ -187,6 +195,7 @@ static void close_hour(struct tt_metric_store *store, struct metrics_workload *w
         workload->pending[workload->pending_count++] = summarize(&workload->parts[i], store->hour);
     }
     store->accumulator_count -= workload->part_count;
+    workload->space->accumulator_count -= workload->part_count;
     tt_free(TT_TAKE(workload->parts));
     workload->part_count = 0;
 }

@@ -198,6 +198,50 @@ static void history_is_limited_to_a_fraction_of_the_share(void **state)
     assert_int_equal(read_hours(f, "app"), 1);
 }
 
+static void add_workload(struct fixture *f, const struct tt_workload_ref *workload)
+{
+    const struct tt_metrics sample = {
+        .window_ms = 1000, .container_count = 1, .containers = {{"app", {MILLI, 1 << 10, 0}}}};
+    const struct tt_metrics_target target = {workload->ns, workload->name, TT_STR("uid")};
+    assert_int_equal(tt_metric_store_register(f->store, &target, TT_STR("n1"), workload, NULL), 0);
+    assert_true(tt_metric_store_put(f->store, &target, TT_STR("n1"), &sample));
+}
+
+static void ambiguous_owners_do_not_stop_the_history_of_other_namespaces(void **state)
+{
+    struct fixture *f = *state;
+    add_workload(f, &(struct tt_workload_ref){TT_STR("test"), TT_STR("a:b"), TT_STR("c")});
+    add_workload(f, &(struct tt_workload_ref){TT_STR("test"), TT_STR("a"), TT_STR("b:c")});
+    put(f->store, "a", 100);
+    f->world->now_ms += TT_USAGE_HOUR_MS;
+    assert_int_equal(flush(f), 2);
+    assert_int_equal(read_hours(f, "app"), 1);
+}
+
+static void a_namespace_cannot_take_all_accumulators(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_metrics sample = {.window_ms = 1000, .container_count = TT_METRICS_CONTAINERS_MAX};
+    for (size_t i = 0; i < sample.container_count; i++) {
+        (void)snprintf(sample.containers[i].name, sizeof sample.containers[i].name, "c%zu", i);
+    }
+    tt_store_set_limits(f->world->store, (struct tt_store_limits){.per_namespace = 1 << 20});
+    for (int i = 0; i < 1600; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("%d", i);
+        const struct tt_workload_ref workload = {TT_STR("a"), TT_STR("Pod"), tt_str_c(name)};
+        const struct tt_metrics_target target = {workload.ns, workload.name, TT_STR("uid")};
+        assert_int_equal(tt_metric_store_register(f->store, &target, TT_STR("n1"), &workload, NULL),
+                         0);
+        assert_true(tt_metric_store_put(f->store, &target, TT_STR("n1"), &sample));
+    }
+    put(f->store, "a", 100);
+    f->world->now_ms += TT_USAGE_HOUR_MS;
+    for (int i = 0; i < 64; i++) { /* a pass that only discards summaries ends a flush */
+        (void)flush(f);
+    }
+    assert_int_equal(read_hours(f, "app"), 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -205,6 +249,8 @@ int main(void)
         TEST(samples_are_averaged_and_become_unknown),
         TEST(series_expire_and_drop_absurd_values),
         TEST(history_is_limited_to_a_fraction_of_the_share),
+        TEST(ambiguous_owners_do_not_stop_the_history_of_other_namespaces),
+        TEST(a_namespace_cannot_take_all_accumulators),
         TEST(an_hour_is_summarized_once_and_expires),
         TEST(a_repeated_hour_keeps_the_longer_summary_and_both_peaks),
     };
