@@ -3,6 +3,7 @@
  * granted with the local monotonic clock. */
 #include "agent/pod/tokens.h"
 
+#include "base/intmath.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -17,6 +18,7 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 256 << 10,
     RETRY_MS = 5000,
+    BACKOFF_MS_MAX = 120000,
     RENEW_MS_MAX = 24 * 3600 * 1000, /* renewed at least daily */
 };
 static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
@@ -38,6 +40,7 @@ struct entry {
     struct tt_secret *token; /* owned; NULL = none yet */
     struct tt_err failure;   /* last error; code 0 if there is none */
     bool is_rejected;        /* rejected by the server, not a transient error */
+    uint64_t backoff_ms;     /* after the last rejection; 0 if the last response was not one */
     uint64_t due_ms;         /* monotonic time of the next request */
     bool is_requesting;      /* a request is in flight */
     bool is_dropped;         /* removed from the map; freed by the response */
@@ -106,14 +109,17 @@ static void request_done(void *ctx, int status, struct tt_str response, const st
     if (failure.code == TT_ECANCELED) {
         return; /* the agent is stopping */
     }
+    entry->is_rejected = status >= 400 && status < 500 && status != 401 && status != 429;
+    /* A tenant can make thousands of requests fail by deleting a ServiceAccount. */
+    uint64_t backoff_ms = tt_u64_min(tt_u64_max(2 * entry->backoff_ms, RETRY_MS), BACKOFF_MS_MAX);
+    entry->backoff_ms = entry->is_rejected ? backoff_ms : 0;
     if (failure.code != TT_OK) {
-        entry->due_ms = tt_clock_ms(tokens->config.clock) + RETRY_MS;
+        entry->due_ms = tt_clock_ms(tokens->config.clock) + tt_u64_max(entry->backoff_ms, RETRY_MS);
         TT_LOG(TT_LOG_WARN, "tokens", "failed to obtain a pod's service account token; will retry",
                TT_F_C("namespace", entry->namespace), TT_F_C("name", entry->name),
                TT_F_ERR(&failure));
     }
     entry->failure = failure;
-    entry->is_rejected = status >= 400 && status < 500 && status != 401 && status != 429;
     tokens->config.changed(tokens->config.ctx, tt_str_c(entry->uid));
 }
 

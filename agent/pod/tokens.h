@@ -7,7 +7,8 @@
  * Ownership: owns the tokens; a result of `get` is valid until the next loop iteration.
  * Thread: the loop thread.
  * Errors: TT_EBUSY if the token is pending (retry after `changed`); the servers' error if they
- * rejected the request. A failed request is retried every 5 s. */
+ * rejected the request. A failed request is retried after 5 s. Consecutive rejections double
+ * that delay, up to 2 minutes. */
 #ifndef AGENT_POD_TOKENS_H
 #define AGENT_POD_TOKENS_H
 
@@ -42,8 +43,8 @@ struct tokens_config {
 };
 struct tokens *tokens_new(const struct tokens_config *config);
 struct token_source tokens_source(struct tokens *tokens);
-/* Starts asynchronous requests for the ServiceAccount tokens that are due for renewal or whose last
- * request failed at least 5 s ago. Call about once a second. */
+/* Starts asynchronous requests for the ServiceAccount tokens that are due for renewal or for a
+ * retry. Call about once a second. */
 void tokens_tick(struct tokens *tokens);
 /* Discards the ServiceAccount tokens of a pod. Call after the pod is deleted. */
 void tokens_drop(struct tokens *tokens, struct tt_str pod_uid);

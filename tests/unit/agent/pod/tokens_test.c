@@ -152,6 +152,24 @@ static void rejection_is_reported_and_outage_is_retried(void **state)
     assert_int_equal(get(f, &token), TT_OK);
 }
 
+static void rejected_requests_back_off(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_str token;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    static const uint64_t delays_ms[] = {5000, 10000, 20000, 40000, 80000, 120000, 120000};
+    for (unsigned i = 0; i < sizeof delays_ms / sizeof delays_ms[0]; i++) {
+        reject(f, 404, TT_ENOTFOUND);
+        f->now_ms += delays_ms[i] - 1;
+        tokens_tick(f->tokens);
+        assert_int_equal(f->sent, i + 1);
+        f->now_ms += 1;
+        tokens_tick(f->tokens);
+        assert_int_equal(f->sent, i + 2);
+    }
+    respond(f, "late");
+}
+
 static void token_is_dropped_with_its_pod(void **state)
 {
     struct fixture *f = *state;
@@ -199,6 +217,7 @@ int main(void)
         TEST(token_is_requested_once_and_bound_to_pod),
         TEST(token_is_renewed_at_80_percent_of_lifetime),
         TEST(rejection_is_reported_and_outage_is_retried),
+        TEST(rejected_requests_back_off),
         TEST(namespace_cannot_take_all_tokens),
         TEST(token_is_dropped_with_its_pod),
     };
