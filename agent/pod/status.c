@@ -8,6 +8,13 @@
 #include "base/clock.h"
 #include "base/json.h"
 
+/* Sizes in JSON. The servers limit the size of a status, and store it even beyond the namespace's
+ * share. */
+enum {
+    MESSAGES_SIZE_MAX = 12 << 10, /* divided among the containers, as in Kubernetes */
+    IMAGE_SIZE_MAX = 528,         /* the longest valid reference */
+};
+
 struct writer {
     const struct status_input *in; /* borrowed */
     struct tt_json_writer json;    /* writes to the caller's buffer */
@@ -32,6 +39,25 @@ static const struct rt_container *instance(const struct writer *w, size_t index,
 
 /* ---- containers ---- */
 
+/* Writes the longest prefix of `text` that takes at most `size_max` bytes after escaping. */
+static void write_head(struct writer *w, const char *key, const char *text, size_t size_max)
+{
+    size_t count = 0;
+    for (size_t size = 0; text[count] != '\0'; count++) {
+        unsigned char c = (unsigned char)text[count];
+        size += strchr("\"\\\n\r\t", c) != NULL ? 2 : c < 0x20 || c == 0x7f ? 6 : 1;
+        if (size > size_max) {
+            break;
+        }
+    }
+    tt_json_str(&w->json, key, tt_utf8_head(tt_str_c(text), count));
+}
+
+static void write_message(struct writer *w, const char *text)
+{
+    write_head(w, "message", text, MESSAGES_SIZE_MAX / w->in->pod->container_count);
+}
+
 static void write_id(struct writer *w, const struct rt_container *container)
 {
     const char *runtime =
@@ -52,10 +78,9 @@ static void write_terminated(struct writer *w, size_t index, const struct rt_con
                                            : "Error");
     if (container->message[0] != '\0') {
         yyjson_val *spec = w->in->pod->containers[index].spec;
-        tt_json_c(json, "message",
-                  strcmp(container->reason, "StartError") == 0
-                      ? env_redact_start_error(spec, container->message)
-                      : container->message);
+        write_message(w, strcmp(container->reason, "StartError") == 0
+                             ? env_redact_start_error(spec, container->message)
+                             : container->message);
     }
     write_time(json, "startedAt", (uint64_t)container->started_ms);
     write_time(json, "finishedAt", (uint64_t)container->finished_ms);
@@ -63,12 +88,13 @@ static void write_terminated(struct writer *w, size_t index, const struct rt_con
     tt_json_object_end(json);
 }
 
-static void write_waiting(struct tt_json_writer *json, const char *reason, const char *message)
+static void write_waiting(struct writer *w, const char *reason, const char *message)
 {
+    struct tt_json_writer *json = &w->json;
     tt_json_object(json, "waiting");
     tt_json_c(json, "reason", reason);
     if (message != NULL && message[0] != '\0') {
-        tt_json_c(json, "message", message);
+        write_message(w, message);
     }
     tt_json_object_end(json);
 }
@@ -131,7 +157,7 @@ static void write_crash_loop(struct writer *w, size_t index, const struct rt_con
                    (unsigned)(plan_restart_delay_ms(ended) / 1000),
                    w->in->pod->containers[index].name, w->in->pod->name, w->in->pod->namespace,
                    w->in->pod->uid);
-    write_waiting(&w->json, "CrashLoopBackOff", text);
+    write_waiting(w, "CrashLoopBackOff", text);
 }
 
 static void write_state(struct writer *w, size_t index, const struct rt_container *newest)
@@ -145,12 +171,12 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
     } else if (newest != NULL && newest->state == RT_EXITED && !is_waiting(w, index, newest)) {
         write_terminated(w, index, newest);
     } else if (known->reason != NULL) {
-        write_waiting(&w->json, known->reason, known->message);
+        write_waiting(w, known->reason, known->message);
     } else if (newest != NULL && newest->state == RT_EXITED) {
         write_crash_loop(w, index, newest);
     } else {
         bool has_init = w->in->pod->init_count > 0; /* applies to all, as in Kubernetes */
-        write_waiting(&w->json, has_init ? "PodInitializing" : "ContainerCreating", NULL);
+        write_waiting(w, has_init ? "PodInitializing" : "ContainerCreating", NULL);
     }
     tt_json_object_end(&w->json);
 }
@@ -211,7 +237,7 @@ static void write_container(struct writer *w, size_t index)
     tt_json_object_end(&w->json);
     tt_json_bool(&w->json, "ready", is_ready(w, index));
     tt_json_u64(&w->json, "restartCount", newest != NULL ? newest->attempt : 0);
-    tt_json_c(&w->json, "image", container->image);
+    write_head(w, "image", container->image, IMAGE_SIZE_MAX);
     tt_json_c(&w->json, "imageID", newest != NULL ? newest->image_ref : "");
     write_id(w, newest);
     tt_json_bool(&w->json, "started",

@@ -266,6 +266,59 @@ static void start_error_does_not_quote_an_expanded_command(void **state)
     pod_unref(pod);
 }
 
+/* Returns the status of a pod whose `count` containers have each ended twice with `message`. */
+static char *status_with_messages(size_t count, const char *image, const char *message)
+{
+    static const struct status_container containers[POD_CONTAINERS_MAX];
+    struct rt_container ended[2 * POD_CONTAINERS_MAX];
+    struct pod *pod = NULL;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 8 << 20);
+    tt_buf_c(&text, "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},\"spec\":{"
+                    "\"restartPolicy\":\"OnFailure\",\"containers\":[");
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_printf(&text, "%s{\"name\":\"c%02zu\",\"image\":\"%s\"}", i > 0 ? "," : "", i,
+                      image);
+    }
+    tt_buf_c(&text, "]}}");
+    assert_int_equal(pod_new(tt_buf_view(&text), &pod, NULL), TT_OK);
+    for (size_t i = 0; i < 2 * count; i++) {
+        ended[i] = (struct rt_container){.id = "1",
+                                         .sandbox_id = "s",
+                                         .pod_uid = "u",
+                                         .name = pod->containers[i / 2].name,
+                                         .attempt = i % 2 == 0,
+                                         .state = RT_EXITED,
+                                         .reason = "",
+                                         .message = message,
+                                         .image_ref = "i"};
+    }
+    const struct status_input input = {
+        .pod = pod,
+        .observed = {.containers = ended, .container_count = 2 * count},
+        .containers = containers,
+        .host_ip = "10.0.0.1"};
+    tt_buf_reset(&text);
+    status_write(&input, &text);
+    pod_unref(pod);
+    assert_true(tt_buf_ok(&text));
+    return tt_str_xdup(tt_buf_view(&text));
+}
+
+static void status_size_is_bounded(void **state)
+{
+    (void)state;
+    char plain[4097] = "", escaped[4097] = "";
+    memset(plain, 'x', sizeof plain - 1);
+    memset(escaped, 1, sizeof escaped - 1);
+    TT_AUTO_FREE char *three = status_with_messages(3, "i", plain);
+    assert_non_null(strstr(three, plain));
+    TT_AUTO_FREE char *one = status_with_messages(1, "i", escaped);
+    assert_in_range(strlen(one), 24 << 10, 26 << 10);
+    TT_AUTO_FREE char *largest = status_with_messages(POD_CONTAINERS_MAX, plain, escaped);
+    assert_in_range(strlen(largest), 24 << 10, 96 << 10);
+}
+
 static void runtime_response_allocation_is_bounded(void **state)
 {
     (void)state;
@@ -329,6 +382,7 @@ int main(void)
         cmocka_unit_test(host_port_conflicts_are_detected),
         cmocka_unit_test(status_lists_pending_containers),
         cmocka_unit_test(start_error_does_not_quote_an_expanded_command),
+        cmocka_unit_test(status_size_is_bounded),
         cmocka_unit_test(runtime_response_allocation_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
