@@ -534,6 +534,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
     const struct sync_config sync = {.loop = agent->loop,
                                      .driver = agent->driver,
                                      .client = agent->client,
+                                     .send = request_send,
                                      .events = agent->events,
                                      .refs = agent->refs,
                                      .tokens = agent->tokens,

@@ -112,6 +112,7 @@ int pod_new(struct tt_str json, struct pod **ret_pod, struct tt_err *err)
 {
     struct pod *pod = TT_NEW(struct pod);
     pod->refs = 1;
+    pod->size = json.len;
     pod->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     int r = read_pod(pod, json, err);
     if (r != TT_OK) {

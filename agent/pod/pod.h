@@ -55,6 +55,7 @@ struct pod {
     struct pod_object *objects;       /* referenced objects, without duplicates */
     size_t object_count;              /* at most POD_OBJECTS_MAX */
     bool has_more_objects;            /* references exceed POD_OBJECTS_MAX */
+    size_t size;                      /* of the object in JSON */
 };
 
 int pod_new(struct tt_str json, struct pod **ret_pod, struct tt_err *err) TT_MUST_USE;

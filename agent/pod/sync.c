@@ -167,15 +167,16 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
 
 /* Returns the pod's entry, or NULL if it is new and its namespace has used its share. A pod that
  * has started is exempt, because its sandbox would otherwise be removed as an orphan. */
-static struct sync_pod *entry_of_pod(struct sync *sync, const struct pod *pod)
+static struct sync_pod *entry_of_pod(struct sync *sync, yyjson_val *pod, bool is_finished)
 {
-    struct tt_str uid = tt_str_c(pod->uid), ns = tt_str_c(pod->namespace);
-    bool has_started = !pod->is_finished && tt_json_get_str(pod->status, "podIP").len > 0;
+    struct tt_str uid = tt_json_get_str(pod, "metadata.uid");
+    struct tt_str ns = tt_json_get_str(pod, "metadata.namespace");
+    bool has_started = !is_finished && tt_json_get_str(pod, "status.podIP").len > 0;
     if (!has_started && tt_map_get(sync->pods, uid) == NULL &&
         !tt_share_has_room(sync->shares, ns)) {
         TT_LOG(TT_LOG_WARN, "sync",
                "pod ignored: its namespace has too many pods on this node; delete finished pods",
-               TT_F_C("namespace", pod->namespace), TT_F_C("name", pod->name));
+               TT_F_STR("namespace", ns), TT_F_STR("name", tt_json_get_str(pod, "metadata.name")));
         return NULL;
     }
     struct sync_pod *sp = entry_of(sync, uid);
@@ -190,17 +191,16 @@ static void keep_unparsed(struct sync *sync, struct tt_str json)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(8 << 10, 64 << 20);
     yyjson_doc *doc = NULL;
-    struct sync_pod *sp =
-        tt_json_read(arena, json, &doc, NULL) == TT_OK
-            ? entry_of(sync, tt_json_get_str(yyjson_doc_get_root(doc), "metadata.uid"))
-            : NULL;
+    yyjson_val *pod =
+        tt_json_read(arena, json, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    bool has_uid = tt_json_get_str(pod, "metadata.uid").len > 0;
+    struct sync_pod *sp = has_uid ? entry_of_pod(sync, pod, false) : NULL;
     if (sp != NULL) {
         sp->is_unparsed = true;
         sp->is_unlisted = false;
         sp->is_cached = false;
-    } else {
-        sync->has_unparsed_pod = true;
     }
+    sync->has_unparsed_pod |= !has_uid;
 }
 
 static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
@@ -219,7 +219,7 @@ static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
         }
         return;
     }
-    struct sync_pod *sp = entry_of_pod(sync, pod);
+    struct sync_pod *sp = entry_of_pod(sync, pod->root, pod->is_finished);
     if (sp == NULL) {
         pod_unref(pod);
         return;

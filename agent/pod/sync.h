@@ -23,6 +23,7 @@
 struct sync;
 struct network;
 struct devices;
+struct request;
 struct sync_limits {   /* the node's allocatable resources */
     int64_t cpu_milli; /* millicores */
     int64_t memory;    /* bytes */
@@ -48,6 +49,8 @@ struct sync_config {
     const char *unsafe_sysctls; /* borrowed allowlist (guards.h); NULL = none */
     struct devices *devices;    /* borrowed; NULL = no extended resources (tests) */
     const char *log_dir;        /* borrowed; see log_links.h; NULL = no links */
+    /* request_send, or a test double. Required with `client`. */
+    int (*send)(struct tt_api_client *client, const struct request *request, struct tt_err *err);
 };
 struct sync *sync_new(const struct sync_config *config);
 /* Stops the sync loop from starting operations, and cancels its probes and hooks, except those that

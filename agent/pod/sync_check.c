@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "agent/pod/milestones.h"
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 #include "agent/probes/grpc_check.h"
 #include "agent/probes/hook.h"
 #include "base/log.h"

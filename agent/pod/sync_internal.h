@@ -99,6 +99,7 @@ struct sync_pod {
     bool is_conditional;      /* the last one had a resourceVersion */
     bool deleting;            /* a DELETE is in flight */
     uint64_t status_retry_ms; /* monotonic */
+    uint64_t status_paid_ms;  /* monotonic; when the rate limit has its full burst again */
 };
 struct sync {
     struct sync_config config;    /* copy; its strings are duplicated below */
@@ -228,12 +229,11 @@ void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod);
 /* Allocates the desired sizes of the pod's containers if they fit, and starts applying them to
  * running containers, by a restart if resizePolicy requires it. sp->pod must not be NULL. */
 void sync_resize_pod(struct sync_pod *sp);
-void sync_checks_cancel(struct sync *sync);
 /* Starts rotating the logs of running containers that have reached 10 MiB: renames each to
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
 /* Starts writing the pod's status to the API server if it changed. Does nothing during another
- * request for the pod or a retry backoff, or for a finished pod with no sandbox or container. */
+ * request for the pod or a delay, or for a finished pod with no sandbox or container. */
 void sync_report(struct sync_pod *sp);
 /* Starts deleting the Pod object from the API server, with no grace period and its UID as a
  * precondition. Does nothing during another request for the pod or a retry backoff. */

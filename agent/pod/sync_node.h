@@ -47,6 +47,7 @@ struct sync_heavy {
 /* Requeues the pod and returns true if its namespace has used its time for volumes in this pass. */
 bool sync_defer_volumes(struct sync_pod *sp);
 void sync_reset_volume_time(struct sync *sync);
+void sync_checks_cancel(struct sync *sync);
 /* Reports whether the pod may start a heavy step. */
 bool sync_heavy_has_room(const struct sync_pod *sp);
 /* Counts a step as heavy, even without room. Does nothing if it already counts. */

@@ -1,11 +1,15 @@
 /* Writes a pod's status when it differs from the last one sent, and deletes the Pod object once the
  * pod has stopped. Each pod has one request at a time; a failed request is retried with the then
- * current state. */
+ * current state.
+ *
+ * Each status write makes the servers process and replicate the whole pod, and they do not charge
+ * that to its namespace. The writes of a pod are therefore rate-limited by its size. */
 #include <stdio.h>
 
 #include "agent/pod/sync_internal.h"
 #include "agent/request.h"
 #include "agent/runtime/recall.h"
+#include "base/intmath.h"
 #include "base/json.h"
 #include "base/log.h"
 
@@ -13,6 +17,8 @@ enum {
     STATUS_MAX = 1 << 20,
     RETRY_MS = 1000,
     CONFLICT_MS = 200,
+    BYTES_PER_MS = 32, /* of the pod and its status, per pod */
+    BURST_MS = (4 << 20) / BYTES_PER_MS,
     ARENA_CHUNK = 1 << 10,
     ARENA_MAX = 16 << 20
 };
@@ -83,11 +89,13 @@ static bool send_status(struct sync_pod *sp, struct tt_str status)
                                     .content_type = REQUEST_MERGE_PATCH,
                                     .done = report_done,
                                     .ctx = sp};
-    if (request_send(sp->sync->config.client, &request, &err) != TT_OK) {
+    if (sp->sync->config.send(sp->sync->config.client, &request, &err) != TT_OK) {
         return false;
     }
     sp->sending = true;
     sp->sync->requests++;
+    sp->status_paid_ms = tt_u64_max(sp->status_paid_ms, sync_mono_ms(sp->sync)) +
+                         (sp->pod->size + status.len) / BYTES_PER_MS;
     remember(sp, status);
     return true;
 }
@@ -157,6 +165,20 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
            sync_mono_ms(sync) >= sp->status_retry_ms && !(nothing && is_over);
 }
 
+/* Requeues the pod and returns true if it has exceeded its rate limit. The final status of a
+ * deleted or rejected pod is exempt, because the pod's containers are removed next. */
+static bool defer_status(struct sync_pod *sp, const struct rt_pod *observed)
+{
+    uint64_t allowed_ms = sync_mono_ms(sp->sync) + BURST_MS;
+    bool is_final =
+        (sp->pod->is_deleting || sp->rejected_reason[0] != '\0') && !plan_is_running(observed);
+    if (sp->status_paid_ms <= allowed_ms || (is_final && !sp->is_status_failing)) {
+        return false;
+    }
+    sync_requeue(sp, sp->status_paid_ms - allowed_ms);
+    return true;
+}
+
 struct rt_pod sync_recalled(const struct sync_pod *sp, struct rt_container **ret_storage)
 {
     return recall_containers(sp->pod, sp->previous != NULL ? sp->previous : sp->pod->status,
@@ -207,7 +229,7 @@ void sync_freeze_status(struct sync_pod *sp)
 void sync_report(struct sync_pod *sp)
 {
     const struct rt_pod observed = sync_observed(sp->sync, sp);
-    if (!may_report(sp, &observed)) {
+    if (!may_report(sp, &observed) || defer_status(sp, &observed)) {
         return;
     }
     if (sp->eviction == PLAN_PURGING) {
@@ -269,7 +291,7 @@ void sync_delete_object(struct sync_pod *sp)
                                     .body = tt_str(body, (size_t)size),
                                     .done = delete_done,
                                     .ctx = sp};
-    if (request_send(sp->sync->config.client, &request, &err) == TT_OK) {
+    if (sp->sync->config.send(sp->sync->config.client, &request, &err) == TT_OK) {
         sp->deleting = true;
         sp->sync->requests++;
     }

@@ -3,11 +3,16 @@
 
 #include <semaphore.h>
 #include <stdio.h>
+#include <unistd.h>
+
+#include "agent/pod/sync_internal.h"
+#include "agent/request.h"
+#include "base/log.h"
 
 #include "agent/pod/sync_internal.h"
 
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
-enum { CONTAINER_SHARE = 6144 };
+enum { CONTAINER_SHARE = 6144, POD_SHARE = 4608 };
 
 /* Adds a pod that mounts an optional ConfigMap. */
 static void add_pod(struct test *test, const char *ns, int number)
@@ -189,6 +194,92 @@ static void volume_updates_do_not_queue_up(void **state)
     (void)sem_destroy(&blocker.proceed);
 }
 
+static void step_unparsed(struct test *test)
+{
+    if (test->phase++ > 0) {
+        if (running(test, "shop0") != NULL) {
+            sync_world_end(test);
+        }
+        return;
+    }
+    for (int i = 0; i < POD_SHARE + 10; i++) { /* the agent rejects a pod without containers */
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"flood\",\"uid\":\"u%d\"}}", i, i);
+        sync_pod_changed(test->sync, tt_str_c(json));
+    }
+    assert_int_equal(sync_pod_count(test->sync), POD_SHARE);
+    add_pod(test, "shop", 0);
+    sync_pods_complete(test->sync);
+}
+
+static void unparsable_pods_count_against_their_namespace(void **state)
+{
+    (void)state;
+    tt_log_setup(-1, TT_LOG_ERROR, NULL); /* each pod logs an error */
+    sync_world_run(step_unparsed);
+    tt_log_setup(STDERR_FILENO, TT_LOG_INFO, NULL);
+}
+
+/* Stands in for the API client. */
+static struct server {
+    struct request pending; /* only done and ctx stay valid */
+    unsigned writes;
+} server;
+
+static int fake_send(struct tt_api_client *client, const struct request *request,
+                     struct tt_err *err)
+{
+    (void)client;
+    (void)err;
+    server.pending = *request;
+    server.writes += strcmp(request->method, "PATCH") == 0;
+    return TT_OK;
+}
+
+static void set_large_pod(struct test *test, const char *extra)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"flood\",\"uid\":\"u\",\"annotations\":{"
+        "\"a\":\"%*s\"}%s},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
+        1040000, "", extra);
+    sync_pod_changed(test->sync, tt_str_c(json));
+}
+
+static void step_large(struct test *test)
+{
+    struct request request = server.pending;
+    server.pending.done = NULL;
+    if (request.done != NULL) {
+        request.done(request.ctx, 200, TT_STR("{}"), NULL);
+    }
+    if (test->phase == 0) {
+        test->sync->config.client = (void *)&server;
+        test->sync->config.send = fake_send;
+        set_large_pod(test, "");
+        test->phase++;
+    } else if (test->phase == 1) {
+        sync_pods_complete(test->sync);       /* resends the status */
+        assert_in_range(server.writes, 0, 5); /* the next is due later than the watchdog */
+        if (server.writes == 5 && running(test, "u") != NULL && ++test->polls == POLLS) {
+            test->sim.ahead_ms += 33000;
+            test->phase++;
+        }
+    } else if (test->phase == 2 && server.writes == 6) {
+        set_large_pod(test, DELETED);
+        test->phase++;
+    } else if (test->phase == 3 && request.done != NULL && strcmp(request.method, "DELETE") == 0) {
+        assert_true(server.writes > 6); /* the final status is not delayed */
+        test->sync->config.client = NULL;
+        sync_world_end(test);
+    }
+}
+
+static void status_writes_of_a_large_pod_are_rate_limited(void **state)
+{
+    (void)state;
+    sync_world_run(step_large);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +288,8 @@ int main(void)
         cmocka_unit_test(excess_containers_do_not_reject_another_namespace),
         cmocka_unit_test(ephemeral_containers_wait_for_their_share),
         cmocka_unit_test(volume_updates_do_not_queue_up),
+        cmocka_unit_test(status_writes_of_a_large_pod_are_rate_limited),
+        cmocka_unit_test(unparsable_pods_count_against_their_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
