@@ -33,6 +33,7 @@ struct idle_pass {
     size_t new_count;          /* candidates that need a new finding */
     bool is_truncated;         /* a limit hid some resources */
     struct tt_rounds *rounds;  /* the controller's, for deletions */
+    struct tt_map *nodes;      /* during idle_find: address → node name; NULL: not read yet */
 };
 
 /* A resource that the policy selects. */

@@ -1,12 +1,17 @@
-/* Turns the objects and AWS resources that an IdlePolicy selects into candidates for findings. */
+/* Turns the objects and AWS resources that an IdlePolicy selects into candidates for findings.
+ * Each kind that the candidates depend on is scanned once for all of them. */
 #include "api/admission/scaling.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "model/object/selector.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/idle.h"
 #include "reconciler/engine/pass_usage.h"
 
+#include <stdio.h>
+
 #define KEEP_LABEL "cost.tutti.dev/keep"
+#define CLAIM_NAME "\"claimName\":\""
 
 const struct idle_kind idle_kinds[IDLE_KIND_COUNT] = {
     {"Deployment", "apps", "deployments"},
@@ -15,6 +20,20 @@ const struct idle_kind idle_kinds[IDLE_KIND_COUNT] = {
     {"PersistentVolumeClaim", "", "persistentvolumeclaims"},
 };
 enum { SERVER = 2, CLAIM = 3, FOUND = 1 };
+enum { ADDRESSES_MAX = 1 << 20, NAME_SIZE_MAX = 253 };
+
+struct selected {
+    const struct tt_item *item;
+    struct tt_str name; /* borrowed from the item's key */
+    bool is_used;       /* a pod or a template refers to this claim */
+    size_t prefix_size; /* of the shortest prefix that mark_prefix has matched; 0: none */
+};
+/* The objects of one kind that the policy examines, in name order. */
+struct selection {
+    const struct tt_label_selector *selector;
+    struct selected *objects; /* room for IDLE_CANDIDATES_MAX */
+    size_t count;
+};
 
 static struct tt_object_ref collection(const char *group, const char *plural, struct tt_str ns)
 {
@@ -57,21 +76,18 @@ static enum idle_activity activity_in_aws(yyjson_val *resource)
                                              : IDLE_UNKNOWN;
 }
 
-struct node_search {
-    struct tt_str address, name;
-};
-
-static int match_node(void *ctx, const struct tt_view *node, struct tt_err *err)
+/* Adds the node's addresses to the map `ctx`, unless an earlier node has them. */
+static int index_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
-    struct node_search *search = ctx;
     size_t i, count;
     yyjson_val *one;
     (void)err;
     yyjson_arr_foreach(tt_json_get(node->root, "status.addresses"), i, count, one)
     {
-        if (tt_str_eq(tt_json_get_str(one, "address"), search->address)) {
-            search->name = node->ref.name;
-            return FOUND;
+        struct tt_str address = tt_json_get_str(one, "address");
+        if (tt_map_get(ctx, address) == NULL && tt_map_count(ctx) < ADDRESSES_MAX) {
+            int r = tt_map_set(ctx, address, tt_str_xdup(node->ref.name), NULL);
+            TT_ASSERT(r == TT_OK);
         }
     }
     return TT_OK;
@@ -82,8 +98,7 @@ static int classify_server(struct idle_pass *idle, const struct tt_view *server,
                            enum idle_activity *ret_activity, struct tt_err *err)
 {
     const struct tt_object_ref nodes = collection("", "nodes", TT_STR(""));
-    struct node_search node = {.address = tt_view_str(server, "status.address")};
-    const struct tt_pass_search search = {&nodes, node.address, match_node, &node};
+    struct tt_str address = tt_view_str(server, "status.address");
     size_t i, count;
     yyjson_val *resource;
     yyjson_arr_foreach(idle->resources, i, count, resource)
@@ -93,10 +108,20 @@ static int classify_server(struct idle_pass *idle, const struct tt_view *server,
             *ret_activity = activity_in_aws(resource);
         }
     }
-    int r = node.address.len > 0 ? tt_pass_search(idle->pass, &search, err) : TT_OK;
-    const struct tt_workload_ref workload = {
-        .ns = TT_STR(""), .kind = TT_STR("Node"), .name = node.name};
-    return r == FOUND ? classify(idle, workload, ret_activity, err) : r;
+    if (address.len == 0) {
+        return TT_OK;
+    }
+    if (idle->nodes == NULL) {
+        idle->nodes = tt_map_new(ADDRESSES_MAX, tt_free);
+        int r = tt_pass_each(idle->pass, &nodes, index_node, idle->nodes, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    const struct tt_workload_ref node = {.ns = TT_STR(""),
+                                         .kind = TT_STR("Node"),
+                                         .name = tt_str_c(tt_map_get(idle->nodes, address))};
+    return node.name.len > 0 ? classify(idle, node, ret_activity, err) : TT_OK;
 }
 
 /* Reports whether a stronger bound keeps the object running although the policy stopped it. */
@@ -134,64 +159,95 @@ static int examine_compute(struct idle_pass *idle, struct idle_candidate *candid
 
 /* ---- claims ---- */
 
-/* Reports whether `name` is TEMPLATE-SET-ORDINAL, the name of a StatefulSet's claim. */
-static bool is_claim_of(struct tt_str name, struct tt_str template, struct tt_str set)
+/* Returns the index of the first object whose name is not less than `name`. */
+static size_t lower_bound(const struct selection *selection, struct tt_str name)
 {
-    struct tt_str rest = tt_str_skip(name, template.len + 1);
-    return tt_str_starts(name, template) && tt_str_starts(rest, set) &&
-           tt_str_starts(tt_str_skip(rest, set.len), TT_STR("-"));
+    size_t low = 0, high = selection->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (tt_str_cmp(selection->objects[middle].name, name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
 }
 
-static int match_set(void *ctx, const struct tt_view *set, struct tt_err *err)
+/* Marks the claims whose names begin with `prefix` as used. */
+static void mark_prefix(struct selection *claims, struct tt_str prefix)
 {
-    const struct tt_str *name = ctx;
-    size_t i, count;
-    yyjson_val *one;
+    for (size_t i = lower_bound(claims, prefix); i < claims->count; i++) {
+        struct selected *claim = &claims->objects[i];
+        /* A prefix that is not longer has marked the whole range. */
+        if (!tt_str_starts(claim->name, prefix) ||
+            (claim->prefix_size > 0 && claim->prefix_size <= prefix.len)) {
+            return;
+        }
+        claim->is_used = true;
+        claim->prefix_size = prefix.len;
+    }
+}
+
+/* Marks the claims that the object's text names, at any path. */
+static int mark_named(void *ctx, const struct tt_view *user, struct tt_err *err)
+{
+    struct selection *claims = ctx;
+    struct tt_str rest = user->item->value.bytes, name;
     (void)err;
-    yyjson_arr_foreach(tt_json_get(set->root, "spec.volumeClaimTemplates"), i, count, one)
-    {
-        if (is_claim_of(*name, tt_json_get_str(one, "metadata.name"), set->ref.name)) {
-            return FOUND;
+    if (user->item->value.codec != TT_CODEC_JSON) {
+        mark_prefix(claims, TT_STR("")); /* it may name any claim */
+        return TT_OK;
+    }
+    for (ptrdiff_t at; (at = tt_str_find_str(rest, TT_STR(CLAIM_NAME))) >= 0;) {
+        rest = tt_str_skip(rest, (size_t)at + strlen(CLAIM_NAME));
+        size_t i = tt_str_cut(&rest, '"', &name) ? lower_bound(claims, name) : claims->count;
+        if (i < claims->count && tt_str_eq(claims->objects[i].name, name)) {
+            claims->objects[i].is_used = true;
         }
     }
     return TT_OK;
 }
 
-static int match_any(void *ctx, const struct tt_view *view, struct tt_err *err)
+/* Marks the claims that a StatefulSet names, and its own, which are TEMPLATE-SET-ORDINAL. */
+static int mark_of_set(void *ctx, const struct tt_view *set, struct tt_err *err)
 {
-    (void)ctx, (void)view, (void)err;
-    return FOUND;
+    char prefix[NAME_SIZE_MAX + 1];
+    size_t i, count;
+    yyjson_val *one;
+    yyjson_arr_foreach(tt_json_get(set->root, "spec.volumeClaimTemplates"), i, count, one)
+    {
+        (void)snprintf(prefix, sizeof prefix, "%.*s-%.*s-", /* a truncated one only marks more */
+                       TT_STR_ARG(tt_json_get_str(one, "metadata.name")),
+                       TT_STR_ARG(set->ref.name));
+        mark_prefix(ctx, tt_str_c(prefix));
+    }
+    return mark_named(ctx, set, err);
 }
 
-/* Treats a claim as used if a pod or any pod template names it, even one with no replicas. */
-static int examine_claim(struct idle_pass *idle, struct idle_candidate *candidate,
-                         struct tt_err *err)
+/* Marks a claim as used if a pod or any pod template names it, even one with no replicas. */
+static int mark_used_claims(struct idle_pass *idle, struct selection *claims, struct tt_err *err)
 {
     static const char *const users[][2] = {
         {"", "pods"},           {"", "replicationcontrollers"}, {"apps", "deployments"},
-        {"apps", "daemonsets"}, {"apps", "statefulsets"},       {"apps", "replicasets"},
-        {"batch", "jobs"},      {"batch", "cronjobs"}};
+        {"apps", "daemonsets"}, {"apps", "replicasets"},        {"batch", "jobs"},
+        {"batch", "cronjobs"}};
     const struct tt_object_ref sets = collection("apps", "statefulsets", idle->view.ref.ns);
-    const char *needle =
-        tt_arena_printf(idle->pass->arena, "\"claimName\":\"%.*s\"", TT_STR_ARG(candidate->name));
-    if (needle == NULL) {
-        return TT_TOO_LARGE(err, "the findings");
-    }
-    int r = tt_str_eq_c(tt_view_str(candidate->view, "status.phase"), "Bound") ? TT_OK : FOUND;
+    int r = tt_pass_each(idle->pass, &sets, mark_of_set, claims, err);
     for (size_t i = 0; i < sizeof users / sizeof users[0] && r == TT_OK; i++) {
         const struct tt_object_ref prefix = collection(users[i][0], users[i][1], sets.ns);
-        r = tt_pass_search(
-            idle->pass, &(struct tt_pass_search){&prefix, tt_str_c(needle), match_any, NULL}, err);
-    }
-    if (r == TT_OK) {
-        const struct tt_pass_search search = {&sets, TT_STR("volumeClaimTemplates"), match_set,
-                                              &candidate->name};
+        const struct tt_pass_search search = {&prefix, TT_STR(CLAIM_NAME), mark_named, claims};
         r = tt_pass_search(idle->pass, &search, err);
     }
+    return r;
+}
+
+static void examine_claim(struct idle_candidate *candidate)
+{
+    bool is_bound = tt_str_eq_c(tt_view_str(candidate->view, "status.phase"), "Bound");
     candidate->is_orphan = true;
     candidate->reason = "no pod or workload uses the claim";
-    candidate->activity = r == TT_OK ? IDLE_UNUSED : IDLE_ACTIVE;
-    return r == FOUND ? TT_OK : r;
+    candidate->activity = is_bound ? IDLE_UNUSED : IDLE_ACTIVE;
 }
 
 /* ---- objects ---- */
@@ -225,8 +281,12 @@ static int examine_object(struct idle_pass *idle, const struct idle_kind *kind,
                                        .owner = tt_view_str(view, "metadata.labels.owner"),
                                        .view = view,
                                        .generation = tt_view_i64(view, "metadata.generation", 0)};
-    int r = kind == &idle_kinds[CLAIM] ? examine_claim(idle, &candidate, err)
-                                       : examine_compute(idle, &candidate, err);
+    int r = TT_OK;
+    if (kind == &idle_kinds[CLAIM]) {
+        examine_claim(&candidate);
+    } else {
+        r = examine_compute(idle, &candidate, err);
+    }
     if (r != TT_OK || candidate.activity == IDLE_ACTIVE) {
         return r;
     }
@@ -236,12 +296,6 @@ static int examine_object(struct idle_pass *idle, const struct idle_kind *kind,
     find_blocks(idle, &candidate);
     return idle_record(idle, &candidate, err);
 }
-
-struct selection {
-    const struct tt_label_selector *selector;
-    const struct tt_item *items[IDLE_CANDIDATES_MAX];
-    size_t count;
-};
 
 static int select_object(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
@@ -258,14 +312,16 @@ static int select_object(void *ctx, const struct tt_view *view, struct tt_err *e
     if (selection->count == IDLE_CANDIDATES_MAX) {
         return FOUND;
     }
-    selection->items[selection->count++] = view->item;
+    selection->objects[selection->count++] =
+        (struct selected){.item = view->item, .name = view->ref.name};
     return TT_OK;
 }
 
 static int find_objects(struct idle_pass *idle, const struct idle_kind *kind, struct tt_err *err)
 {
     const struct tt_object_ref prefix = collection(kind->group, kind->plural, idle->view.ref.ns);
-    struct selection selection = {.count = 0};
+    TT_AUTO_FREE struct selected *objects = tt_xmalloc(IDLE_CANDIDATES_MAX * sizeof *objects);
+    struct selection selection = {.objects = objects};
     int r = tt_label_selector_ifrom(
         idle->pass->arena, tt_json_get(idle->view.root, "spec.selector"), &selection.selector, err);
     if (r == TT_OK && may(idle, "list", &prefix)) {
@@ -273,9 +329,15 @@ static int find_objects(struct idle_pass *idle, const struct idle_kind *kind, st
     }
     idle->is_truncated |= r == FOUND;
     r = r == FOUND ? TT_OK : r;
+    if (r == TT_OK && kind == &idle_kinds[CLAIM] && selection.count > 0) {
+        r = mark_used_claims(idle, &selection, err);
+    }
     for (size_t i = 0; i < selection.count && r == TT_OK; i++) {
         struct tt_view view;
-        r = tt_pass_view(idle->pass, selection.items[i], &view, err);
+        if (selection.objects[i].is_used) {
+            continue;
+        }
+        r = tt_pass_view(idle->pass, selection.objects[i].item, &view, err);
         r = r == TT_OK ? examine_object(idle, kind, &view, err) : r;
     }
     return r;
@@ -323,22 +385,15 @@ static void examine_instance(const struct idle_pass *idle, yyjson_val *resource,
 
 static int examine_resource(struct idle_pass *idle, yyjson_val *resource, struct tt_err *err)
 {
-    const struct tt_object_ref servers = collection("infra.tutti.dev", "servers", TT_STR(""));
-    const struct tt_pass_search search = {&servers, tt_json_get_str(resource, "serverUid"),
-                                          match_any, NULL};
     struct idle_candidate candidate = {.kind = tt_json_get_str(resource, "kind"),
                                        .name = tt_json_get_str(resource, "id"),
                                        .uid = tt_json_get_str(resource, "id"),
                                        .owner = tt_json_get_str(resource, "owner"),
                                        .activity = IDLE_UNUSED,
                                        .reason = "it is not attached to an instance"};
-    int r = search.needle.len > 0 ? tt_pass_search(idle->pass, &search, err) : TT_OK;
-    if (r != TT_OK) {
-        return r == FOUND ? TT_OK : r; /* its Server is examined instead */
-    }
     bool is_database = tt_str_eq_c(candidate.kind, "RDSInstance");
     candidate.is_compute = is_database || tt_str_eq_c(candidate.kind, "EC2Instance");
-    candidate.is_orphan = !candidate.is_compute || search.needle.len > 0;
+    candidate.is_orphan = !candidate.is_compute || tt_json_get_str(resource, "serverUid").len > 0;
     if (is_database) {
         candidate.activity = activity_in_aws(resource);
         candidate.reason = "the database had no connections";
@@ -348,6 +403,49 @@ static int examine_resource(struct idle_pass *idle, yyjson_val *resource, struct
     }
     price_resource(idle, resource, &candidate);
     return idle_record(idle, &candidate, err);
+}
+
+/* Removes the Server's uid from the map `ctx`. Empties the map if the Server is unreadable. */
+static int remove_server(void *ctx, const struct tt_view *server, struct tt_err *err)
+{
+    struct tt_str uid;
+    void *value;
+    (void)err;
+    (void)tt_map_remove(ctx, tt_view_uid(server)); /* may be absent */
+    for (size_t i = 0; server->root == NULL && tt_map_next(ctx, &i, &uid, &value);) {
+        (void)tt_map_remove(ctx, uid); /* removes the current entry */
+    }
+    return tt_map_count(ctx) > 0 ? TT_OK : FOUND;
+}
+
+/* Examines the scanned resources, except those of an existing Server, which is examined instead. */
+static int find_resources(struct idle_pass *idle, struct tt_err *err)
+{
+    const struct tt_object_ref servers = collection("infra.tutti.dev", "servers", TT_STR(""));
+    struct tt_map *missing = tt_map_new(yyjson_arr_size(idle->resources) + 1, NULL);
+    size_t i, count;
+    yyjson_val *resource;
+    int r = TT_OK;
+    yyjson_arr_foreach(idle->resources, i, count, resource)
+    {
+        struct tt_str uid = tt_json_get_str(resource, "serverUid");
+        if (r == TT_OK && uid.len > 0) {
+            r = tt_map_set(missing, uid, resource, err);
+        }
+    }
+    if (r == TT_OK && tt_map_count(missing) > 0) {
+        r = tt_pass_each(idle->pass, &servers, remove_server, missing, err);
+        r = r == FOUND ? TT_OK : r;
+    }
+    yyjson_arr_foreach(idle->resources, i, count, resource)
+    {
+        struct tt_str uid = tt_json_get_str(resource, "serverUid");
+        if (r == TT_OK && (uid.len == 0 || tt_map_get(missing, uid) != NULL)) {
+            r = examine_resource(idle, resource, err);
+        }
+    }
+    tt_map_free(missing);
+    return r;
 }
 
 /* Keeps the findings in AWS unchanged while there is no current search result. */
@@ -369,15 +467,13 @@ static int keep_resources(struct idle_pass *idle, struct tt_err *err)
 
 int idle_find(struct idle_pass *idle, struct tt_err *err)
 {
-    size_t i, count;
-    yyjson_val *resource;
     int r = TT_OK;
-    for (i = 0; i < IDLE_KIND_COUNT && r == TT_OK; i++) {
+    for (size_t i = 0; i < IDLE_KIND_COUNT && r == TT_OK; i++) {
         r = find_objects(idle, &idle_kinds[i], err);
     }
-    yyjson_arr_foreach(idle->resources, i, count, resource)
-    {
-        r = r == TT_OK ? examine_resource(idle, resource, err) : r;
+    tt_map_free(TT_TAKE(idle->nodes));
+    if (r == TT_OK) {
+        r = find_resources(idle, err);
     }
     bool has_aws = tt_json_get(idle->view.root, "spec.aws") != NULL;
     return r == TT_OK && has_aws && idle->resources == NULL ? keep_resources(idle, err) : r;

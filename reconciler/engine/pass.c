@@ -192,6 +192,7 @@ int tt_pass_search(struct tt_pass *pass, const struct tt_pass_search *search, st
     const struct tt_item *item;
     while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
         struct tt_view view;
+        pass->scanned_size += item->value.bytes.len;
         if (search->needle.len > 0 && item->value.codec == TT_CODEC_JSON &&
             tt_str_find_str(item->value.bytes, search->needle) < 0) {
             continue;

@@ -108,6 +108,7 @@ struct tt_pass {
     struct tt_arena *event_arena;           /* owned; NULL before the first event */
     struct tt_contention_table *contention; /* borrowed (contention.h); NULL: not tracked */
     struct tt_round *round;                 /* borrowed (admission/reviewed.h), or NULL */
+    uint64_t scanned_size; /* of the objects that tt_pass_each and tt_pass_search have read */
 };
 
 /* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and

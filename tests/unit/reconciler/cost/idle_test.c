@@ -274,6 +274,7 @@ static void a_claim_is_orphaned_only_if_no_template_names_it(void **state)
                  "\"1Gi\"}}}}]}}");
     create_claim(world, "used");
     create_claim(world, "data-db-0");
+    create_claim(world, "data-db-10");
     pass_hours(world, 1, 0);
     assert_step(world, "", 0, 0);
     create_claim(world, "left");
@@ -282,6 +283,35 @@ static void a_claim_is_orphaned_only_if_no_template_names_it(void **state)
     assert_string_equal(finding(world, "name"), "left");
     approve(world);
     assert_false(exists(world, world_ref("", "persistentvolumeclaims", "dev", "left")));
+}
+
+static void set_address(struct tt_object *server)
+{
+    assert_true(tt_json_set_str(server->doc, server->root, "status.address", TT_STR("10.0.0.1")));
+}
+
+static void a_pass_does_not_scan_again_for_each_candidate(void **state)
+{
+    enum { COUNT = 20, LARGE_SIZE = 100000 };
+    struct world *world = *state;
+    TT_AUTO_FREE char *metadata = tt_xasprintf(
+        "\"metadata\":{\"name\":\"large\",\"annotations\":{\"a\":\"%0*d\"}}", LARGE_SIZE, 0);
+    TT_AUTO_FREE char *node = tt_xasprintf("{%s}", metadata);
+    TT_AUTO_FREE char *pod =
+        tt_xasprintf("{%s,\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}", metadata);
+    world_create(world, "v1", "Pod", "dev", pod);
+    world_create(world, "v1", "Node", "", node);
+    for (int i = 0; i < COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("n%d", i);
+        TT_AUTO_FREE char *server =
+            tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"provider\":\"lab\"}}", name);
+        create_claim(world, name);
+        world_create(world, "infra.tutti.dev/v1", "Server", "dev", server);
+        world_edit(world, world_ref("infra.tutti.dev", "servers", "dev", name), set_address);
+    }
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 0, TT_STR("dev/p"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_in_range(pass->scanned_size, 2 * LARGE_SIZE, 3 * LARGE_SIZE);
 }
 
 static int approve_one(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -327,6 +357,7 @@ int main(void)
         WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
+        WORLD_TEST(a_pass_does_not_scan_again_for_each_candidate),
         WORLD_TEST(costly_denials_do_not_block_later_findings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
