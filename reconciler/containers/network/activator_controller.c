@@ -49,6 +49,7 @@ struct target {
     enum tt_scaling_source source; /* of its bound */
     const char *bound_name;
     const char *refusal; /* describes the stronger bound; NULL: it may wake */
+    bool has_autoscaler; /* with a minimum of 0 */
 };
 struct activator_pass {
     struct tt_pass *pass;
@@ -97,19 +98,18 @@ static int collect_target(void *ctx, const struct tt_view *view, struct tt_err *
     return tt_pass_view(rec->pass, view->item, &target->view, err);
 }
 
-struct autoscaler_search {
-    const struct target *target;
-    bool is_found;
-};
-
 static int match_autoscaler(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct autoscaler_search *search = ctx;
+    struct activator_pass *rec = ctx;
+    struct tt_str kind = tt_view_str(view, "spec.scaleTargetRef.kind");
+    struct tt_str name = tt_view_str(view, "spec.scaleTargetRef.name");
     (void)err;
-    search->is_found |=
-        tt_view_i64(view, "spec.minReplicas", 1) == 0 &&
-        tt_str_eq_c(tt_view_str(view, "spec.scaleTargetRef.kind"), search->target->kind) &&
-        tt_str_eq(tt_view_str(view, "spec.scaleTargetRef.name"), search->target->view.ref.name);
+    for (size_t i = 0; i < rec->target_count && tt_view_i64(view, "spec.minReplicas", 1) == 0;
+         i++) {
+        struct target *target = &rec->targets[i];
+        target->has_autoscaler |=
+            tt_str_eq_c(kind, target->kind) && tt_str_eq(name, target->view.ref.name);
+    }
     return TT_OK;
 }
 
@@ -119,13 +119,8 @@ static int check_enablers(struct tt_pass *pass, struct target *target, bool *ret
                           struct tt_err *err)
 {
     struct tt_str ns = target->view.ref.ns;
-    const struct tt_object_ref autoscalers = {TT_STR("autoscaling"),
-                                              TT_STR("horizontalpodautoscalers"), ns, TT_STR("")};
-    struct autoscaler_search found = {target, false};
-    const struct tt_pass_search search = {&autoscalers, TT_STR(ZERO_MINIMUM), match_autoscaler,
-                                          &found};
-    int r = tt_pass_search(pass, &search, err);
-    *ret_can_wake = found.is_found;
+    int r = TT_OK;
+    *ret_can_wake = target->has_autoscaler;
     yyjson_arr_iter bounds =
         yyjson_arr_iter_with(tt_json_get(target->view.root, "status.scaling.bounds"));
     for (yyjson_val *bound; r == TT_OK && (bound = yyjson_arr_iter_next(&bounds)) != NULL;) {
@@ -178,6 +173,14 @@ static int find_targets(struct activator_pass *rec, struct tt_err *err)
                                                 rec->service->ref.ns, TT_STR("")};
         rec->kind = kinds[i][0];
         r = tt_pass_each(rec->pass, &workloads, collect_target, rec, err);
+    }
+    const struct tt_object_ref autoscalers = {TT_STR("autoscaling"),
+                                              TT_STR("horizontalpodautoscalers"),
+                                              rec->service->ref.ns, TT_STR("")};
+    const struct tt_pass_search search = {&autoscalers, TT_STR(ZERO_MINIMUM), match_autoscaler,
+                                          rec};
+    if (r == TT_OK && rec->target_count > 0) {
+        r = tt_pass_search(rec->pass, &search, err);
     }
     size_t kept = 0;
     for (size_t i = 0; r == TT_OK && i < rec->target_count; i++) {

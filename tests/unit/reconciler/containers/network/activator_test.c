@@ -140,10 +140,36 @@ static void schedule_wakes_on_request_only_in_a_window(void **state)
     expect(world, 0, "Refused");
 }
 
+static void autoscalers_are_scanned_once_for_all_targets(void **state)
+{
+    enum { COUNT = 8, LARGE_SIZE = 100000 };
+    struct world *world = *state;
+    TT_AUTO_FREE char *large = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"large\",\"annotations\":{\"a\":\"%0*d\"}},\"spec\":{"
+        "\"minReplicas\":0,\"maxReplicas\":3,\"scaleTargetRef\":{\"apiVersion\":\"apps/v1\","
+        "\"kind\":\"Deployment\",\"name\":\"web\"}}}",
+        LARGE_SIZE, 0);
+    world_create(world, "autoscaling/v2", "HorizontalPodAutoscaler", "default", large);
+    for (int i = 0; i < COUNT; i++) {
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"d%d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+            "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+            "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}",
+            i);
+        world_create(world, "apps/v1", "Deployment", "default", json);
+    }
+    expect(world, 0, "Idle");
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 0, TT_STR("default/web"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_in_range(pass->scanned_size, LARGE_SIZE, 2 * LARGE_SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(bound_lasts_until_the_service_has_drained, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(autoscalers_are_scanned_once_for_all_targets, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(budget_refuses_the_wake, set_up, tear_down),
         cmocka_unit_test_setup_teardown(schedule_wakes_on_request_only_in_a_window, set_up,
