@@ -197,9 +197,31 @@ int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                : TT_TOO_LARGE(err, "the pass");
 }
 
+struct owned_search {
+    const struct tt_view *owner;
+    int (*each)(void *ctx, const struct tt_view *bound, struct tt_err *err);
+    void *ctx;
+};
+
+static int visit_if_owned(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    const struct owned_search *search = ctx;
+    return is_owned(bound, search->owner) ? search->each(search->ctx, bound, err) : TT_OK;
+}
+
+int bounds_each(struct tt_pass *pass, const struct tt_view *owner,
+                int (*each)(void *ctx, const struct tt_view *bound, struct tt_err *err), void *ctx,
+                struct tt_err *err)
+{
+    const struct tt_object_ref prefix = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                         owner->ref.ns, TT_STR("")};
+    struct owned_search owned = {owner, each, ctx};
+    const struct tt_pass_search search = {&prefix, tt_view_uid(owner), visit_if_owned, &owned};
+    return tt_pass_search(pass, &search, err);
+}
+
 struct prune {
     struct tt_pass *pass;
-    const struct tt_view *owner;
     const struct tt_str *names;
     size_t count;
 };
@@ -214,19 +236,15 @@ static int prune_bound(void *ctx, const struct tt_view *view, struct tt_err *err
     const struct prune *prune = ctx;
     bool is_listed = prune->count > 0 && bsearch(&view->ref.name, prune->names, prune->count,
                                                  sizeof *prune->names, by_text) != NULL;
-    return is_listed || !is_owned(view, prune->owner) ? TT_OK
-                                                      : tt_pass_delete(prune->pass, view, -1, err);
+    return is_listed ? TT_OK : tt_pass_delete(prune->pass, view, -1, err);
 }
 
 int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,
                  size_t count, struct tt_err *err)
 {
-    const struct tt_object_ref prefix = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
-                                         owner->ref.ns, TT_STR("")};
-    struct prune prune = {pass, owner, names, count};
+    struct prune prune = {pass, names, count};
     if (count > 1) {
         qsort(names, count, sizeof *names, by_text);
     }
-    const struct tt_pass_search search = {&prefix, tt_view_uid(owner), prune_bound, &prune};
-    return tt_pass_search(pass, &search, err);
+    return bounds_each(pass, owner, prune_bound, &prune, err);
 }

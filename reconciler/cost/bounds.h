@@ -37,6 +37,10 @@ int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
  * lose the source Safety. A rejected creation yields TT_OK, a warning Event and a requeue. */
 int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                const struct tt_scaling_bound *bound, struct tt_err *err) TT_MUST_USE;
+/* Calls each(ctx, bound) like tt_pass_each for the ScalingBounds that `owner` controls. */
+int bounds_each(struct tt_pass *pass, const struct tt_view *owner,
+                int (*each)(void *ctx, const struct tt_view *bound, struct tt_err *err), void *ctx,
+                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of each ScalingBound that `owner` controls and whose name (bound_slot.name) is
  * not in `names`. Sorts `names` in place. */
 int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,

@@ -28,6 +28,7 @@ enum {
     TIMEOUT_MS = 300000,
     MACHINE_START_S = 120, /* until one was measured */
     DATABASE_START_S = 600,
+    SCANNED_SIZE_MAX = 64 << 20, /* by the targets of one pass; the last may exceed it */
 };
 #define RUNNING TT_SCALING_RUNNING
 #define STOPPED TT_SCALING_STOPPED
@@ -53,6 +54,7 @@ struct fleet {
     struct tt_str problem;   /* the first one, for the condition */
     struct tt_str owner;     /* "Schedule/NAME" */
     struct instance_bounds bounds;
+    uint64_t scanned_before; /* pass->scanned_size before the first target */
     /* The current target. */
     int64_t index;
     yyjson_val *target;
@@ -270,6 +272,7 @@ static int add_entries(struct fleet *fleet, struct tt_err *err)
 /* Copies the current target's entries from the last status. */
 static int keep_entries(struct fleet *fleet, struct tt_err *err)
 {
+    bool is_aws = yyjson_obj_get(fleet->target, "aws") != NULL;
     yyjson_val *entry;
     size_t i, count;
     yyjson_arr_foreach(tt_json_get(fleet->view->root, "status.instances"), i, count, entry)
@@ -277,8 +280,8 @@ static int keep_entries(struct fleet *fleet, struct tt_err *err)
         const struct instance instance = {.kind = tt_json_get_str(entry, "kind"),
                                           .name = tt_json_get_str(entry, "name"),
                                           .region = tt_json_get_str(entry, "region")};
-        if (tt_json_get_i64(entry, "target", 0) != fleet->index || instance.region.len == 0 ||
-            is_listed(fleet, &instance)) {
+        if (tt_json_get_i64(entry, "target", 0) != fleet->index ||
+            (instance.region.len > 0) != is_aws || is_listed(fleet, &instance)) {
             continue;
         }
         if (tt_json_get_str(entry, "message").len > 0) {
@@ -559,11 +562,18 @@ static int sync_target(struct fleet *fleet, struct tt_err *err)
         if (r != TT_OK) {
             return r;
         }
+        fleet->scanned_before = fleet->pass->scanned_size;
     }
     if (fleet->list == NULL) {
         return TT_TOO_LARGE(err, "the list of instances");
     }
     fleet->count = 0;
+    if (fleet->pass->scanned_size - fleet->scanned_before > SCANNED_SIZE_MAX) {
+        add_problem(fleet, bounds_text(fleet->pass, "spec.targets[%lld]", (long long)fleet->index),
+                    TT_STR("the earlier targets read too many objects; use fewer targets"));
+        /* A provider's resource stays stopped for as long as it has an entry. */
+        return !is_aws && fleet->input->is_open ? TT_OK : keep_entries(fleet, err);
+    }
     return is_aws ? sync_aws(fleet, err) : sync_field(fleet, err);
 }
 

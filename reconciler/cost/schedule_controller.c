@@ -3,7 +3,8 @@
  *
  * Each pass derives the bounds from the current time, so a missed window boundary does not matter.
  * A Schedule that cannot be evaluated, or whose identity has lost a permission, removes its bounds:
- * missing information never stops anything. */
+ * missing information never stops anything. One whose selectors exceed their limit keeps its
+ * existing stops until they are due to end, and adds none. */
 #include "api/admission/cost/schedule_targets.h"
 #include "api/admission/scaling.h"
 #include "lib/json/build.h"
@@ -33,6 +34,7 @@ struct schedule_pass {
     char change[TT_LOCAL_TIME_SIZE]; /* state.change as local time; "": none */
     struct tt_condition ready;
     struct tt_schedule_targets targets;
+    bool is_over_limit; /* `targets` are those of the stored bounds */
     struct tt_identity identity;
     struct instances_input instances;
 };
@@ -127,6 +129,9 @@ static int write_bounds(struct schedule_pass *rec, struct tt_err *err)
             return r;
         }
         const struct tt_scaling_bound bound = decide(rec, target, &slot.stored);
+        if (rec->is_over_limit && bound.max == 0 && slot.stored.max != 0) {
+            continue; /* the target may no longer be selected */
+        }
         r = bounds_put(rec->pass, &slot, &bound, err);
         if (r != TT_OK) {
             return r;
@@ -201,6 +206,68 @@ static bool open_item(const void *seal, const struct tt_item *item, struct tt_ar
     return tt_item_json(seal, item, arena, ret_text);
 }
 
+static int count_bound(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    (void)bound, (void)err;
+    ++*(size_t *)ctx;
+    return TT_OK;
+}
+
+/* Adds the target of a bound, unless the bound lacks the Schedule's source or derived name. */
+static int add_bound_target(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    struct schedule_pass *rec = ctx;
+    const struct tt_scaling_kind *kind = tt_scaling_kind(tt_view_str(bound, "spec.targetRef.kind"));
+    struct tt_str name = tt_view_str(bound, "spec.targetRef.name");
+    struct bound_slot slot;
+    if (kind == NULL || bounds_read(rec->pass, bound).source != TT_SOURCE_SCHEDULE) {
+        return TT_OK;
+    }
+    name = bounds_text(rec->pass, "%.*s", TT_STR_ARG(name)); /* outlives the view */
+    int r = bounds_get(rec->pass, rec->view, kind, name, &slot, err);
+    if (r == TT_OK && slot.view.item == bound->item) {
+        rec->targets.items[rec->targets.count++] =
+            (struct tt_schedule_target){.kind = kind, .name = name, .priced = TT_NOT_BILLABLE};
+    }
+    return r;
+}
+
+/* Lists the existing targets of the Schedule's stored bounds, without matching its selectors. */
+static int read_bound_targets(struct schedule_pass *rec, struct tt_err *err)
+{
+    struct tt_schedule_targets *targets = &rec->targets;
+    size_t count = 0, kept = 0;
+    int r = bounds_each(rec->pass, rec->view, count_bound, &count, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    targets->items = tt_arena_alloc(rec->pass->arena, (count + 1) * sizeof *targets->items);
+    if (targets->items == NULL) {
+        return TT_TOO_LARGE(err, "the list of targets");
+    }
+    r = bounds_each(rec->pass, rec->view, add_bound_target, rec, err);
+    for (size_t i = 0; r == TT_OK && i < targets->count; i++) {
+        struct tt_schedule_target target = targets->items[i];
+        const struct tt_object_ref ref = {tt_str_c(target.kind->group),
+                                          tt_str_c(target.kind->plural), rec->view->ref.ns,
+                                          target.name};
+        TT_AUTO_BUF struct tt_buf key;
+        struct tt_view view;
+        tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+        const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
+                                         ? tt_version_get(rec->pass->version, tt_buf_view(&key))
+                                         : NULL;
+        if (item != NULL && (r = tt_pass_peek(rec->pass, item, &view, err)) == TT_OK) {
+            struct tt_scaling_decision woken = tt_scaling_decide(view.root, 0);
+            target.is_woken = woken.is_bounded && woken.winner.source == TT_SOURCE_OVERRIDE;
+            target.lead_ms = tt_scaling_lead_ms(target.kind, view.root);
+            targets->items[kept++] = target;
+        }
+    }
+    targets->count = kept;
+    return r;
+}
+
 /* Reads the calendar, and the targets if the Schedule may act on them. */
 static int evaluate(struct schedule_controller *self, struct schedule_pass *rec, struct tt_err *err)
 {
@@ -247,7 +314,8 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
         rec->ready = (struct tt_condition){"Ready", "False", "LimitExceeded",
                                            bounds_text(pass, "%s", tt_err_cause(err))};
         tt_err_init(err);
-        return TT_OK;
+        rec->is_over_limit = true;
+        return read_bound_targets(rec, err);
     }
     return r;
 }

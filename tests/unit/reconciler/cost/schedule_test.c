@@ -89,8 +89,93 @@ static void costly_selectors_are_reported(void **state)
     world_free(world);
 }
 
+static int count_stop(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    (void)err;
+    *(size_t *)ctx += tt_view_i64(bound, "spec.max", 1) == 0;
+    return TT_OK;
+}
+
+/* Advances the clock by `hours`, and returns how many bounds then stop their target. */
+static size_t count_stops_after(struct world *world, uint64_t hours)
+{
+    const struct tt_object_ref all = world_ref("cost.tutti.dev", "scalingbounds", "dev", "");
+    size_t count = 0;
+    world->now_ms += hours * 3600000;
+    world_run(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_each(pass, &all, count_stop, &count, NULL), 0);
+    return count;
+}
+
+static void select_servers(struct tt_object *schedule)
+{
+    yyjson_mut_val *targets = tt_json_mut_get(schedule->root, "spec.targets");
+    assert_non_null(yyjson_mut_arr_replace(
+        targets, 0, TT_JSON_BUILD(schedule->doc, "{kinds: [%], selector: {}}", TT_IN("Server"))));
+}
+
+static void a_schedule_over_the_limit_keeps_its_stops_until_they_end(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    spend_money(world); /* it is now 01:00 */
+    create_owner(world, "Schedule",
+                 "\"timeZone\":\"UTC\",\"windows\":[{\"start\":\"08:00\",\"end\":\"18:00\"}]");
+    world_edit(world, world_ref("cost.tutti.dev", "schedules", "dev", "s"), select_servers);
+    world_add(world, tt_schedule_controller_new());
+    world_show_all(world);
+    assert_int_equal(count_stops_after(world, 0), 1);
+    for (int i = 0; i < WORKLOADS; i++) {
+        create_workload(world, i);
+    }
+    assert_int_equal(count_stops_after(world, 1), 1);
+    assert_limit_exceeded(world, "schedules");
+    assert_int_equal(count_stops_after(world, 7), 0);
+    assert_int_equal(count_stops_after(world, 10), 0); /* closed again */
+    world_free(world);
+}
+
+static void instance_targets_share_a_limit_on_scans(void **state)
+{
+    enum { LARGE_COUNT = 16, LARGE_SIZE = 250000, SCANNED_SIZE_MAX = 64 << 20 };
+    struct world *world = world_new();
+    TT_AUTO_BUF struct tt_buf json;
+    (void)state;
+    tt_buf_init(&json, 1 << 20);
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        tt_buf_reset(&json);
+        tt_buf_printf(&json,
+                      "{\"metadata\":{\"name\":\"s%d\",\"annotations\":{\"a\":\"%0*d\"}},\"spec\":{"
+                      "\"timeZone\":\"UTC\",\"windows\":[{\"start\":\"08:00\",\"end\":\"18:00\"}],"
+                      "\"targets\":[",
+                      i, LARGE_SIZE, 0);
+        for (int k = 0; k < TARGETS; k++) {
+            tt_buf_printf(&json,
+                          "%s{\"aws\":{\"region\":\"eu-central-1\",\"tags\":{\"a\":\"%d\"},"
+                          "\"credentialsSecretRef\":{\"name\":\"aws\"}}}",
+                          k > 0 ? "," : "", k);
+        }
+        tt_buf_c(&json, "]}}");
+        world_create(world, "cost.tutti.dev/v1", "Schedule", "dev", json.ptr);
+    }
+    world_add(world, tt_schedule_controller_new());
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("dev/s0"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_in_range(pass->scanned_size, SCANNED_SIZE_MAX,
+                    SCANNED_SIZE_MAX + 2 * LARGE_COUNT * LARGE_SIZE);
+    struct tt_str status = pass->writes[pass->write_count - 1].json;
+    assert_true(tt_str_find_str(status, TT_STR("use fewer targets")) >= 0);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(costly_selectors_are_reported)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(costly_selectors_are_reported),
+        cmocka_unit_test(a_schedule_over_the_limit_keeps_its_stops_until_they_end),
+        cmocka_unit_test(instance_targets_share_a_limit_on_scans),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
