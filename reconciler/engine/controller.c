@@ -4,6 +4,7 @@
  * compares resource names first and parses an object only where a declaration requires it. */
 #include "reconciler/engine/controller.h"
 
+#include "base/cpu_share.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/fanout/fanout.h"
@@ -338,6 +339,18 @@ static void report_limit(const struct tt_controller *controller, struct tt_pass 
                       "object, or the number or size of the objects that it uses",
                       controller->name, tt_err_cause(err));
     }
+}
+
+uint64_t tt_controller_account(const struct tt_controller *controller, struct tt_str key)
+{
+    struct tt_str ns = tt_key_queue_namespace(key);
+    if (ns.len > 0) {
+        return tt_cpu_account(ns);
+    }
+    /* The offset keeps the ID odd, and distinct from that of a namespace of the same name. */
+    return controller == NULL || controller->is_cpu_exempt
+               ? TT_CPU_EXEMPT
+               : tt_cpu_account(tt_str_c(controller->name)) + 2;
 }
 
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,

@@ -123,7 +123,10 @@ struct tt_controller {
     /* Suspends all its passes while the cluster is paused after a restore. Set it if a pass starts
      * external work, so that the pass sees the corrections that an operator makes meanwhile. */
     bool is_pausable;
-    uint32_t runs_max; /* commits in flight; 0: 16 */
+    uint16_t runs_max; /* commits in flight; 0: 16 */
+    /* Exempts its keys without a namespace from the CPU share (ADR 0498). Set it only if a delay of
+     * those passes would endanger the cluster. */
+    bool is_cpu_exempt;
 
     /* Clears the controller's own cache before the engine lists all objects. NULL: no cache. */
     void (*reset)(struct tt_controller *self);
@@ -152,6 +155,9 @@ void tt_controller_reset(struct tt_controller *controller);
  * its declaration selects. */
 void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
                            const struct tt_object_ref *ref, struct tt_observer *observer);
+/* Returns the CPU account (base/cpu_share.h) of the key's namespace. Keys without a namespace share
+ * an account of the controller, or are exempt if it is NULL or sets is_cpu_exempt. */
+uint64_t tt_controller_account(const struct tt_controller *controller, struct tt_str key);
 /* Sets pass->ns from `key` and runs the controller's reconcile function. For reconcile_object,
  * first loads the object and returns TT_OK without the call if the key is malformed or, by default,
  * if the object is missing or being deleted. If an object that is not being deleted lacks the

@@ -432,29 +432,25 @@ static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str 
     waiting_free(waiting);
 }
 
-/* Returns the CPU account of the key's namespace. Keys without one are exempt. */
-static uint64_t account_of(struct tt_str key)
-{
-    struct tt_str ns = tt_key_queue_namespace(key);
-    return ns.len > 0 ? tt_cpu_account(ns) : TT_CPU_EXEMPT;
-}
-
 static uint64_t namespace_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
 {
-    const struct tt_engine *engine = ctx;
+    const struct lane *lane = ctx;
+    const struct tt_engine *engine = lane->engine;
+    uint64_t account = tt_controller_account(lane->controller, key);
     const size_t *size = tt_map_count(engine->appending) > 0
                              ? tt_map_get(engine->appending, tt_key_queue_namespace(key))
                              : NULL;
     return size != NULL && *size >= APPENDING_SIZE_MAX
                ? APPENDING_WAIT_MS
-               : tt_cpu_share_wait_ms(engine->cpu, account_of(key), 0, at_ms);
+               : tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms);
 }
 
-/* Calls run_pass and charges its CPU time to the key's namespace. */
+/* Calls run_pass and charges its CPU time to the key's account. */
 static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                     struct waiting *waiting)
 {
-    struct tt_cpu_step pass = tt_cpu_share_begin(engine->cpu, account_of(key));
+    uint64_t account = tt_controller_account(lane->controller, key);
+    struct tt_cpu_step pass = tt_cpu_share_begin(engine->cpu, account);
     run_pass(engine, lane, key, waiting);
     tt_cpu_share_end(engine->cpu, pass);
 }
@@ -515,7 +511,7 @@ static bool step_fanout(struct tt_engine *engine)
         return false;
     }
     tt_loop_mark(engine->loop, "reconcile: fan out");
-    struct tt_cpu_step fanout = tt_cpu_share_begin(engine->cpu, account_of(key));
+    struct tt_cpu_step fanout = tt_cpu_share_begin(engine->cpu, tt_controller_account(NULL, key));
     engine->resync_due |= !tt_fanout_run(key, now, tt_clock_wall_ms(engine->config.clock));
     tt_cpu_share_end(engine->cpu, fanout);
     tt_key_queue_done(engine->fanouts, key, TT_KEY_DONE, now);
@@ -725,18 +721,21 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     tt_list_init(&engine->waiting);
     engine->change_cache = (struct tt_change_cache){.arena = engine->scratch, .seal = config->seal};
     tt_buf_init(&engine->listed, TT_KEY_SIZE_MAX + 1);
-    const struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
-                                               .backoff_ms_min = BACKOFF_MS_MIN,
-                                               .backoff_ms_max = BACKOFF_MS_MAX,
-                                               .wait_ms = namespace_wait_ms,
-                                               .ctx = engine};
-    engine->fanouts = tt_key_queue_new(&limits);
+    struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
+                                         .backoff_ms_min = BACKOFF_MS_MIN,
+                                         .backoff_ms_max = BACKOFF_MS_MAX,
+                                         .wait_ms = namespace_wait_ms};
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
+        limits.ctx = &engine->lanes[i];
+        engine->lanes[i].engine = engine;
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
         engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX);
     }
+    limits.ctx = &engine->lanes[config->controller_count]; /* has no controller */
+    engine->lanes[config->controller_count].engine = engine;
+    engine->fanouts = tt_key_queue_new(&limits);
     engine->config.name = config->name != NULL ? config->name : "reconcile";
     const struct tt_loop_config loop_config = {.name = engine->config.name,
                                                .mailbox_max = MAILBOX_MAX,

@@ -15,6 +15,7 @@
 #include "reconciler/engine/quarantine.h"
 
 struct lane {
+    struct tt_engine *engine;             /* borrowed */
     struct tt_controller *controller;     /* borrowed */
     struct tt_key_queue *queue;           /* owned */
     size_t waiting_count;                 /* active keys that wait for webhooks */
@@ -33,7 +34,7 @@ struct tt_engine {
     size_t next_lane;                       /* index of the lane that runs next */
     struct tt_recorder *recorder;           /* owned */
     struct tt_contention_table *contention; /* owned */
-    struct tt_cpu_share *cpu;               /* owned; the time of passes, by namespace */
+    struct tt_cpu_share *cpu;               /* owned; the time of passes, by account */
     struct tt_map *appending;    /* owned; namespace → size_t, bytes of its appends in flight */
     struct tt_webhooks webhooks; /* those registered in `seen` */
     struct tt_list waiting;      /* owned list of struct waiting */

@@ -442,6 +442,7 @@ static const struct tt_controller declaration = {
     .component = "workflow-controller",
     .observe = expiry_observe,
     .reconcile = reconcile_expiry,
+    .is_cpu_exempt = true, /* it must keep up with new executions, and its passes are bounded */
     .reset = expiry_reset,
     .free = expiry_free,
 };

@@ -1,6 +1,6 @@
 /* Dispatches the node autoscaler's keys:
  *
- *   "grow"            adds nodes for unschedulable pods, across all pools
+ *   "*grow/all"       adds nodes for unschedulable pods, across all pools
  *   "NAMESPACE/NAME"  labels, drains and consolidates the nodes of one pool
  *   "node:NAME"       deletes the Node of a deleted member */
 #include "reconciler/containers/autoscaler/autoscaler.h"
@@ -8,7 +8,8 @@
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "store/pause.h"
 
-#define GROW_KEY    "grow"
+/* The prefix, which is no valid namespace, gives the pass a CPU account. */
+#define GROW_KEY    "*grow/all"
 #define NODE_PREFIX "node:"
 enum { GROW_DELAY_MS = 1000 }; /* gathers the pods of one burst */
 
@@ -88,6 +89,9 @@ int autoscaler_reconcile(const struct autoscaler *scaler, struct tt_str key, str
     if (tt_str_starts(key, TT_STR(NODE_PREFIX))) {
         return drain_collect(scaler, tt_str_skip(key, sizeof NODE_PREFIX - 1), err);
     }
-    return tt_object_key_split(key, &ref.ns, &ref.name) ? reconcile_pool(scaler, &ref, err)
-                                                        : grow_reconcile(scaler, err);
+    if (!tt_str_eq_c(key, GROW_KEY) && tt_object_key_split(key, &ref.ns, &ref.name)) {
+        return reconcile_pool(scaler, &ref, err);
+    }
+    scaler->pass->ns = TT_STR(""); /* the pass serves all namespaces */
+    return grow_reconcile(scaler, err);
 }

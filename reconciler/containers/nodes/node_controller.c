@@ -592,6 +592,7 @@ static const struct tt_controller declaration = {
     .observe = observe_node,
     .reconcile = reconcile_node,
     .skips_webhooks = true,
+    .is_cpu_exempt = true, /* a delay would postpone the detection of failed nodes */
     .reset = reset_node,
     .free = free_node,
 };

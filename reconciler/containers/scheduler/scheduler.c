@@ -644,6 +644,7 @@ static const struct tt_controller declaration = {
     .component = "default-scheduler",
     .observe = observe_schedule,
     .reconcile = reconcile_schedule,
+    .is_cpu_exempt = true, /* it charges namespaces for their pods itself */
     .reset = reset_schedule,
     .free = free_schedule,
 };

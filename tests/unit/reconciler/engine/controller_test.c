@@ -1,4 +1,5 @@
 /* Tests how the dispatch interprets a controller's declaration. */
+#include "base/cpu_share.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define FINALIZER "example.com/test"
@@ -168,6 +169,20 @@ static void exceeded_limit_of_a_namespace_is_reported_in_it(void **state)
     world_free(world);
 }
 
+static void keys_without_a_namespace_are_charged_to_their_controller(void **state)
+{
+    struct tt_controller one = {.name = "a"}, other = {.name = "b"};
+    uint64_t account = tt_controller_account(&one, TT_STR("x"));
+    (void)state;
+    assert_int_not_equal(account, TT_CPU_EXEMPT);
+    assert_int_equal(account, tt_controller_account(&one, TT_STR("y")));
+    assert_int_not_equal(account, tt_controller_account(&other, TT_STR("x")));
+    assert_int_not_equal(account, tt_controller_account(&one, TT_STR("a/x")));
+    one.is_cpu_exempt = true;
+    assert_int_equal(tt_controller_account(&one, TT_STR("x")), TT_CPU_EXEMPT);
+    assert_int_equal(tt_controller_account(&one, TT_STR("a/x")), tt_cpu_account(TT_STR("a")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +191,7 @@ int main(void)
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
         cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
         cmocka_unit_test(exceeded_limit_of_a_namespace_is_reported_in_it),
+        cmocka_unit_test(keys_without_a_namespace_are_charged_to_their_controller),
         cmocka_unit_test(watch_enqueues_its_namespace_after_the_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,7 +46,7 @@ static void a_changing_pool_does_not_block_the_growth_of_others(void **state)
                  POOL ",\"nodeAutoscaling\":{\"maxReplicas\":1}}}");
     world_create(world, INFRA "/v1", "ServerPool", "b",
                  POOL ",\"nodeAutoscaling\":{\"maxReplicas\":1}}}");
-    run_with_conflicts(world, "grow", "o/" INFRA "/serverpools/a/p");
+    run_with_conflicts(world, "*grow/all", "o/" INFRA "/serverpools/a/p");
     assert_true(contains(world, "o/" INFRA "/serverpools/b/p", "\"replicas\":1"));
     world_free(world);
 }

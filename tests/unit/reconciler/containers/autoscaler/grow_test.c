@@ -45,7 +45,7 @@ static void check_growth(int pod_cpu, int64_t replicas, int64_t location)
     world_create(world, INFRA "/v1", "ServerPool", "a", pool_json);
     world_edit(world, ref, add_member);
     world_observe(world);
-    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("grow"));
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("*grow/all"));
     assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
     world_commit(world, pass);
     pass = world_pass(world);
