@@ -8,6 +8,7 @@
 #include "api/admission/context.h"
 #include "api/admission/policy/audit.h"
 #include "api/admission/review.h"
+#include "api/admission/reviews/redact.h"
 #include "api/admission/seal.h"
 #include "base/elided.h"
 #include "model/kinds/policy/mutation.h"
@@ -446,6 +447,9 @@ static int enforce_actions(struct tt_admission *admission, const struct tt_polic
     }
     int code = violation->is_error ? TT_EINVALID
                                    : code_of(tt_json_get_str(violation->rule->root, "reason"));
+    if (violation->is_error || violation->rule->message != NULL) { /* not a constant */
+        why = admission_redact(admission, review, why);
+    }
     if (admission_binding_has_action(binding, "Audit")) {
         admission_audit_add(admission->reviews, binding, violation->rule, review,
                             violation->is_error);

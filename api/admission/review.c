@@ -12,6 +12,7 @@
 #include "api/admission/context.h"
 #include "api/admission/policy/mutating.h"
 #include "api/admission/review_text.h"
+#include "api/admission/reviews/redact.h"
 #include "api/admission/seal.h"
 #include "lib/json/patch.h"
 #include "model/object/secret.h"
@@ -134,10 +135,13 @@ static int call_failed(struct tt_admission *admission, const struct tt_webhook *
         err);
 }
 
-static int denied(struct tt_admission *admission, const struct tt_webhook *webhook,
+static int denied(struct tt_admission *admission, const struct review_request *request,
                   const struct review_response *response, struct tt_err *err)
 {
-    struct tt_str why = response->message.len > 0 ? response->message : response->reason;
+    const struct tt_webhook *webhook = request->webhook;
+    struct tt_str why =
+        admission_redact(admission, request->review,
+                         response->message.len > 0 ? response->message : response->reason);
     const char *text = tt_arena_printf(
         admission->arena, "admission webhook \"%.*s\" denied the request%s%.*s",
         TT_STR_ARG(webhook->name), why.len > 0 ? ": " : " without explanation", TT_STR_ARG(why));
@@ -160,7 +164,7 @@ static int handle_response(struct tt_admission *admission, const struct review_r
     }
     warn(admission->reviews, response.warnings);
     if (!response.is_allowed) {
-        return denied(admission, request->webhook, &response, err);
+        return denied(admission, request, &response, err);
     }
     *ret_patch = request->webhook->is_mutating ? response.patch : TT_STR("");
     return TT_OK;
@@ -252,13 +256,14 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
     if (r == TT_OK) {
         return TT_OK;
     }
+    struct tt_str cause = admission_redact(admission, review, tt_str_c(tt_err_cause(&why)));
     /* The object may be partially patched, so fail even if the webhook is optional. */
     return admission_reject(
         admission, TT_EINTERNAL,
         tt_arena_printf(admission->arena,
                         "Internal error occurred: the patch of webhook \"%.*s\" cannot be "
-                        "applied: %s",
-                        TT_STR_ARG(webhook->name), tt_err_cause(&why)),
+                        "applied: %.*s",
+                        TT_STR_ARG(webhook->name), TT_STR_ARG(cause)),
         err);
 }
 

@@ -3,6 +3,7 @@
 #include "api/admission/webhooks.h"
 
 #include "api/admission/context.h"
+#include "api/admission/reviews/redact.h"
 #include "base/hash.h"
 #include "model/object/secret.h"
 
@@ -167,14 +168,16 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
         return TT_OK;
     }
     *ret_as = NULL;
-    return r == TT_OK || webhook->is_optional
-               ? TT_OK
-               : admission_reject(
-                     admission, TT_EFORBIDDEN,
-                     tt_arena_printf(admission->arena,
-                                     "cannot evaluate the matchConditions of webhook \"%.*s\": %s",
-                                     TT_STR_ARG(webhook->name), tt_err_cause(&why)),
-                     err);
+    if (r == TT_OK || webhook->is_optional) {
+        return TT_OK;
+    }
+    struct tt_str cause = admission_redact(admission, review, tt_str_c(tt_err_cause(&why)));
+    return admission_reject(
+        admission, TT_EFORBIDDEN,
+        tt_arena_printf(admission->arena,
+                        "cannot evaluate the matchConditions of webhook \"%.*s\": %.*s",
+                        TT_STR_ARG(webhook->name), TT_STR_ARG(cause)),
+        err);
 }
 
 /* Loads the object as it will be stored, together with the other configurations. */

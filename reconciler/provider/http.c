@@ -10,10 +10,10 @@
 #include "base/egress.h"
 #include "base/json.h"
 #include "lib/curl/client.h"
+#include "lib/redact/redact.h"
 #include "model/kinds/workflow/resource.h"
 #include "reconciler/provider/form.h"
 #include "reconciler/provider/provider.h"
-#include "reconciler/provider/redact.h"
 #include "reconciler/provider/web_effector.h"
 
 enum {

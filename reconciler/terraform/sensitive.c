@@ -12,8 +12,8 @@
 
 #include "base/elided.h"
 #include "base/intmath.h"
+#include "lib/redact/redact.h"
 #include "model/stack/interpolate.h"
-#include "reconciler/provider/redact.h"
 
 enum {
     WINDOW = TT_REDACT_SUBSTRING_SIZE_MIN,

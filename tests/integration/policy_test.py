@@ -473,6 +473,25 @@ class Deputies(Base):
         self.call("POST", self.stacks, manifest, "ann", 201)
         self.assertIn("denied request", self.await_stack("s", "Failed")["message"])
 
+    def test_rejection_does_not_quote_secret_values(self):
+        def reject(name, quoted):
+            self.validating(name, rule(name), "false", matchConditions=[
+                {"name": "a", "expression": "object.metadata.name == 'quoted'"}
+            ], validations=[{"expression": "false", "messageExpression": f"'<' + {quoted} + '>'"}])
+
+        reject("secrets", "object.data.a + ' is ' + object.metadata.annotations.a")
+        secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"a": "${parameters.a}"},
+                  "metadata": {"name": "quoted", "annotations": {"a": "weak"}}}  # fmt: skip
+        spec = {"parameterDefinitions": {"a": {"type": "string", "sensitive": True},
+                                         "b": {"type": "string"}},
+                "parameters": {"a": "hunter22", "b": "weak"},
+                "resources": [{"name": "s", "object": secret}]}  # fmt: skip
+        self.create(self.stacks, "s", spec=spec)
+        self.assertIn("<(sensitive value) is weak>", self.await_stack("s", "Failed")["message"])
+        reject("stacks", "object.spec.parameters.a + ' is ' + object.spec.parameters.b")
+        status = self.create(self.stacks, "quoted", 422, spec=spec)
+        self.assertIn("<(sensitive value) is weak>", status["message"])
+
     def test_policy_applies_to_deletions_by_controllers(self):
         for name in ("task", "pruned", "destroyed", "owned"):
             self.create(self.maps, name)

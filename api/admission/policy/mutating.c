@@ -5,6 +5,7 @@
 #include "api/admission/policy/mutating.h"
 
 #include "api/admission/context.h"
+#include "api/admission/reviews/redact.h"
 #include "model/kinds/policy/mutation.h"
 
 static void set_root(struct tt_mutating *mutating, yyjson_mut_val *root)
@@ -60,11 +61,13 @@ static int reject(const struct tt_mutating *mutating, const struct tt_policy_bin
                   const struct tt_err *why, struct tt_err *err)
 {
     struct tt_arena *arena = mutating->admission->arena;
+    struct tt_str cause =
+        admission_redact(mutating->admission, mutating->review, tt_str_c(tt_err_cause(why)));
     const char *text = tt_arena_printf(
         arena,
-        "%s is forbidden: MutatingAdmissionPolicy '%.*s' with binding '%.*s' denied request: %s",
+        "%s is forbidden: MutatingAdmissionPolicy '%.*s' with binding '%.*s' denied request: %.*s",
         admission_title(mutating->object, arena), TT_STR_ARG(binding->policy->name),
-        TT_STR_ARG(binding->name), tt_err_cause(why));
+        TT_STR_ARG(binding->name), TT_STR_ARG(cause));
     return admission_reject(mutating->admission, TT_EFORBIDDEN, text, err);
 }
 

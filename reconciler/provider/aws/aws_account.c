@@ -3,7 +3,7 @@
 #include "reconciler/provider/aws/aws_account.h"
 
 #include "base/egress.h"
-#include "reconciler/provider/redact.h"
+#include "lib/redact/redact.h"
 #include "reconciler/provider/web_effector.h"
 
 enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 32 << 20 };

@@ -1,10 +1,10 @@
-/* Finds and replaces secret values in the responses that effectors receive (ADR 0359).
+/* Finds and replaces secret values in the responses and messages of other programs (ADR 0359).
  *
  * Ownership: a list of values belongs to its document, whose arena must hold secrets.
  * Thread: the document's.
  * Errors: a text that cannot be copied is replaced as a whole. */
-#ifndef RECONCILER_PROVIDER_REDACT_H
-#define RECONCILER_PROVIDER_REDACT_H
+#ifndef LIB_REDACT_REDACT_H
+#define LIB_REDACT_REDACT_H
 
 #include "base/buf.h"
 #include "lib/json/json.h"

@@ -1,5 +1,5 @@
 /* Tests the redaction of JSON responses. */
-#include "reconciler/provider/redact.h"
+#include "lib/redact/redact.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Only whole values match in tt_redact_text. A response is data for later states, and unrelated
  * values often share a part with a credential, such as the header of a JWT. Matching parts would
  * also confirm guesses of single bytes. */
-#include "reconciler/provider/redact.h"
+#include "lib/redact/redact.h"
 
 #include <ctype.h>
 

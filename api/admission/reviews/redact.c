@@ -1,0 +1,107 @@
+/* Collects the secret values of the reviewed object in a scratch arena, and searches the message
+ * for them. A value that the policy or webhook has transformed is not recognized. */
+#include "api/admission/reviews/redact.h"
+
+#include "api/admission/context.h"
+#include "lib/json/members.h"
+#include "lib/redact/redact.h"
+
+enum {
+    ARENA_CHUNK = 16 << 10,
+    ARENA_MAX = 32 << 20,
+    SEARCHED_SIZE_MAX = 16 << 20, /* the number of values times the size of the message */
+};
+
+struct values {
+    struct tt_arena *arena;
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *list;
+    bool is_complete;
+};
+
+static void add_text(struct values *values, struct tt_str text)
+{
+    values->is_complete = values->is_complete && tt_redact_add(values->doc, values->list, text) &&
+                          tt_redact_add_blocks(values->doc, values->list, text);
+}
+
+/* Adds the strings and numbers in `value`. The parser's depth limit bounds the recursion. */
+static void add_scalars(struct values *values, yyjson_mut_val *value)
+{
+    yyjson_mut_val *key, *item;
+    size_t i, count;
+    if (yyjson_mut_is_num(value) || yyjson_mut_is_raw(value)) {
+        TT_AUTO_BUF struct tt_buf number;
+        tt_buf_init(&number, ARENA_CHUNK);
+        tt_json_mut_write(&number, value);
+        add_text(values, tt_buf_view(&number));
+    } else if (yyjson_mut_is_str(value)) {
+        add_text(values, tt_json_mut_str_of(value));
+    }
+    yyjson_mut_arr_foreach(value, i, count, item)
+    {
+        add_scalars(values, item);
+    }
+    yyjson_mut_obj_foreach(value, i, count, key, item)
+    {
+        add_scalars(values, item);
+    }
+}
+
+static void add_secret(struct values *values, yyjson_mut_val *secret)
+{
+    yyjson_mut_val *data = yyjson_mut_obj_get(secret, "data"), *key, *value;
+    size_t i, count;
+    add_scalars(values, yyjson_mut_obj_get(secret, "stringData"));
+    yyjson_mut_obj_foreach(data, i, count, key, value)
+    {
+        struct tt_str base64 = tt_json_mut_str_of(value);
+        char *bytes = tt_arena_alloc(values->arena, base64.len + 1);
+        ptrdiff_t size = bytes != NULL ? tt_base64_decode(base64, bytes, base64.len) : -1;
+        values->is_complete = values->is_complete && bytes != NULL &&
+                              tt_redact_add_blocks(values->doc, values->list, base64);
+        add_text(values, size >= 0 ? tt_str(bytes, (size_t)size) : base64);
+    }
+}
+
+static void add_parameters(struct values *values, yyjson_mut_val *stack)
+{
+    yyjson_mut_val *definitions = tt_json_mut_get(stack, "spec.parameterDefinitions");
+    yyjson_mut_val *name, *definition;
+    struct tt_json_members parameters =
+        tt_json_members_of(tt_json_mut_get(stack, "spec.parameters"));
+    size_t i, count;
+    yyjson_mut_obj_foreach(definitions, i, count, name, definition)
+    {
+        if (yyjson_mut_is_true(yyjson_mut_obj_get(definition, "sensitive"))) {
+            add_scalars(values, tt_json_members_get(&parameters, tt_json_mut_str_of(name)));
+        }
+    }
+    tt_json_members_fini(&parameters);
+}
+
+static bool is_kind(const struct tt_kind *kind, const char *group, const char *plural)
+{
+    return tt_str_eq_c(kind->group, group) && tt_str_eq_c(kind->plural, plural);
+}
+
+struct tt_str admission_redact(const struct tt_admission *admission, const struct tt_review *review,
+                               struct tt_str message)
+{
+    bool is_secret = is_kind(review->kind, "", "secrets");
+    if (message.len == 0 || (!is_secret && !is_kind(review->kind, "infra.tutti.dev", "stacks"))) {
+        return message;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    tt_arena_hold_secret(scratch);
+    struct values values = {.arena = scratch, .doc = tt_json_new(scratch)};
+    values.list = yyjson_mut_arr(values.doc);
+    values.is_complete = values.list != NULL;
+    void (*add)(struct values *, yyjson_mut_val *) = is_secret ? add_secret : add_parameters;
+    add(&values, review->object);
+    add(&values, review->old);
+    if (!values.is_complete || yyjson_mut_arr_size(values.list) > SEARCHED_SIZE_MAX / message.len) {
+        return TT_STR("(the message is omitted because it may contain sensitive values)");
+    }
+    return tt_redact_text(admission->arena, values.list, message);
+}
