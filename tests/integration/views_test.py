@@ -89,9 +89,17 @@ class Views(unittest.TestCase):
         self.create("/api/v1/persistentvolumes", "forged", spec={
             "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
             "nfs": {"server": "nfs", "path": "/"}})  # fmt: skip
-        for ns, year in (("default", 2098), ("shop", 2099)):
+        volume = {"kind": "PersistentVolume", "name": "forged"}
+        note = {"metadata": {"name": "forged"}, "type": "Warning", "reason": "A", "action": "A",
+                "eventTime": "2026-01-01T00:00:00.000000Z", "reportingController": "a",
+                "reportingInstance": "a", "regarding": volume}  # fmt: skip
+        event = {"metadata": {"name": "forged"}, "involvedObject": volume}
+        for base, body in (("/api/v1", event), ("/apis/events.k8s.io/v1", note)):
+            status = self.cluster.call("POST", f"{base}/namespaces/shop/events", body, codes=(422,))
+            self.assertIn("does not match event.namespace", status["message"])
+        for ns, year, about in (("default", 2098, {}), ("shop", 2099, {"namespace": "shop"})):
             self.create(f"/api/v1/namespaces/{ns}/events", "forged", type="Warning",
-                        involvedObject={"kind": "PersistentVolume", "name": "forged"},
+                        involvedObject=volume | about,
                         message=f"from {ns}", lastTimestamp=f"{year}-01-01T00:00:00Z")  # fmt: skip
         for command in ("why", "describe"):
             text = self.cluster.ctl(command, "persistentvolume/forged", code=None)

@@ -358,11 +358,29 @@ static void validate_endpoint(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Confines Events about cluster-scoped objects to "default" and "kube-system", because kubectl
+ * searches all namespaces for them. Kubernetes reports this field in both API groups. */
+static void check_event_scope(struct rule_check *ctx, yyjson_mut_val *event,
+                              yyjson_mut_val *involved, const struct tt_field_path *path)
+{
+    struct tt_str ns = tt_json_mut_get_str(event, "metadata.namespace");
+    if (tt_json_mut_get_str(involved, "namespace").len == 0 && ns.len > 0 &&
+        !tt_str_eq_c(ns, "default") && !tt_str_eq_c(ns, "kube-system")) {
+        struct tt_field_path here = {.parent = path, .name = TT_STR("involvedObject")};
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, "namespace",
+                   "Invalid value: \"\": does not match event.namespace");
+    }
+}
+
 static void validate_event(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     struct tt_str involved_ns = tt_json_mut_get_str(val, "involvedObject.namespace");
     struct tt_str ns = tt_json_mut_get_str(val, "metadata.namespace");
+    yyjson_mut_val *involved = yyjson_mut_obj_get(val, "involvedObject");
+    if (involved != NULL) { /* otherwise reported as required */
+        check_event_scope(ctx, val, involved, path);
+    }
     if (involved_ns.len > 0 && !tt_str_eq(involved_ns, ns)) {
         struct tt_field_path here = {.parent = path, .name = TT_STR("involvedObject")};
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "namespace",
@@ -377,6 +395,7 @@ static void validate_event_note(struct rule_check *ctx, yyjson_mut_val *val,
 {
     static const char *const required[] = {"eventTime", "reportingController", "reportingInstance",
                                            "action", "reason"};
+    check_event_scope(ctx, val, yyjson_mut_obj_get(val, "regarding"), path);
     if (ctx->old != NULL) {
         return;
     }
