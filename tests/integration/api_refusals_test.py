@@ -63,6 +63,15 @@ class MalformedBodies(ApiTest):
         unknown = {"kind": "DeleteOptions", "apiVersion": "apps/v1", "notKnownYet": 1}
         self.assertEqual(self.call("DELETE", path, unknown).code, 200)
 
+    def test_disruption_budget_above_100_percent_is_rejected(self):
+        path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets?dryRun=All"
+        for field in ("minAvailable", "maxUnavailable"):
+            budget = {"metadata": {"name": "b"}, "spec": {field: "101%"}}
+            self.rejected(self.call("POST", path, budget), 422, "Invalid", "greater than 100%")
+            for value in ("100%", 101):
+                budget["spec"][field] = value
+                self.assertEqual(self.call("POST", path, budget).code, 201)
+
     def test_malformed_scale_changes_nothing(self):
         self.deployment("scaled")
         path = self.DEPLOYMENTS + "/scaled/scale"

@@ -204,6 +204,7 @@ static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     static const char *const names[] = {"minAvailable", "maxUnavailable"};
+    yyjson_mut_val *old = yyjson_mut_obj_get(ctx->old, "spec"); /* a stored value stays valid */
     if (yyjson_mut_obj_get(val, names[0]) != NULL && yyjson_mut_obj_get(val, names[1]) != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
                    "Invalid value: minAvailable and maxUnavailable cannot be both set");
@@ -213,6 +214,11 @@ static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
         if (value != NULL && amount(value) < 0) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
                        "Invalid value: %s: must be a non-negative number or percentage",
+                       rule_format_value(ctx, value));
+        } else if (yyjson_mut_is_str(value) && amount(value) > 100 &&
+                   !tt_json_equal(value, yyjson_mut_obj_get(old, names[i]))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
+                       "Invalid value: %s: must not be greater than 100%%",
                        rule_format_value(ctx, value));
         }
     }

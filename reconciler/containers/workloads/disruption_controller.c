@@ -10,7 +10,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 
-enum { OWNERS_MAX = 64, BATCH_DELAY_MS = 50, DISRUPTED_TTL_MS = 120000 };
+enum { OWNERS_MAX = 128, BATCH_DELAY_MS = 50, DISRUPTED_TTL_MS = 120000 };
 
 struct budget_pass {
     struct tt_pass *pass; /* borrowed */
@@ -29,34 +29,63 @@ static struct tt_str copy_str(const struct budget_pass *rec, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-/* Adds the replicas of the pod's controller, once per controller. A pod without one counts as 1. */
-static int count_expected(struct budget_pass *rec, const struct tt_view *pod, struct tt_err *err)
+/* Replaces `view` with its controller if that exists and has replicas. */
+static int find_scalable(const struct budget_pass *rec, struct tt_view *view, struct tt_err *err)
 {
     static const struct {
         const char *kind;
         struct tt_str group, resource;
-    } kinds[] = {{"ReplicaSet", {"apps", 4}, {"replicasets", 11}},
+    } kinds[] = {{"Deployment", {"apps", 4}, {"deployments", 11}},
+                 {"ReplicaSet", {"apps", 4}, {"replicasets", 11}},
                  {"StatefulSet", {"apps", 4}, {"statefulsets", 12}},
                  {"ReplicationController", {"", 0}, {"replicationcontrollers", 22}}};
     struct tt_str kind, name, uid;
     struct tt_view owner = {.item = NULL};
     int r = TT_OK;
-    if (tt_view_controller(pod, &kind, &name, &uid)) {
-        for (size_t i = 0; i < rec->owner_count; i++) {
-            if (tt_str_eq(rec->owners[i], uid)) {
-                return TT_OK;
-            }
-        }
-        for (size_t i = 0; r == TT_OK && i < sizeof kinds / sizeof kinds[0]; i++) {
-            const struct tt_object_ref ref = {kinds[i].group, kinds[i].resource, pod->ref.ns, name};
-            r = tt_str_eq_c(kind, kinds[i].kind) ? tt_pass_get(rec->pass, &ref, &owner, err) : r;
+    if (!tt_view_controller(view, &kind, &name, &uid)) {
+        return TT_OK;
+    }
+    for (size_t i = 0; r == TT_OK && i < sizeof kinds / sizeof kinds[0]; i++) {
+        const struct tt_object_ref ref = {kinds[i].group, kinds[i].resource, view->ref.ns, name};
+        r = tt_str_eq_c(kind, kinds[i].kind) ? tt_pass_get(rec->pass, &ref, &owner, err) : r;
+    }
+    if (r == TT_OK && owner.item != NULL) {
+        *view = owner;
+    }
+    return r;
+}
+
+static bool is_counted(const struct budget_pass *rec, struct tt_str uid)
+{
+    for (size_t i = 0; i < rec->owner_count; i++) {
+        if (tt_str_eq(rec->owners[i], uid)) {
+            return true;
         }
     }
-    if (owner.item != NULL && rec->owner_count < OWNERS_MAX) {
-        rec->owners[rec->owner_count++] = copy_str(rec, uid);
-        rec->replicas += tt_scaling_replicas(owner.root);
-    } else {
+    return false;
+}
+
+/* Adds the replicas of the pod's workload, once per workload. A pod without one counts as 1. The
+ * workload of a ReplicaSet is its Deployment, whose other ReplicaSets may have no pods yet. */
+static int count_expected(struct budget_pass *rec, const struct tt_view *pod, struct tt_err *err)
+{
+    struct tt_str kind, name, uid = TT_STR("");
+    struct tt_view owner = *pod;
+    if (tt_view_controller(pod, &kind, &name, &uid) && is_counted(rec, uid)) {
+        return TT_OK;
+    }
+    int r = find_scalable(rec, &owner, err);
+    if (r != TT_OK || owner.item == pod->item || rec->owner_count + 2 > OWNERS_MAX) {
         rec->replicas++;
+        return r;
+    }
+    r = tt_str_eq_c(kind, "ReplicaSet") ? find_scalable(rec, &owner, err) : TT_OK;
+    if (!is_counted(rec, tt_view_uid(&owner))) {
+        rec->owners[rec->owner_count++] = copy_str(rec, tt_view_uid(&owner));
+        rec->replicas += tt_scaling_replicas(owner.root);
+    }
+    if (!is_counted(rec, uid)) {
+        rec->owners[rec->owner_count++] = copy_str(rec, uid);
     }
     return r;
 }
@@ -99,8 +128,10 @@ static int64_t desired_of(const struct budget_pass *rec, int64_t *ret_expected)
     yyjson_val *most = tt_json_get(rec->budget.root, "spec.maxUnavailable");
     bool is_count = least != NULL && !yyjson_is_str(least);
     int64_t expected = is_count ? rec->pods : rec->replicas;
-    int64_t desired = most != NULL ? expected - int_or_percent(most, expected, true, 0)
-                                   : int_or_percent(least, expected, true, 0);
+    /* An unusable value allows no disruption. */
+    int64_t desired = most != NULL
+                          ? expected - int_or_percent(most, expected, true, 0)
+                          : int_or_percent(least, expected, true, least != NULL ? expected : 0);
     *ret_expected = expected;
     return desired > 0 ? desired : 0;
 }

@@ -619,6 +619,52 @@ static void budget_limits_evictions(void **state)
     settle_all(world);
 }
 
+static int64_t budget_expected_pods(struct world *world)
+{
+    const struct tt_object_ref ref = {TT_STR("policy"), TT_STR("poddisruptionbudgets"), TT_STR(NS),
+                                      TT_STR("b")};
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view budget;
+    assert_int_equal(tt_pass_get(pass, &ref, &budget, NULL), 0);
+    int64_t count = tt_view_i64(&budget, "status.expectedPods", 0);
+    tt_pass_free(pass);
+    return count;
+}
+
+/* The Deployment is in a rollout, and its new ReplicaSet cannot create the third pod. */
+static void budget_expects_the_replicas_of_a_deployment(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    struct tt_view deployment;
+    const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("deployments"), TT_STR(NS),
+                                      TT_STR("d")};
+    world_create(world, "apps/v1", "Deployment", NS,
+                 "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"replicas\":3," TEMPLATE "}}");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &deployment, NULL), 0);
+    TT_AUTO_FREE char *uid = tt_str_xdup(tt_view_uid(&deployment));
+    tt_pass_free(pass);
+    for (int i = 0; i < 2; i++) {
+        TT_AUTO_FREE char *set = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"r%d\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+            "\"kind\":\"Deployment\",\"name\":\"d\",\"uid\":\"%s\",\"controller\":true}]},"
+            "\"spec\":{\"replicas\":1," TEMPLATE "}}",
+            i, uid);
+        world_create(world, "apps/v1", "ReplicaSet", NS, set);
+    }
+    world_create(world, "policy/v1", "PodDisruptionBudget", NS,
+                 "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"maxUnavailable\":1,\"selector\":{}}}");
+    settle_all(world);
+    run_nodes(world);
+    struct pod_tally tally = tally_pods(world);
+    struct tt_str names = tt_str_c(tally.names + 1), first;
+    assert_int_equal(tally.ready, 2);
+    assert_true(tt_str_cut(&names, ' ', &first));
+    assert_int_equal(evict(world, first, &err), TT_EBUSY);
+    assert_int_equal(budget_expected_pods(world), 3);
+}
+
 static void failed_daemon_pod_from_the_future_is_replaced(void **state)
 {
     struct world *world = *state;
@@ -667,6 +713,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(recreated_set_adopts_orphans, setup, teardown),
         cmocka_unit_test_setup_teardown(revision_without_data_is_ignored, setup, teardown),
         cmocka_unit_test_setup_teardown(budget_limits_evictions, setup, teardown),
+        cmocka_unit_test_setup_teardown(budget_expects_the_replicas_of_a_deployment, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
