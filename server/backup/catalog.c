@@ -78,7 +78,17 @@ static int newest_first(const void *a, const void *b)
 
 void backup_catalog_sort(struct backup_catalog *catalog)
 {
-    if (catalog->count > 0) {
-        qsort(catalog->entries, catalog->count, sizeof *catalog->entries, newest_first);
+    struct backup_entry *entries = catalog->entries;
+    size_t count = 1;
+    if (catalog->count == 0) {
+        return;
     }
+    qsort(entries, catalog->count, sizeof *entries, newest_first);
+    /* Retention would delete a backup that a listing repeats, because it counts entries. */
+    for (size_t i = 1; i < catalog->count; i++) {
+        if (newest_first(&entries[count - 1], &entries[i]) != 0) {
+            entries[count++] = entries[i];
+        }
+    }
+    catalog->count = count;
 }

@@ -28,7 +28,8 @@ void backup_catalog_name(const struct backup_catalog *catalog, const struct back
 /* Adds the file `name` if backup_catalog_name could have produced it. Ignores any other name, and
  * all names beyond BACKUP_ENTRIES_MAX. */
 void backup_catalog_add(struct backup_catalog *catalog, struct tt_str name);
-/* Sorts the entries from newest to oldest by revision, which a wrong clock cannot affect. */
+/* Sorts the entries from newest to oldest by revision, which a wrong clock cannot affect, and
+ * removes duplicates. */
 void backup_catalog_sort(struct backup_catalog *catalog);
 
 #endif
