@@ -9,6 +9,11 @@
 #include "base/intmath.h"
 #include "lib/json/find.h"
 
+enum {
+    SMALL_NAMESPACE_SIZE = 8 << 20,
+    SMALL_HISTORY_SIZE_MAX = TERRAFORM_TOTAL_SIZE_MAX / 4 * 3, /* bytes of all states */
+};
+
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct terraform_usage *usage = ctx;
@@ -99,7 +104,9 @@ int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint
 
 size_t terraform_usage_revisions(const struct terraform_usage *usage)
 {
-    return usage->stored < TERRAFORM_SOFT_SIZE_MAX && usage->ns_stored < ns_soft_limit(usage)
-               ? TERRAFORM_REVISIONS_MAX
-               : 1;
+    /* Two namespaces can reach the soft limit, which must not cost the others their history. */
+    uint64_t max =
+        usage->ns_stored < SMALL_NAMESPACE_SIZE ? SMALL_HISTORY_SIZE_MAX : TERRAFORM_SOFT_SIZE_MAX;
+    return usage->stored < max && usage->ns_stored < ns_soft_limit(usage) ? TERRAFORM_REVISIONS_MAX
+                                                                          : 1;
 }

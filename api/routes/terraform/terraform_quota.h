@@ -42,7 +42,8 @@ int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint
 int terraform_usage_check_lock(const struct terraform_usage *usage, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of revisions that each Terraform state may keep: TERRAFORM_REVISIONS_MAX, or 1
  * once all states together have reached TERRAFORM_SOFT_SIZE_MAX, or those of the namespace
- * three quarters of its limit. */
+ * three quarters of its limit. For a namespace that stores little, the cluster's limit is three
+ * quarters of TERRAFORM_TOTAL_SIZE_MAX instead. */
 size_t terraform_usage_revisions(const struct terraform_usage *usage);
 
 #endif

@@ -55,6 +55,7 @@ static void new_states_hit_quota_before_existing_ones(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct terraform_usage quota = {.stored = cases[i].stored * MIB,
                                               .reserved = cases[i].reserved * MIB,
+                                              .ns_stored = 8 * MIB,
                                               .ns_limit = TERRAFORM_NAMESPACE_SIZE_MAX};
         uint64_t growth = cases[i].growth * MIB;
         assert_int_equal(terraform_usage_check(&quota, true, growth, NULL),
@@ -81,11 +82,22 @@ static void namespace_reaches_its_limit_before_the_cluster(void **state)
     assert_int_equal(terraform_usage_check(&usage, false, 0, NULL), TT_OK);
 }
 
+static void small_namespace_keeps_its_history_above_the_soft_limit(void **state)
+{
+    struct terraform_usage usage = {
+        .stored = 383 * MIB, .ns_stored = 7 * MIB, .ns_limit = TERRAFORM_NAMESPACE_SIZE_MAX};
+    (void)state;
+    assert_int_equal(terraform_usage_revisions(&usage), TERRAFORM_REVISIONS_MAX);
+    usage.stored += MIB;
+    assert_int_equal(terraform_usage_revisions(&usage), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(namespace_reaches_its_limit_before_the_cluster),
         cmocka_unit_test(lock_reserves_space),
+        cmocka_unit_test(small_namespace_keeps_its_history_above_the_soft_limit),
         cmocka_unit_test(new_states_hit_quota_before_existing_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
