@@ -7,6 +7,7 @@
 
 #include "api/auth/jwt.h"
 #include "base/json.h"
+#include "base/service_account.h"
 
 enum { CLAIMS_SIZE_MAX = TT_JWT_SIZE_MAX };
 #define PRIVATE_CLAIM "kubernetes.io"
@@ -105,11 +106,9 @@ static bool read_audiences(yyjson_mut_val *claim, struct tt_account_token *token
 /* Checks that the "sub" claim agrees with the private claims. */
 static bool is_subject(struct tt_str subject, const struct tt_account_token *token)
 {
-    struct tt_str prefix = TT_STR("system:serviceaccount:");
-    struct tt_str ns = TT_STR_NONE;
-    struct tt_str rest = tt_str_skip(subject, prefix.len);
-    return tt_str_starts(subject, prefix) && tt_str_cut(&rest, ':', &ns) &&
-           tt_str_eq(ns, token->ns) && tt_str_eq(rest, token->account.name);
+    struct tt_str ns, name;
+    return tt_service_account_parse(subject, &ns, &name) && tt_str_eq(ns, token->ns) &&
+           tt_str_eq(name, token->account.name);
 }
 
 static int read_claims(yyjson_mut_val *claims, const struct tt_token_key *key,

@@ -10,9 +10,9 @@
  * Source: Kubernetes, "User impersonation". */
 #include "api/serve/audit/event.h"
 #include "api/serve/worker.h"
+#include "base/service_account.h"
 
 enum { CLAIMS_MAX = 64, ROWS_MAX = 16 };
-#define ACCOUNT "system:serviceaccount:"
 
 struct api_claims {
     struct tt_subject real;                   /* the authenticated caller */
@@ -47,16 +47,11 @@ static bool claim(struct api_claims *claims, const char *group, const char *reso
 /* "system:serviceaccount:NS:NAME" is authorized as a ServiceAccount, not as a user. */
 static bool claim_user(struct api_claims *claims, struct tt_str user)
 {
-    struct tt_str rest = user;
-    struct tt_str ns;
-    if (!tt_str_starts(user, TT_STR(ACCOUNT))) {
+    struct tt_str ns, name;
+    if (!tt_service_account_parse(user, &ns, &name)) {
         return claim(claims, "", "users", user);
     }
-    rest = tt_str_skip(rest, sizeof ACCOUNT - 1);
-    if (!tt_str_cut(&rest, ':', &ns) || ns.len == 0 || rest.len == 0) {
-        return claim(claims, "", "users", user);
-    }
-    bool added = claim(claims, "", "serviceaccounts", rest);
+    bool added = claim(claims, "", "serviceaccounts", name);
     claims->items[claims->count - 1].ns = ns;
     claims->account_ns = ns;
     return added;

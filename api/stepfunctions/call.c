@@ -7,6 +7,7 @@
 #include "api/stepfunctions/states.h"
 #include "api/stepfunctions/work.h"
 #include "base/elided.h"
+#include "base/service_account.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -15,7 +16,6 @@
 enum { PATH_SIZE_MAX = 8 << 10, BODY_PADDING = 64, PAGE_MAX = 1000, PAGE_DEFAULT = 100 };
 #define CONTENT_TYPE "application/x-amz-json-1.0"
 #define TARGET       "AWSStepFunctions."
-#define ACCOUNT      "system:serviceaccount:"
 
 /* ---- responses ---- */
 
@@ -218,15 +218,14 @@ static int begin(struct api_request *rq, struct tt_err *err)
 {
     struct states_call *call = tt_arena_alloc(rq->arena, sizeof *call);
     struct tt_str target = tt_signature_header(rq->http, TT_STR("x-amz-target"));
-    struct tt_str user = rq->subject.user, body = rq->http->body, ns;
+    struct tt_str body = rq->http->body, ns, name;
     yyjson_mut_doc *response_doc = tt_json_new(rq->arena);
     yyjson_doc *doc = NULL;
     if (call == NULL || response_doc == NULL) {
         return api_no_memory(err);
     }
-    TT_ASSERT(tt_str_starts(user, TT_STR(ACCOUNT))); /* only service accounts sign requests */
-    user = tt_str_skip(user, sizeof ACCOUNT - 1);
-    (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
+    bool is_account = tt_service_account_parse(rq->subject.user, &ns, &name);
+    TT_ASSERT(is_account); /* only service accounts sign requests */
     *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = response_doc, .ns = ns};
     rq->dialect_op = call;
     const struct states_operation *operation = find(target);

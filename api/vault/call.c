@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/service_account.h"
 #include "lib/http/uri.h"
 #include "model/schema/quantity.h"
 
@@ -235,7 +236,6 @@ struct tt_str vault_caller_extra(const struct vault_call *call, const char *key)
 
 struct tt_str vault_account_namespace(const struct tt_subject *subject)
 {
-    const struct tt_str prefix = TT_STR("system:serviceaccount:");
-    struct tt_str rest = tt_str_skip(subject->user, prefix.len), ns;
-    return tt_str_starts(subject->user, prefix) && tt_str_cut(&rest, ':', &ns) ? ns : TT_STR("");
+    struct tt_str ns, name;
+    return tt_service_account_parse(subject->user, &ns, &name) ? ns : TT_STR("");
 }

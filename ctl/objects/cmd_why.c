@@ -6,6 +6,7 @@
  * the namespace if there is one. The server rejects callers who may not review other users. */
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/service_account.h"
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
 #include "ctl/cost/instances.h"
@@ -16,7 +17,6 @@
 enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20 };
 enum { EXIT_NOT_READY = 3 };
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
-#define ACCOUNT "system:serviceaccount:"
 
 struct why {
     bool can;                       /* --can */
@@ -34,17 +34,14 @@ struct why {
 
 static void write_groups(const struct why *why, struct tt_json_writer *w)
 {
-    struct tt_str user = tt_str_c(why->user);
-    struct tt_str ns;
+    struct tt_str ns, name;
     tt_json_array(w, "groups");
     for (size_t i = 0; i < why->groups.count; i++) {
         tt_json_c(w, NULL, why->groups.items[i]);
     }
-    if (tt_str_starts(user, TT_STR(ACCOUNT))) {
-        user = tt_str_skip(user, sizeof ACCOUNT - 1);
+    if (tt_service_account_parse(tt_str_c(why->user), &ns, &name)) {
         TT_AUTO_BUF struct tt_buf group;
         tt_buf_init(&group, BODY_SIZE_MAX);
-        (void)tt_str_cut(&user, ':', &ns); /* cannot fail here */
         tt_buf_printf(&group, "system:serviceaccounts:%.*s", TT_STR_ARG(ns));
         tt_json_c(w, NULL, "system:serviceaccounts");
         tt_json_str(w, NULL, tt_buf_view(&group));
@@ -100,9 +97,9 @@ static void print_decision(const struct why *why, bool allowed)
 /* Prints the subject as a kubectl flag. */
 static void print_subject(const struct why *why)
 {
-    struct tt_str user = tt_str_c(why->user);
-    if (tt_str_starts(user, TT_STR(ACCOUNT))) {
-        ctl_print(" --serviceaccount=%.*s", TT_STR_ARG(tt_str_skip(user, sizeof ACCOUNT - 1)));
+    struct tt_str ns, name;
+    if (tt_service_account_parse(tt_str_c(why->user), &ns, &name)) {
+        ctl_print(" --serviceaccount=%.*s:%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
     } else {
         ctl_print(" --user=%s", why->user);
     }

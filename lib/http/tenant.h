@@ -7,9 +7,7 @@
 #ifndef LIB_HTTP_TENANT_H
 #define LIB_HTTP_TENANT_H
 
-#include "base/str.h"
-
-#define TT_SERVICE_ACCOUNT_PREFIX "system:serviceaccount:"
+#include "base/service_account.h"
 
 /* Returns `user`, or "system:serviceaccount:NS:" for a ServiceAccount of the namespace NS.
  * Malformed ServiceAccount names are one tenant. */

@@ -7,6 +7,7 @@
 
 #include "api/admission/reviews/budget.h"
 #include "base/intmath.h"
+#include "base/service_account.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
 #include "model/patch/three_way.h"
@@ -17,7 +18,6 @@ enum {
     MATCH_STEPS_MAX = 1 << 24, /* for all Stacks above one object */
     STEP_SIZE = 16,            /* bytes of searched text */
 };
-#define ACCOUNT     "system:serviceaccount:"
 #define STACK_GROUP "infra.tutti.dev"
 
 static struct tt_str managing_stack(yyjson_val *object)
@@ -280,10 +280,8 @@ static int check_valid(struct tt_pass *pass, struct tt_subject *subject, yyjson_
 {
     struct tt_str user = subject->user;
     uint64_t since = (uint64_t)tt_json_get_i64(author, "revision", 0);
-    struct tt_object_ref ref = {.group = TT_STR(""),
-                                .resource = TT_STR("serviceaccounts"),
-                                .name = tt_str_skip(user, sizeof ACCOUNT - 1)};
-    if (tt_str_starts(user, TT_STR(ACCOUNT)) && tt_str_cut(&ref.name, ':', &ref.ns)) {
+    struct tt_object_ref ref = {.group = TT_STR(""), .resource = TT_STR("serviceaccounts")};
+    if (tt_service_account_parse(user, &ref.ns, &ref.name)) {
         struct tt_view account = {.item = NULL};
         bool exists = tt_pass_get(pass, &ref, &account, NULL) == TT_OK && account.item != NULL;
         subject->uid = tt_view_uid(&account);
