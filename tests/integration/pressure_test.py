@@ -6,6 +6,7 @@ import json
 import os
 import re
 import socketserver
+import subprocess
 import sys
 import threading
 import unittest
@@ -29,6 +30,24 @@ OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-d
            "--volume-namespace-share", "0"]  # only a volume without a limit can cause pressure
 # Only some tests reserve memory, because files on the tmpfs count as memory too.
 RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
+# Fills the disk with a deleted file that only a socket message refers to.
+HIDE_FILE = r"""
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+int main(void)
+{
+    int pair[2], fd = open("/v/f", O_RDWR | O_CREAT, 0600);
+    struct { struct cmsghdr header; int fd; } control = {
+        {CMSG_LEN(sizeof fd), SOL_SOCKET, SCM_RIGHTS}, fd};
+    struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof control};
+    struct statvfs fs;
+    return unlink("/v/f") || socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) ||
+           sendmsg(pair[0], &message, 0) || fstatvfs(fd, &fs) ||
+           posix_fallocate(fd, 0, fs.f_bavail * fs.f_frsize - (4 << 20)) || close(fd) || pause();
+}
+"""
 
 
 def write(path, mib):
@@ -181,6 +200,16 @@ class PressureTest(unittest.TestCase):
         self.wait_evicted("holds", "The node was low on resource: ephemeral-storage", True)
         used = re.search(r"was using (\d+)Ki", self.get("holds")["status"]["message"])
         self.assertGreater(int(used[1]) * 1024, DISK_MIB * MIB // 2)
+
+    def test_pod_that_hides_a_file_in_a_socket_is_evicted(self):
+        script = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; exec /v/hide"
+        self.create(with_volume("hides-file", script))
+        pattern = f"{self.node.data_dir}/pods/{self.get('hides-file')['metadata']['uid']}/**/waits"
+        marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
+        subprocess.run(["gcc", "-static", "-xc", "-o", f"{os.path.dirname(marker)}/hide", "-"],
+                       input=HIDE_FILE, text=True, check=True)  # fmt: skip
+        os.remove(marker)
+        self.wait_evicted("hides-file", "held files in a socket queue", True)
 
     def test_full_persistent_volume_stops_only_its_writers(self):
         base = "/api/v1/namespaces/tenant"
