@@ -12,6 +12,8 @@ from cluster import HANG_S, Cluster, run_tests, wait_for
 
 RBAC = "rbac.authorization.k8s.io"
 STACK = "/apis/infra.tutti.dev/v1/namespaces/shop/stacks/shop"
+TENANT_EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                              "../../docs/examples/workloads/tenant.yaml")
 PODS = {"metadata": {"labels": {"app": "web"}},
         "spec": {"containers": [{"name": "web", "image": "web"}]}}  # fmt: skip
 WEB = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
@@ -167,6 +169,50 @@ class Views(unittest.TestCase):
 
 
 class Doctor(unittest.TestCase):
+    def test_tenant_namespaces_need_quotas_and_the_example_provides_them(self):
+        cluster = self.enterContext(Cluster(1))
+
+        def create(path, name, **fields):
+            cluster.call("POST", path, {"metadata": {"name": name}, **fields}, codes=(201,))
+
+        def bind(ns, role):
+            create("/api/v1/namespaces", ns)
+            create(f"/apis/{RBAC}/v1/namespaces/{ns}/rolebindings", role,
+                   roleRef={"apiGroup": RBAC, "kind": "ClusterRole", "name": role},
+                   subjects=[{"apiGroup": RBAC, "kind": "User", "name": ns}])  # fmt: skip
+
+        def unlimited():
+            findings = cluster.call("GET", "/tutti/v1/doctor")["findings"]
+            return [f["message"].partition(": ")[2] for f in findings if "tenants" in f["message"]]
+
+        create("/api/v1/nodes", "n1")
+        bind("shop", "admin")
+        bind("reports", "view")
+        self.assertEqual(unlimited(), [])  # one tenant may use everything
+        cluster.ctl("apply", "-f", TENANT_EXAMPLE)
+        quotas = "/api/v1/namespaces/shop/resourcequotas"
+        create(quotas, "scoped", spec={"hard": {"cpu": "1"}, "scopes": ["Terminating"]})
+        create(quotas, "memory", spec={"hard": {"limits.memory": "1Gi"}})
+        self.assertEqual(unlimited(), ["shop (requests.cpu, requests.storage)"])
+        create(quotas, "rest", spec={"hard": {"cpu": "1", "requests.storage": "0"}})
+        self.assertEqual(unlimited(), [])
+
+        base = "/api/v1/namespaces/team-a"
+        wait_for("the quota's status", lambda: cluster.call(
+            "GET", f"{base}/resourcequotas/tenant").get("status", {}).get("used"))  # fmt: skip
+        create(f"{base}/pods", "plain", spec=PODS["spec"])
+        for kind, spec in (
+            ("pods", {"containers": [{"name": "a", "image": "a", "resources": {
+                "requests": {"cpu": "5"}}}]}),
+            ("pods", {"containers": [{"name": "a", "image": "a", "resources": {
+                "limits": {"memory": "17Gi"}}}]}),
+            ("persistentvolumeclaims", {"accessModes": ["ReadWriteOnce"], "resources": {
+                "requests": {"storage": "21Gi"}}}),
+        ):  # fmt: skip
+            manifest = {"metadata": {"name": "large"}, "spec": spec}
+            response = cluster.call("POST", f"{base}/{kind}", manifest, codes=(403,))
+            self.assertIn("exceeded quota", response["message"])
+
     def test_any_server_diagnoses_the_cluster_with_or_without_a_leader(self):
         with Cluster(3) as cluster:
             leader = cluster.leader()

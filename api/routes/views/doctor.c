@@ -83,6 +83,7 @@ static int respond(struct examination *exam, struct tt_err *err)
     api_view_context_init(&view, rq, version, rq->kinds);
     struct tt_doctor_input input = {.status = yyjson_doc_get_root(doc),
                                     .metrics = metrics,
+                                    .reader = &view.reader,
                                     .leases_age_s =
                                         (api_now_ms(rq->worker) - exam->began_ms) / 1000,
                                     .now_s = view.reader.now_ms / 1000};

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "lib/json/json.h"
 #include "model/view/doctor/doctor_metrics.h"
+#include "model/view/doctor/doctor_quotas.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
@@ -467,6 +468,9 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
     yyjson_arr_foreach(input->nodes, i, n, value)
     {
         check_node(&findings, value);
+    }
+    if (input->reader != NULL && yyjson_arr_size(input->nodes) > 0) {
+        doctor_check_quotas(input->reader, w);
     }
 }
 

@@ -10,18 +10,20 @@
 #include <yyjson.h>
 
 #include "base/buf.h"
+#include "model/view/reader.h"
 
 struct tt_doctor_input {
     yyjson_val *status;           /* /tutti/v1/cluster, from the leader if any */
     const struct tt_str *metrics; /* /metrics in status.members order; empty: no response */
     /* The following are NULL if unavailable. Nodes and Leases are ordered by name. */
     yyjson_val *nodes, *leases, *quarantines;
-    uint64_t leases_age_s;  /* time from requesting `status` to reading `leases` */
-    uint64_t now_s;         /* Unix time */
-    const char *incomplete; /* why the nodes were not checked; may be NULL */
+    uint64_t leases_age_s;               /* time from requesting `status` to reading `leases` */
+    uint64_t now_s;                      /* Unix time */
+    const char *incomplete;              /* why the nodes were not checked; may be NULL */
+    const struct tt_view_reader *reader; /* for RoleBindings and quotas; may be NULL */
 };
 /* Appends the diagnosis as JSON (docs/reference/views.md): the servers, and the findings in the
- * order quorum, pause after a restore, servers, versions, quarantines, nodes. */
+ * order quorum, pause after a restore, servers, versions, quarantines, nodes, quotas. */
 void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out);
 
 #endif

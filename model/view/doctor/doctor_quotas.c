@@ -1,0 +1,131 @@
+/* Visits the RoleBindings to find the namespaces that have tenants, and then their ResourceQuotas.
+ * All namespaces share one finding, so that they cannot crowd out the others. */
+#include "model/view/doctor/doctor_quotas.h"
+
+#include "base/elide.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+enum { RESOURCES = 3, NAMESPACES_MAX = 1 << 20, NAMED_MAX = 10, TEXT_SIZE_MAX = 4096 };
+
+/* The keys of spec.hard that bound each resource. A limit also bounds the request. */
+static const char *const keys_of[RESOURCES][4] = {{"requests.cpu", "cpu", "limits.cpu"},
+                                                  {"requests.memory", "memory", "limits.memory"},
+                                                  {"requests.storage"}};
+
+struct tenant_namespace {
+    bool is_limited[RESOURCES];
+};
+
+/* Reports whether the binding grants a built-in role that can create pods. Bindings of other roles
+ * are ignored, because most applications have one for their own ServiceAccount. */
+static bool binds_tenant(yyjson_val *binding)
+{
+    struct tt_str role = tt_json_get_str(binding, "roleRef.name");
+    return tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "ClusterRole") &&
+           (tt_str_eq_c(role, "edit") || tt_str_eq_c(role, "admin") ||
+            tt_str_eq_c(role, "cluster-admin")) &&
+           yyjson_arr_size(yyjson_obj_get(binding, "subjects")) > 0;
+}
+
+static int visit_binding(void *ctx, yyjson_val *binding, struct tt_err *err)
+{
+    struct tt_map *namespaces = ctx;
+    struct tt_str name = tt_json_get_str(binding, "metadata.namespace");
+    if (!binds_tenant(binding) || tt_str_eq_c(name, "kube-system") ||
+        tt_map_get(namespaces, name) != NULL) {
+        return TT_OK;
+    }
+    struct tenant_namespace *ns = TT_NEW(struct tenant_namespace);
+    int r = tt_map_set(namespaces, name, ns, err);
+    if (r != TT_OK) {
+        tt_free(ns);
+    }
+    return r;
+}
+
+static int visit_quota(void *ctx, yyjson_val *quota, struct tt_err *err)
+{
+    struct tenant_namespace *ns = tt_map_get(ctx, tt_json_get_str(quota, "metadata.namespace"));
+    yyjson_val *hard = tt_json_get(quota, "spec.hard");
+    (void)err;
+    /* A tenant can create pods that are outside a quota's scopes. */
+    if (ns == NULL || yyjson_arr_size(tt_json_get(quota, "spec.scopes")) > 0 ||
+        yyjson_arr_size(tt_json_get(quota, "spec.scopeSelector.matchExpressions")) > 0) {
+        return TT_OK;
+    }
+    for (size_t i = 0; i < RESOURCES; i++) {
+        for (const char *const *key = keys_of[i]; *key != NULL; key++) {
+            ns->is_limited[i] |= yyjson_obj_get(hard, *key) != NULL;
+        }
+    }
+    return TT_OK;
+}
+
+/* Appends the namespace and the keys that its quotas lack. */
+static void append_namespace(struct tt_buf *text, struct tt_str name,
+                             const struct tenant_namespace *ns)
+{
+    const char *separator = " (";
+    tt_buf_printf(text, "%.*s", TT_STR_ARG(name));
+    for (size_t i = 0; i < RESOURCES; i++) {
+        if (!ns->is_limited[i]) {
+            tt_buf_printf(text, "%s%s", separator, keys_of[i][0]);
+            separator = ", ";
+        }
+    }
+    tt_buf_char(text, ')');
+}
+
+/* Appends the finding's message, or nothing if every namespace is limited. */
+static void describe(const struct tt_map *namespaces, struct tt_buf *text)
+{
+    struct tt_str name;
+    void *value;
+    size_t count = 0;
+    for (size_t at = 0; tt_map_next(namespaces, &at, &name, &value);) {
+        const struct tenant_namespace *ns = value;
+        if (memchr(ns->is_limited, false, sizeof ns->is_limited) == NULL || ++count > NAMED_MAX) {
+            continue;
+        }
+        tt_buf_c(text, count > 1 ? ", "
+                                 : "tenants can exhaust the nodes, because their namespaces "
+                                   "lack a ResourceQuota: ");
+        append_namespace(text, name, ns);
+    }
+    if (count > NAMED_MAX) {
+        tt_buf_printf(text, " and %zu more", count - NAMED_MAX);
+    }
+}
+
+void doctor_check_quotas(const struct tt_view_reader *reader, struct tt_json_writer *w)
+{
+    const struct tt_view_list bindings = {TT_STR("rbac.authorization.k8s.io/v1"),
+                                          TT_STR("rolebindings"),
+                                          .mentions = TT_STR("ClusterRole")};
+    const struct tt_view_list quotas = {TT_STR("v1"), .plural = TT_STR("resourcequotas")};
+    struct tt_map *namespaces = tt_map_new(NAMESPACES_MAX, tt_free);
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_err err;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_err_init(&err);
+    int r = reader->each(reader->ctx, &bindings, visit_binding, namespaces, &err);
+    if (r == TT_OK && tt_map_count(namespaces) > 1) {
+        r = reader->each(reader->ctx, &quotas, visit_quota, namespaces, &err);
+        if (r == TT_OK) {
+            describe(namespaces, &text);
+        }
+    }
+    tt_map_free(namespaces);
+    if (r != TT_OK && r != TT_EFORBIDDEN) {
+        TT_AUTO_FREE char *cause = tt_err_text(&err);
+        tt_buf_printf(&text, "the quotas of tenants were not checked: %s", cause);
+    }
+    if (text.len > 0) {
+        tt_json_object(w, NULL);
+        tt_json_c(w, "state", "warning");
+        tt_json_str(w, "message", tt_buf_view(&text));
+        tt_json_c(w, "next", "docs/ops/security.md, \"Preparing a namespace for a tenant\"");
+        tt_json_object_end(w);
+    }
+}
