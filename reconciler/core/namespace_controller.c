@@ -70,6 +70,20 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
+/* Reviews a deletion like tt_reviewed_check_delete. An object that changes during each webhook call
+ * would keep the pass pending, so it eventually waits for the next round instead. */
+static int review(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+{
+    bool was_pending = pass->is_pending;
+    int r = tt_reviewed_check_delete(pass, view, err);
+    if (r != TT_OK || was_pending || !pass->is_pending || !tt_reviewed_has_excess_calls(pass)) {
+        return r;
+    }
+    pass->is_pending = false;
+    pass->round->position++;
+    return TT_FAIL(err, TT_EPENDING, "the object keeps changing");
+}
+
 /* Deletes the object if admission allows it. Otherwise keeps the first denial of the pass. */
 static int review_and_delete(struct namespace_pass *rec, const struct tt_view *view,
                              struct tt_err *err)
@@ -77,7 +91,7 @@ static int review_and_delete(struct namespace_pass *rec, const struct tt_view *v
     struct tt_pass *pass = rec->pass;
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_reviewed_check_delete(pass, view, &why);
+    int r = review(pass, view, &why);
     if (r == TT_OK) {
         return try_delete(rec, view, err);
     }

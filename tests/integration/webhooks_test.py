@@ -24,6 +24,7 @@ from cluster import TRIES, Cluster, free_ports, run_tests, wait_for
 
 API = "/apis/admissionregistration.k8s.io/v1"
 MAPS = "/api/v1/namespaces/default/configmaps"
+MERGE = {"Content-Type": "application/merge-patch+json"}
 HANG_S = 20
 
 
@@ -33,6 +34,8 @@ class Webhook:
     def __init__(self, port):
         self.received = []
         self.is_broken = False
+        self.stamped = []  # the JSON pointers that /stamp sets
+        self.touch = None  # called with each request to /touch
         self.stalled, self.resumes = [], threading.Event()
         self.releases = threading.Event()
         self.port = port
@@ -97,6 +100,12 @@ class Webhook:
             patch = [{"op": "add", "path": "/metadata/labels", "value": {**labels, "seen": "yes"}}]
             verdict["patchType"] = "JSONPatch"
             verdict["patch"] = base64.b64encode(json.dumps(patch).encode()).decode()
+        if path == "/stamp":
+            stamp = [{"op": "add", "path": at, "value": "webhook"} for at in self.stamped]
+            verdict["patchType"] = "JSONPatch"
+            verdict["patch"] = base64.b64encode(json.dumps(stamp).encode()).decode()
+        if path == "/touch":
+            self.touch(request)
         if path == "/never":
             verdict["allowed"] = False
             verdict["status"] = {"code": 403, "message": "connections are denied"}
@@ -335,6 +344,63 @@ class Webhooks(unittest.TestCase):
         self.cluster.call("PATCH", "/api/v1/nodes/lost", {"spec": {"taints": taints}},
                           headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
         wait_for("the eviction", lambda: not verdicts())
+
+    def test_object_that_changes_in_each_review_does_not_keep_the_others(self):
+        maps = self.create_namespace("busy")
+        bindings = "/apis/rbac.authorization.k8s.io/v1/namespaces/busy/rolebindings"
+        role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"}
+        self.cluster.call("POST", maps, {"metadata": {"name": "busy"}}, codes=[201])
+        self.cluster.call("POST", bindings, {"metadata": {"name": "t"}, "roleRef": role},
+                          codes=[201])  # fmt: skip
+
+        def touch(request):
+            if request["name"] == "busy":
+                self.call("PATCH", f"{maps}/busy", {"data": {"review": request["uid"]}}, MERGE)
+
+        self.webhook.touch = touch
+        self.register("validating", "/touch", ["configmaps"], ["DELETE"])
+        self.cluster.call("DELETE", "/api/v1/namespaces/busy")
+        # The limit stays below the 60 seconds after which a pending pass times out.
+        wait_for("the deletion", lambda: self.call("GET", f"{bindings}/t").code == 404, 14)
+
+    def mutated_deployment(self, name, pointer):
+        """Creates a Deployment, and then a webhook that sets `pointer` in updated ReplicaSets.
+        Returns functions that patch its spec and that list the replicas of its ReplicaSets."""
+        self.create_namespace(name)
+        apps = f"/apis/apps/v1/namespaces/{name}"
+        metadata = {"labels": {"app": "web"}, "annotations": {"by": "user"}}
+        pod = {"containers": [{"name": "c", "image": "example.com/none"}]}
+        spec = {"selector": {"matchLabels": metadata["labels"]}, "strategy": {"type": "Recreate"},
+                "template": {"metadata": metadata, "spec": pod}}  # fmt: skip
+        manifest = {"metadata": {"name": "web", **metadata}, "spec": spec}
+        self.cluster.call("POST", f"{apps}/deployments", manifest, codes=[201])
+
+        def replicas():
+            items = self.cluster.call("GET", f"{apps}/replicasets")["items"]
+            return sorted(item["spec"]["replicas"] for item in items)
+
+        def patch(**fields):
+            self.cluster.call("PATCH", f"{apps}/deployments/web", {"spec": fields}, headers=MERGE)
+
+        wait_for("the ReplicaSet", lambda: replicas() == [1])
+        self.webhook.stamped = [pointer]
+        self.register("mutating", "/stamp", ["replicasets"])
+        return patch, replicas
+
+    def test_mutation_of_the_template_does_not_replace_a_scaled_replica_set(self):
+        patch, replicas = self.mutated_deployment("same", "/spec/template/metadata/annotations/by")
+        patch(replicas=2)
+        wait_for("the scaling", lambda: replicas() == [2])
+        patch(replicas=3)
+        wait_for("the scaling", lambda: replicas() == [3])
+
+    def test_reverted_annotation_does_not_stall_a_rollout(self):
+        patch, replicas = self.mutated_deployment("reverted", "/metadata/annotations/by")
+        patch(template={"metadata": {"annotations": {"version": "2"}}},
+              strategy={"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1}})  # fmt: skip
+        wait_for("the new ReplicaSet", lambda: replicas() == [1, 1])
+        patch(strategy={"rollingUpdate": {"maxUnavailable": 1}})
+        wait_for("the scale-down", lambda: replicas() == [0, 1], 3 * HANG_S)
 
     def test_hung_webhook_does_not_delay_collection_in_other_namespaces(self):
         share = 36

@@ -44,7 +44,7 @@ struct deployment_pass {
     struct tt_view deployment;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
     bool adopted;                             /* a set was adopted: continue after the commit */
-    bool is_blocked;                          /* admission blocks the update of a set */
+    bool is_blocked;                          /* admission blocks the scaling of a set */
     yyjson_mut_doc *template_doc;             /* the Deployment's template, mutable */
     struct tt_view sets[SETS_MAX];            /* owned sets, oldest first */
     size_t set_count;
@@ -366,6 +366,31 @@ static bool sync_new_set(struct deployment_pass *rec, const struct tt_view *set,
             tt_json_put_i64(object->doc, spec, TT_STR("minReadySeconds"), min_ready));
 }
 
+/* Updates a set through admission, but discards mutations of its template. The set would no longer
+ * match the Deployment, which would replace it and its pods after every update. */
+static int update_set(struct deployment_pass *rec, const struct tt_view *set,
+                      struct tt_object *object, bool *ret_is_blocked, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    size_t before = pass->write_count;
+    int r = tt_reviewed_update(pass, &rec->deployment, set, object, ret_is_blocked, err);
+    if (r != TT_OK || pass->write_count == before) {
+        return r;
+    }
+    yyjson_mut_val *stored =
+        yyjson_val_mut_copy(object->doc, tt_json_get(set->root, "spec.template"));
+    if (tt_json_equal(stored, tt_json_mut_get(object->root, "spec.template"))) {
+        return TT_OK;
+    }
+    if (stored == NULL || !tt_json_set(object->doc, object->root, "spec.template", stored)) {
+        return TT_TOO_LARGE(err, "the pod template");
+    }
+    tt_pass_truncate(pass, before);
+    r = tt_pass_update(pass, set, object, TT_PART_MAIN, err);
+    *ret_is_blocked = pass->write_count == before;
+    return r;
+}
+
 static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_t replicas,
                   bool is_new, struct tt_err *err)
 {
@@ -390,8 +415,13 @@ static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_
         return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded",
                        TT_STR_ARG(set->ref.name));
     }
-    r = tt_reviewed_update(rec->pass, &rec->deployment, set, &object, &rec->is_blocked, err);
-    if (r == TT_OK && !rec->is_blocked && replicas_now != replicas) {
+    bool is_blocked;
+    r = update_set(rec, set, &object, &is_blocked, err);
+    if (r != TT_OK || replicas_now == replicas) {
+        return r; /* other sets depend only on the size */
+    }
+    rec->is_blocked = is_blocked;
+    if (!is_blocked) {
         report_scaling(rec, set->ref.name, replicas_now, replicas);
     }
     return r;

@@ -8,6 +8,7 @@
 enum {
     DENIALS_MAX = 100, /* per pass; a cheap policy spends too little of the budget to end it */
     POLL_MS = 10000,   /* for a change of the admission configuration */
+    CALLS_PER_WEBHOOK_MAX = 32, /* twice the objects that a round reviews in one pass */
 };
 
 struct reviewed_controller {
@@ -130,6 +131,11 @@ int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view, s
     }
     round->is_full |= round->position >= round->skip_count + DENIALS_MAX;
     return tt_round_review_delete(round, pass, view, NULL, err);
+}
+
+bool tt_reviewed_has_excess_calls(const struct tt_pass *pass)
+{
+    return pass->reviews->count > CALLS_PER_WEBHOOK_MAX * pass->reviews->webhooks->count;
 }
 
 static void report_denial(struct tt_pass *pass, const struct tt_view *owner,

@@ -22,6 +22,9 @@ struct tt_controller *tt_reviewed_controller_new(const struct tt_controller *dec
  * TT_EPENDING if the object must wait for another pass. */
 int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view,
                              struct tt_err *err) TT_MUST_USE;
+/* Reports whether the attempts of a pending pass have made more webhook calls than its deletions
+ * need, which means that an object changes between the attempts. */
+bool tt_reviewed_has_excess_calls(const struct tt_pass *pass);
 /* Calls tt_pass_delete with the default grace period, unless the deletion is blocked. Reports a
  * denial in a FailedDelete Event about `owner`. */
 int tt_reviewed_delete(struct tt_pass *pass, const struct tt_view *owner,
