@@ -142,7 +142,7 @@ static void ids_listed(struct cri_op *op, const struct tt_err *err)
     }
 }
 
-/* Looks for an image ID with the manifest `digest`. A completed pull or import has one. */
+/* Looks for an image ID with the manifest `digest`. A completed pull has one. */
 static void list_ids(struct cri_op *op, const char *digest)
 {
     TT_AUTO_FREE char *filter =
@@ -163,9 +163,14 @@ static bool is_since(const struct cri_pull *pull, const Tutti__Containerd__Times
     return time_ms >= pull->began_ms && time_ms <= tt_clock_wall_ms(tt_clock_real());
 }
 
-/* Reports whether CRI manages the name. An imported name gets this label only after its ID. */
-static bool is_managed(const Tutti__Containerd__Image *image)
+/* Reports whether a pull through CRI may have written the name last. An import stores the
+ * annotations of its archive's index, whereas a registry cannot supply any. Other new names get
+ * CRI's label only after their ID. */
+static bool may_be_pulled(const Tutti__Containerd__Image *image)
 {
+    if (image->target == NULL || image->target->n_annotations > 0) {
+        return false;
+    }
     for (size_t i = 0; i < image->n_labels; i++) {
         if (strcmp(image->labels[i]->key, "io.cri-containerd.image") == 0) {
             return true;
@@ -179,7 +184,7 @@ static void candidate_read(struct cri_op *op, const struct tt_err *err)
     const struct cri_pull *pull = first_pull(op->driver->pruner);
     const Tutti__Containerd__GetImageResponse *reply = (const void *)op->cri.reply;
     const Tutti__Containerd__Image *image = err == NULL ? reply->image : NULL;
-    if (image == NULL || image->target == NULL || !is_managed(image)) {
+    if (image == NULL || !may_be_pulled(image)) {
         candidate_done(op, err);
     } else if (!pull->has_image && is_since(pull, image->updated_at)) {
         list_ids(op, image->target->digest);

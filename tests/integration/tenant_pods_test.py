@@ -1,6 +1,7 @@
 """Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
 import base64
 import hashlib
+import io
 import itertools
 import json
 import os
@@ -101,6 +102,22 @@ def layerless_blobs(tag, config):
         "mediaType": f"{kind}.config.v1+json", "digest": digest_of(config), "size": len(config),
     }}).encode()  # fmt: skip
     return {tag: manifest, digest_of(manifest): manifest, digest_of(config): config}
+
+
+def write_archive(path, name, blobs):
+    """Writes an OCI archive in which the manifest `own` of `blobs` has the image name `name`."""
+    index = {"schemaVersion": 2, "manifests": [{
+        "mediaType": "application/vnd.oci.image.manifest.v1+json", "size": len(blobs["own"]),
+        "digest": digest_of(blobs["own"]), "annotations": {"io.containerd.image.name": name},
+    }]}  # fmt: skip
+    files = {f"blobs/{digest_of(blob).replace(':', '/')}": blob for blob in blobs.values()}
+    files["index.json"] = json.dumps(index).encode()
+    files["oci-layout"] = b'{"imageLayoutVersion":"1.0.0"}'
+    with tarfile.open(path, "w") as archive:
+        for file, content in files.items():
+            member = tarfile.TarInfo(file)
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
 
 
 class TenantPodsTest(unittest.TestCase):
@@ -355,7 +372,7 @@ class TenantPodsTest(unittest.TestCase):
         pull("moved", "own", "failed to unpack")
         self.wait_for_tags(repository, {"imported"})
 
-        # The agent is killed during two pulls, and an operator imports one of the images.
+        # The agent is killed during three pulls, and an operator imports images.
         class Freezing(dict):
             def get(self, key):
                 if key == "late" and not is_frozen.is_set():
@@ -370,10 +387,15 @@ class TenantPodsTest(unittest.TestCase):
                  lambda: f"{repository}:late" in node.ctr("images", "ls", "-q"), HANG_S, 0.1)
         node.agent.kill()
         self.call("DELETE", "/api/v1/namespaces/tenant/pods/late?gracePeriodSeconds=0")
-        path = f"{node.data_dir}/image-pulls/pending/{time.time_ns() // 10**6}-test"
-        with open(path, "w", encoding="ascii") as file:
-            file.write(f"{repository}:rescued")
+        for tag in ("rescued", "imported"):
+            path = f"{node.data_dir}/image-pulls/pending/{time.time_ns() // 10**6}-{tag}"
+            with open(path, "w", encoding="ascii") as file:
+                file.write(f"{repository}:{tag}")
         node.ctr("images", "tag", f"{repository}:imported", f"{repository}:rescued")
+        # containerd creates no image ID for an import that replaces an existing name.
+        archive = f"{node.data_dir}/update.tar"
+        write_archive(archive, f"{repository}:imported", private_blobs(b"\r"))
+        node.ctr("images", "import", "--no-unpack", archive)
         node.agent.start()
         self.wait_for_tags(repository, {"imported", "rescued"})
 
