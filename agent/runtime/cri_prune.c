@@ -25,7 +25,7 @@ enum {
     CALL_MS = 20000,
     NAME_SIZE = 640,
     NAMES_SIZE_MAX = 64 << 10,
-    IMAGE_NAMES_MAX = 32,  /* tags and digests of one image */
+    IMAGE_NAMES_MAX = 256, /* tags and digests of one image */
     NODE_NAMES_MAX = 4096, /* beyond it, CROWDED_NAMES_MAX applies */
     CROWDED_NAMES_MAX = 2,
     NODE_IMAGES_MAX = 2048,
@@ -40,12 +40,11 @@ struct cri_pull {
     uint64_t began_ms;            /* Unix time */
     char name[NAME_SIZE];         /* as containerd stores it */
     char previous_id[RT_ID_SIZE]; /* the image that had this name before, or "" */
-    size_t names_max;             /* of the pulled image */
-    bool has_image;               /* the pull succeeded */
-    bool has_moved;               /* it moved `name` from another image */
-    bool collects;                /* the node has too many images */
-    struct tt_buf names;          /* candidates for removal, each NUL-terminated */
-    size_t offset;                /* of the current one */
+    struct cri_pull_limits limits;
+    bool has_image;      /* the pull succeeded */
+    bool has_moved;      /* it moved `name` from another image */
+    struct tt_buf names; /* candidates for removal, each NUL-terminated */
+    size_t offset;       /* of the current one */
 };
 struct cri_pruner {
     struct cri_driver *driver; /* borrowed */
@@ -204,7 +203,7 @@ static void continue_cleanup(struct cri_op *op)
     if (pull->offset < pull->names.len) {
         op->next = candidate_read;
         send_name(op, CONTAINERD_IMAGES "Get", &tutti__containerd__get_image_response__descriptor);
-    } else if (!pull->has_image || !pull->collects) {
+    } else if (!pull->has_image || !pull->limits.collects) {
         cri_op_end(op, NULL);
     } else if (cri_collect_image_start(op, &err) != TT_OK) {
         cri_op_end(op, &err);
@@ -267,21 +266,30 @@ static void normalize(const char *name, char out[NAME_SIZE])
     (void)snprintf(out, NAME_SIZE, "%s%s", repository, suffix != NULL ? suffix : ":latest");
 }
 
-/* Sets the pull's limits and previous_id from the node's images. */
-static void read_present(struct cri_pull *pull, const Tutti__Cri__ListImagesResponse *present)
+struct cri_pull_limits cri_pull_limits_of(const Tutti__Cri__ListImagesResponse *present)
 {
+    if (present == NULL) {
+        return (struct cri_pull_limits){.names_max = CROWDED_NAMES_MAX};
+    }
     size_t name_count = 0;
     for (size_t i = 0; i < present->n_images; i++) {
+        name_count += present->images[i]->n_repo_tags + present->images[i]->n_repo_digests;
+    }
+    return (struct cri_pull_limits){.names_max = name_count > NODE_NAMES_MAX ? CROWDED_NAMES_MAX
+                                                                             : IMAGE_NAMES_MAX,
+                                    .collects = present->n_images >= NODE_IMAGES_MAX};
+}
+
+static void set_previous_id(struct cri_pull *pull, const Tutti__Cri__ListImagesResponse *present)
+{
+    for (size_t i = 0; present != NULL && i < present->n_images; i++) {
         const Tutti__Cri__Image *image = present->images[i];
-        name_count += image->n_repo_tags + image->n_repo_digests;
         for (size_t j = 0; j < image->n_repo_tags; j++) {
             if (strcmp(image->repo_tags[j], pull->name) == 0) {
                 (void)snprintf(pull->previous_id, sizeof pull->previous_id, "%s", image->id);
             }
         }
     }
-    pull->names_max = name_count > NODE_NAMES_MAX ? CROWDED_NAMES_MAX : IMAGE_NAMES_MAX;
-    pull->collects = present->n_images >= NODE_IMAGES_MAX;
 }
 
 /* Writes the pull's file. Omits fsync, because a tenant cannot cause a power failure. */
@@ -311,10 +319,8 @@ int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *pres
         tt_xasprintf("%s/%" PRIu64 "-%" PRIu64, pruner->dir, wall_ms, pruner->pull_count++),
         wall_ms);
     normalize(op->call->image, pull->name);
-    pull->names_max = CROWDED_NAMES_MAX;
-    if (present != NULL) {
-        read_present(pull, present);
-    }
+    pull->limits = cri_pull_limits_of(present);
+    set_previous_id(pull, present);
     int r = save(pull, err);
     if (r != TT_OK) {
         pull_remove(pull);
@@ -340,7 +346,7 @@ bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
             continue;
         }
         has_name = true;
-        if (count > pull->names_max && (i >= tags || strcmp(name, pull->name) == 0)) {
+        if (count > pull->limits.names_max && (i >= tags || strcmp(name, pull->name) == 0)) {
             add_candidate(pull, name);
         }
     }
@@ -353,7 +359,7 @@ void cri_pull_end(struct cri_op *op)
     if (!pull->has_image) {
         add_candidate(pull, pull->name);
     }
-    if (pull->names.len == 0 && !pull->collects) {
+    if (pull->names.len == 0 && !pull->limits.collects) {
         pull_remove(pull);
         return;
     }

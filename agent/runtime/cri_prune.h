@@ -15,6 +15,13 @@ struct cri_op;
 struct cri_pruner;
 struct cri_pull;
 
+struct cri_pull_limits {
+    size_t names_max; /* of the pulled image; beyond it, the cleanup removes its new names */
+    bool collects;    /* the node has too many images, so the cleanup removes an unused one */
+};
+/* Returns the limits for a pull. `present` lists the node's images, or is NULL. */
+struct cri_pull_limits cri_pull_limits_of(const Tutti__Cri__ListImagesResponse *present);
+
 /* Creates a pruner, and queues the pulls that an earlier agent with the data directory `root` did
  * not clean up. */
 int cri_pruner_new(struct cri_driver *driver, const char *root, struct cri_pruner **ret_pruner,
