@@ -69,7 +69,7 @@ static bool has_ended(const struct sync_pod *sp)
     return sp->pod == NULL || sp->pod->is_finished || sp->rejected_reason[0] != '\0';
 }
 
-static bool may_run_containers(const struct sync_pod *sp)
+bool sync_may_run_containers(const struct sync_pod *sp)
 {
     const struct rt_pod observed = sync_observed(sp->sync, sp);
     bool may_run = false;
@@ -86,7 +86,7 @@ static bool may_run_containers(const struct sync_pod *sp)
 void sync_release_resources(struct sync_pod *sp)
 {
     struct devices *devices = sp->sync->config.devices;
-    if (!(has_ended(sp) || sp->pod->is_deleting) || may_run_containers(sp)) {
+    if (!(has_ended(sp) || sp->pod->is_deleting) || sync_may_run_containers(sp)) {
         return;
     }
     if (devices != NULL) {
@@ -273,7 +273,7 @@ bool sync_shut_down(struct sync *sync, struct sync_shutdown stage)
         const struct sync_pod *sp = value;
         bool is_reporting = sp->sending && !sp->is_status_failing;
         if ((stage.includes_critical || !is_critical(sp)) &&
-            (may_run_containers(sp) || is_reporting)) {
+            (sync_may_run_containers(sp) || is_reporting)) {
             return false;
         }
     }

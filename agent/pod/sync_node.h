@@ -12,6 +12,9 @@
 /* Updates the symbolic links to container logs in config.log_dir (log_links.h) if the snapshot's
  * containers of desired pods have changed. Does nothing if log_dir is NULL. */
 void sync_link_logs(struct sync *sync);
+/* Reports whether a container of the pod is running, in an unknown state, or has a step that the
+ * snapshot does not reflect yet. The sandbox does not count. */
+bool sync_may_run_containers(const struct sync_pod *sp);
 /* Releases the devices of a pod that is finished, rejected, orphaned or being deleted, and unmounts
  * the volumes of a finished pod that is not being deleted. Does nothing while a container may be
  * running. */

@@ -6,7 +6,7 @@
  * that to its namespace. The writes of a pod are therefore rate-limited by its size. */
 #include <stdio.h>
 
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 #include "agent/request.h"
 #include "agent/runtime/recall.h"
 #include "base/intmath.h"
@@ -166,12 +166,13 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
 }
 
 /* Requeues the pod and returns true if it has exceeded its rate limit. The final status of a
- * deleted or rejected pod is exempt, because the pod's containers are removed next. */
-static bool defer_status(struct sync_pod *sp, const struct rt_pod *observed)
+ * deleted or rejected pod is exempt, because the removal of its sandbox, which discards the exit
+ * codes, or the node's shutdown follows as soon as its containers have stopped. */
+static bool defer_status(struct sync_pod *sp)
 {
     uint64_t allowed_ms = sync_mono_ms(sp->sync) + BURST_MS;
     bool is_final =
-        (sp->pod->is_deleting || sp->rejected_reason[0] != '\0') && !plan_is_running(observed);
+        (sp->pod->is_deleting || sp->rejected_reason[0] != '\0') && !sync_may_run_containers(sp);
     if (sp->status_paid_ms <= allowed_ms || (is_final && !sp->is_status_failing)) {
         return false;
     }
@@ -229,7 +230,7 @@ void sync_freeze_status(struct sync_pod *sp)
 void sync_report(struct sync_pod *sp)
 {
     const struct rt_pod observed = sync_observed(sp->sync, sp);
-    if (!may_report(sp, &observed) || defer_status(sp, &observed)) {
+    if (!may_report(sp, &observed) || defer_status(sp)) {
         return;
     }
     if (sp->eviction == PLAN_PURGING) {

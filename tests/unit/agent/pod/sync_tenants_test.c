@@ -9,8 +9,6 @@
 #include "agent/request.h"
 #include "base/log.h"
 
-#include "agent/pod/sync_internal.h"
-
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
 enum { CONTAINER_SHARE = 6144, POD_SHARE = 4608 };
 
@@ -224,6 +222,7 @@ static void unparsable_pods_count_against_their_namespace(void **state)
 static struct server {
     struct request pending; /* only done and ctx stay valid */
     unsigned writes;
+    bool has_exit_code; /* the last status has one from the runtime */
 } server;
 
 static int fake_send(struct tt_api_client *client, const struct request *request,
@@ -232,7 +231,11 @@ static int fake_send(struct tt_api_client *client, const struct request *request
     (void)client;
     (void)err;
     server.pending = *request;
-    server.writes += strcmp(request->method, "PATCH") == 0;
+    if (strcmp(request->method, "PATCH") == 0) {
+        TT_AUTO_FREE char *body = tt_str_xdup(request->body);
+        server.writes++;
+        server.has_exit_code = strstr(body, "\"exitCode\":137,\"reason\":\"Error\"") != NULL;
+    }
     return TT_OK;
 }
 
@@ -243,6 +246,13 @@ static void set_large_pod(struct test *test, const char *extra)
         "\"a\":\"%*s\"}%s},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
         1040000, "", extra);
     sync_pod_changed(test->sync, tt_str_c(json));
+}
+
+static bool is_always_listed(void *ctx, const struct pod *pod)
+{
+    (void)ctx;
+    (void)pod;
+    return true;
 }
 
 static void step_large(struct test *test)
@@ -258,17 +268,18 @@ static void step_large(struct test *test)
         set_large_pod(test, "");
         test->phase++;
     } else if (test->phase == 1) {
-        sync_pods_complete(test->sync);       /* resends the status */
+        sync_pods_listed(test->sync, is_always_listed, NULL); /* resends the status */
         assert_in_range(server.writes, 0, 5); /* the next is due later than the watchdog */
         if (server.writes == 5 && running(test, "u") != NULL && ++test->polls == POLLS) {
             test->sim.ahead_ms += 33000;
+            sync_pods_listed(test->sync, is_always_listed, NULL);
             test->phase++;
         }
     } else if (test->phase == 2 && server.writes == 6) {
         set_large_pod(test, DELETED);
         test->phase++;
     } else if (test->phase == 3 && request.done != NULL && strcmp(request.method, "DELETE") == 0) {
-        assert_true(server.writes > 6); /* the final status is not delayed */
+        assert_true(server.has_exit_code); /* reported before the container was removed */
         test->sync->config.client = NULL;
         sync_world_end(test);
     }
