@@ -8,8 +8,9 @@
 
 #include "lib/json/json.h"
 #include "model/kinds/autoscaling/pod_size.h"
+#include "model/kinds/core/pod_slots.h"
 
-enum { POD_CONTAINERS_MAX = 64, POD_OBJECTS_MAX = 128 };
+enum { POD_CONTAINERS_MAX = TT_POD_CONTAINERS_MAX, POD_OBJECTS_MAX = 128 };
 
 enum pod_restart { POD_RESTART_ALWAYS, POD_RESTART_ON_FAILURE, POD_RESTART_NEVER };
 

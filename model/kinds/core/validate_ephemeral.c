@@ -2,10 +2,9 @@
  * removed. They are not part of the workload, so they cannot have ports, probes, hooks or
  * resources. */
 #include "lib/json/json.h"
+#include "model/kinds/core/pod_slots.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
-
-enum { CONTAINERS_MAX = 64 }; /* the agent's limit per pod, all types */
 
 static yyjson_mut_val *find(yyjson_mut_val *pod, const char *list, struct tt_str name)
 {
@@ -77,7 +76,7 @@ static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
     check_fields(ctx, container, path);
 }
 
-/* Enforces CONTAINERS_MAX, because the agent would silently ignore further containers. Returns
+/* Limits the containers, because the agent would silently ignore further containers. Returns
  * false if it is exceeded. */
 static bool check_count(struct rule_check *ctx, yyjson_mut_val *old,
                         const struct tt_field_path *spec)
@@ -85,10 +84,11 @@ static bool check_count(struct rule_check *ctx, yyjson_mut_val *old,
     size_t now = yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.ephemeralContainers"));
     size_t all = now + yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.containers")) +
                  yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.initContainers"));
-    if (all > CONTAINERS_MAX &&
+    if (all > TT_POD_CONTAINERS_MAX &&
         now > yyjson_mut_arr_size(tt_json_mut_get(old, "spec.ephemeralContainers"))) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, spec, "ephemeralContainers",
-                   "Forbidden: a pod may have at most %d containers in total", CONTAINERS_MAX);
+                   "Forbidden: a pod may have at most %d containers in total",
+                   TT_POD_CONTAINERS_MAX);
         return false;
     }
     return true;

@@ -5,6 +5,7 @@
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/core/pod_slots.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
@@ -268,6 +269,30 @@ static size_t count_ports(yyjson_mut_val *spec, const char *list)
     return count;
 }
 
+/* Returns the stored object's value at `path`, which consists of member names, or NULL. */
+static yyjson_mut_val *stored_at(const struct rule_check *ctx, const struct tt_field_path *path)
+{
+    if (path == NULL) {
+        return ctx->old;
+    }
+    return yyjson_mut_obj_getn(stored_at(ctx, path->parent), path->name.ptr, path->name.len);
+}
+
+/* Rejects more containers than an agent can run. An object that was stored with more can still be
+ * updated, for example to scale it down. */
+static void check_container_count(struct rule_check *ctx, size_t count,
+                                  const struct tt_field_path *path)
+{
+    yyjson_mut_val *old = stored_at(ctx, path);
+    if (count > TT_POD_CONTAINERS_MAX &&
+        count > size_of(old, "containers") + size_of(old, "initContainers")) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "containers",
+                   "Forbidden: a pod may have at most %d containers, including init containers, "
+                   "but has %zu; divide them among several pods",
+                   TT_POD_CONTAINERS_MAX, count);
+    }
+}
+
 static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
                               const struct tt_field_path *path)
 {
@@ -277,6 +302,7 @@ static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
     name_set_init(&parts.volumes, ctx->arena,
                   size_of(val, "volumes") + yyjson_mut_arr_size(claims));
     name_set_init(&parts.containers, ctx->arena, containers + inits);
+    check_container_count(ctx, containers + inits, path);
     check_names(ctx, val, "volumes", &parts.volumes, path);
     add_claims(ctx, &parts, claims);
     check_names(ctx, val, "containers", &parts.containers, path);

@@ -208,6 +208,57 @@ static void new_ephemeral_container_needs_valid_image_and_volumes(void **state)
     assert_int_equal(update(f, TT_PART_EPHEMERAL, invalid, invalid), TT_OK);
 }
 
+/* Returns a spec's member with `count` init containers. */
+static const char *init_containers(struct fixture *f, int count)
+{
+    const char *list = "";
+    for (int i = 0; i < count; i++) {
+        list = tt_arena_printf(f->arena, "%s%s{\"name\":\"i%d\",\"image\":\"i\"}", list,
+                               i > 0 ? "," : "", i);
+    }
+    return tt_arena_printf(f->arena, "\"initContainers\":[%s]", list);
+}
+
+static void pod_has_at_most_64_containers(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object fits = stored_pod(f, init_containers(f, 63));
+    struct tt_object exceeds = stored_pod(f, init_containers(f, 64));
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate(&fits, &f->issues, &f->err), TT_OK);
+    assert_int_equal(tt_object_validate(&exceeds, &f->issues, &f->err), TT_EINVALID);
+    assert_true(has_issue(&f->issues, TT_STR("spec.containers"), TT_STR("at most 64 containers")));
+    assert_int_equal(update(f, TT_PART_MAIN, init_containers(f, 64), init_containers(f, 64)),
+                     TT_OK);
+}
+
+static struct tt_object stored_template(struct fixture *f, int init_count)
+{
+    const char *json = tt_arena_printf(
+        f->arena,
+        "{\"kind\":\"PodTemplate\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"p\","
+        "\"namespace\":\"n\"},\"template\":{\"spec\":{%s,"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}",
+        init_containers(f, init_count));
+    struct tt_object object;
+    assert_int_equal(tt_object_stored(tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("PodTemplate")),
+                                      f->arena, tt_str_c(json), 0, &object, &f->err),
+                     TT_OK);
+    return object;
+}
+
+static void container_limit_of_a_template_is_ratcheted(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object old = stored_template(f, 64), more = stored_template(f, 65);
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate_update(&old, &old, TT_PART_MAIN, &f->issues, &f->err),
+                     TT_OK);
+    assert_int_equal(tt_object_validate_update(&more, &old, TT_PART_MAIN, &f->issues, &f->err),
+                     TT_EINVALID);
+    assert_true(has_issue(&f->issues, TT_STR("template.spec.containers"), TT_STR("but has 66")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +268,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(deadline_can_only_be_set_or_decreased, setup, teardown),
         cmocka_unit_test_setup_teardown(tolerations_can_only_be_added, setup, teardown),
         cmocka_unit_test_setup_teardown(gates_can_only_be_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_has_at_most_64_containers, setup, teardown),
+        cmocka_unit_test_setup_teardown(container_limit_of_a_template_is_ratcheted, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(grace_period_is_immutable, setup, teardown),
         cmocka_unit_test_setup_teardown(new_ephemeral_container_needs_valid_image_and_volumes,
                                         setup, teardown),

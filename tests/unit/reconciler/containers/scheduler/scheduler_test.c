@@ -260,7 +260,7 @@ static char *pod_of_many_names(void)
     for (int i = 0; i < CONTAINERS; i++) {
         tt_buf_printf(&text,
                       "%s{\"name\":\"c%d\",\"image\":\"i\",\"ports\":[{\"containerPort\":%d,"
-                      "\"hostPort\":%d}],\"resources\":{\"limits\":{",
+                      "\"hostPort\":%d,\"protocol\":\"TCP\"}],\"resources\":{\"requests\":{",
                       i > 0 ? "," : "", i, i + 1, i + 1);
         for (int k = 0; k < NAMES; k++) {
             tt_buf_printf(&text, "%s\"a.b/%d\":\"1\"", k > 0 ? "," : "", i * NAMES + k);
@@ -300,16 +300,14 @@ static void pod_with_many_resource_names_is_fast(void **state)
 {
     enum { CPU_S_MAX = 20 }; /* allows for ThreadSanitizer; quadratic sums take minutes */
     struct world *world = *state;
-    char *json = pod_of_many_names();
-    struct tt_pass *pass;
-    struct tt_view view;
+    TT_AUTO_FREE char *json = pod_of_many_names();
+    struct tt_pass *pass = world_pass(world);
     struct resources requests;
     struct resources sum = {.pods = 0};
-    const struct tt_object_ref ref = world_ref("", "pods", "default", "many");
-    world_create(world, "v1", "Pod", "default", json);
-    tt_free(json);
-    pass = world_pass(world);
-    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_doc *doc = NULL;
+    /* Validation rejects so many containers, but an earlier release may have stored the pod. */
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(json), &doc, NULL), 0);
+    const struct tt_view view = {.root = yyjson_doc_get_root(doc)};
     clock_t began = clock();
     resources_of_pod(&view, &requests);
     for (int i = 0; i < 10; i++) {
