@@ -9,10 +9,11 @@
  * version. */
 #include "model/crd/crd.h"
 #include "reconciler/core/core.h"
+#include "reconciler/core/deletion.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
 
-enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
+enum { DELETE_MAX = 100 };
 
 struct definition_pass {
     struct tt_pass *pass; /* borrowed */
@@ -44,7 +45,7 @@ static int reconcile_deletion(struct definition_pass *rec, struct tt_err *err)
     struct tt_object object;
     int r = tt_pass_each(rec->pass, &objects, delete_one, rec, err);
     if (r != TT_OK || rec->left > 0) {
-        rec->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for their finalizers */
+        rec->pass->requeue_after_ms = deletion_poll_ms(rec->pass); /* for their finalizers */
         return r;
     }
     if (!tt_view_has_finalizer(&rec->definition, TT_DEFINITION_FINALIZER)) {

@@ -15,10 +15,11 @@
  * object can be created between the last scan and the removal. */
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
+#include "reconciler/core/deletion.h"
 #include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
 
-enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
+enum { DELETE_MAX = 100, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 enum { OVERDUE_MS = 10000 };
 
 /* A finalizer and the number of objects that have it. */
@@ -271,7 +272,7 @@ static int reconcile_deletion(struct namespace_pass *rec, const struct tt_view *
         return r;
     }
     if (rec->left > 0) {
-        rec->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for pods and finalizers */
+        rec->pass->requeue_after_ms = deletion_poll_ms(rec->pass); /* for pods and finalizers */
         return rec->pass->write_count == 0 ? write_status(rec, ns, err) : TT_OK;
     }
     if (tt_json_get(ns->root, "spec.finalizers") == NULL) {

@@ -40,6 +40,27 @@ static void a_namespace_with_large_objects_is_deleted(void **state)
     world_free(world);
 }
 
+static void a_blocked_deletion_of_large_objects_is_polled_less_often(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_namespace_controller_new());
+    for (char name[] = "a"; name[0] < 'k'; name[0]++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"%s\",\"finalizers\":[\"example.com/f\"]},"
+                         "\"data\":{\"a\":\"%0*d\"}}",
+                         name, 900000, 0);
+        world_create(world, "v1", "ConfigMap", "shop", json);
+    }
+    world_delete(world, world_ref("", "namespaces", "", "shop"));
+    world_run(world);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), TT_OK);
+    assert_int_equal(pass->requeue_after_ms, 2000);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 static void an_object_that_keeps_changing_does_not_block_other_kinds(void **state)
 {
     const struct tt_object_ref pod = world_ref("", "pods", "shop", "web");
@@ -147,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_with_large_objects_is_deleted),
+        cmocka_unit_test(a_blocked_deletion_of_large_objects_is_polled_less_often),
         cmocka_unit_test(an_object_that_keeps_changing_does_not_block_other_kinds),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
