@@ -447,21 +447,24 @@ static int enforce_actions(struct tt_admission *admission, const struct tt_polic
     }
     int code = violation->is_error ? TT_EINVALID
                                    : code_of(tt_json_get_str(violation->rule->root, "reason"));
-    if (violation->is_error || violation->rule->message != NULL) { /* not a constant */
+    bool warns = admission_binding_has_action(binding, "Warn") && warnings != NULL;
+    bool denies = admission_binding_has_action(binding, "Deny");
+    bool is_constant = !violation->is_error && violation->rule->message == NULL;
+    if ((warns || denies) && !is_constant) {
         why = admission_redact(admission, review, why);
     }
     if (admission_binding_has_action(binding, "Audit")) {
         admission_audit_add(admission->reviews, binding, violation->rule, review,
                             violation->is_error);
     }
-    if (admission_binding_has_action(binding, "Warn") && warnings != NULL) {
+    if (warns) {
         tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "Validation failed for ValidatingAdmissionPolicy '%.*s' with binding '%.*s': "
                       "%.*s",
                       TT_STR_ARG(binding->policy->name), TT_STR_ARG(binding->name),
                       TT_STR_ARG(why));
     }
-    return admission_binding_has_action(binding, "Deny")
+    return denies
                ? admission_reject(
                      admission, code,
                      tt_arena_printf(admission->arena,

@@ -492,6 +492,23 @@ class Deputies(Base):
         status = self.create(self.stacks, "quoted", 422, spec=spec)
         self.assertIn("<(sensitive value) is weak>", status["message"])
 
+    def test_redaction_has_a_cost_limit(self):
+        self.validating("echo", rule("secrets"), "false", matchConditions=[
+            {"name": "a", "expression": "object.metadata.name == 'echo'"}
+        ], validations=[{"expression": "false",
+                         "messageExpression": "object.metadata.annotations.a"}])  # fmt: skip
+
+        def rejection(message, values):
+            secret = {"metadata": {"name": "echo", "annotations": {"a": message}},
+                      "stringData": {f"k{i}": value for i, value in enumerate(values)}}  # fmt: skip
+            path = f"/api/v1/namespaces/{self.ns}/secrets"
+            return self.call("POST", path, secret, code=422)["message"]
+
+        values = ["hunter22", "x" * 500000, *(f"{i:0256}" for i in range(100))]
+        self.assertIn("<(sensitive value) and (sensitive value)...>",
+                      rejection(f"<hunter22 and {'x' * 32}...>", values))  # fmt: skip
+        self.assertIn("the message is omitted", rejection("a" * 20000, ["aaaa"] * 100))
+
     def test_policy_applies_to_deletions_by_controllers(self):
         for name in ("task", "pruned", "destroyed", "owned"):
             self.create(self.maps, name)
