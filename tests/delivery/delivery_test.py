@@ -299,8 +299,12 @@ def restore(testbed):
     testbed.play("backup", tutti_passphrase="", fails=True)
     assert "at least 12 characters" in testbed.control.output, testbed.control.output
     testbed.play("backup", tutti_passphrase=passphrase)
-    testbed.play("backup")
-    backup = max(glob.glob(f"{testbed.control.dir}/backups/{CLUSTER}-*/{CLUSTER}-*Z"))
+    # Retention keeps unrelated files, and the new backup even if the clock is behind.
+    (folder,) = glob.glob(f"{testbed.control.dir}/backups/{CLUSTER}-*")
+    run("touch", f"{folder}/A-Z", f"{folder}/{CLUSTER}-29990101T000000Z")
+    testbed.play("backup", tutti_backups_kept=1)
+    (backup,) = glob.glob(f"{folder}/{CLUSTER}-*Z")
+    assert os.path.getsize(backup) > 0 and os.path.exists(f"{folder}/A-Z"), os.listdir(folder)
     # The saved keys do not belong to a cluster with a different CA.
     testbed.nodes.all["s1"].ssh(
         "cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt"

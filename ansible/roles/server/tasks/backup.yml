@@ -106,10 +106,13 @@
   become: false
   register: tutti_kept_keys
 
-- name: List the existing backups
+# The new backup is never a candidate for removal: if the clock is behind, its name sorts as the oldest.
+- name: List the earlier backups
   ansible.builtin.find:
     paths: "{{ tutti_backup_folder }}"
-    patterns: "*Z"
+    patterns: ["{{ tutti_cluster | regex_escape }}-[0-9]{8}T[0-9]{6}Z$"]
+    excludes: ["{{ tutti_backup | basename | regex_escape }}$"]
+    use_regex: true
   delegate_to: localhost
   become: false
   register: tutti_backups
@@ -118,7 +121,8 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: "{{ (tutti_backups.files | map(attribute='path') | sort)[: -(tutti_backups_kept | int)] }}"
+  loop: "{{ (tutti_backups.files | map(attribute='path') | sort(reverse=true))[(tutti_backups_kept | int) - 1 :] }}"
+  when: tutti_backups_kept | int > 0
   delegate_to: localhost
   become: false
 
