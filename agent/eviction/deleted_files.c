@@ -1,8 +1,7 @@
 /* Examines the descriptors and mappings of every process in a container's cgroup, and counts each
  * file without links once per pod. No file is opened, so a FIFO or a device cannot block the scan.
  * A thread is examined only if it has its own descriptor table, or if the main thread has exited.
- * For sockets and io_uring instances, /proc/PID/fdinfo shows whether they hold files, but not the
- * sizes of those files. */
+ */
 #include "agent/eviction/deleted_files.h"
 
 #include <dirent.h>
@@ -21,14 +20,14 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { PATH_SIZE = 512, BLOCK_BYTES = 512, LINES_PER_ENTRY = 32 };
+enum { PATH_SIZE = 512, BLOCK_BYTES = 512 };
 
 struct search {
     const struct deleted_files_query *query;
     dev_t nodefs, imagefs;
     size_t entries;          /* examined in the current namespace */
     struct pod_usage *usage; /* the current pod */
-    struct tt_map *seen; /* owned; the device and inode numbers of the files that were examined */
+    struct tt_map *seen;     /* owned; the device and inode numbers of its deleted files */
 };
 
 void deleted_files_add_container(struct pod_usage *usage, const char *id)
@@ -65,72 +64,24 @@ static struct disk_usage *sum_of(const struct search *search, const char *path, 
     return is_layer ? &search->usage->layers : NULL;
 }
 
-/* Reports whether the pod's search meets this file for the first time. */
-static bool is_new(struct search *search, const struct statx *st)
-{
-    const uint64_t id[2] = {makedev(st->stx_dev_major, st->stx_dev_minor), st->stx_ino};
-    const struct tt_str key = tt_str((const char *)id, sizeof id);
-    return tt_map_get(search->seen, key) == NULL &&
-           tt_map_set(search->seen, key, search, NULL) == TT_OK;
-}
-
-static void count_deleted(struct search *search, const char *path, const struct statx *st)
-{
-    struct disk_usage *sum = sum_of(search, path, makedev(st->stx_dev_major, st->stx_dev_minor));
-    if (sum != NULL) {
-        usage_add(sum, (struct disk_usage){(int64_t)(st->stx_blocks * BLOCK_BYTES), 1});
-        search->usage->deleted_bytes += (int64_t)(st->stx_blocks * BLOCK_BYTES);
-    }
-}
-
-/* Returns the fdinfo field that counts the files which the descriptor holds, or NULL. */
-static const char *field_of(const char *path, const struct statx *st)
-{
-    char target[32];
-    if (S_ISSOCK(st->stx_mode)) {
-        return "scm_fds:";
-    }
-    ssize_t size = readlink(path, target, sizeof target);
-    bool is_ring = size > 0 && tt_str_eq_c(tt_str(target, (size_t)size), "anon_inode:[io_uring]");
-    return is_ring ? "UserFiles:" : NULL;
-}
-
-/* Reports whether `field` is positive in the fdinfo of the descriptor `name`. A long fdinfo counts
- * toward the limit of entries, because that of an io_uring lists its queues. */
-static bool holds_files(struct search *search, long thread, const char *name, const char *field)
-{
-    char path[PATH_SIZE], line[PATH_SIZE];
-    size_t lines = 0, size = strlen(field);
-    bool holds = false;
-    (void)snprintf(path, sizeof path, "/proc/%ld/fdinfo/%s", thread, name);
-    FILE *info = fopen(path, "re");
-    if (info == NULL) {
-        return false;
-    }
-    for (; !holds && fgets(line, sizeof line, info) != NULL; lines++) {
-        holds = strncmp(line, field, size) == 0 && strtol(line + size, NULL, 10) > 0;
-    }
-    (void)fclose(info); /* read-only */
-    search->entries += lines / LINES_PER_ENTRY;
-    return holds;
-}
-
-/* Examines the mapping at `path`, or the descriptor if `descriptor` is its name. */
-static void examine(struct search *search, long thread, const char *path, const char *descriptor)
+static void count_file(struct search *search, const char *path)
 {
     struct statx st;
-    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC,
-              STATX_TYPE | STATX_NLINK | STATX_INO | STATX_BLOCKS, &st) != 0) {
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_NLINK | STATX_INO | STATX_BLOCKS, &st) !=
+            0 ||
+        st.stx_nlink > 0) {
         return;
     }
-    if (st.stx_nlink == 0) {
-        if (is_new(search, &st)) {
-            count_deleted(search, path, &st);
-        }
-    } else if (descriptor != NULL && !search->usage->has_hidden_files) {
-        const char *field = field_of(path, &st);
-        search->usage->has_hidden_files =
-            field != NULL && is_new(search, &st) && holds_files(search, thread, descriptor, field);
+    const uint64_t id[2] = {makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
+    const struct tt_str key = tt_str((const char *)id, sizeof id);
+    if (tt_map_get(search->seen, key) != NULL ||
+        tt_map_set(search->seen, key, search, NULL) != TT_OK) {
+        return;
+    }
+    struct disk_usage *sum = sum_of(search, path, id[0]);
+    if (sum != NULL) {
+        usage_add(sum, (struct disk_usage){(int64_t)(st.stx_blocks * BLOCK_BYTES), 1});
+        search->usage->deleted_bytes += (int64_t)(st.stx_blocks * BLOCK_BYTES);
     }
 }
 
@@ -146,7 +97,7 @@ static bool search_table(struct search *search, long thread, const char *table)
     }
     for (const char *name; (name = next_entry(search, dir)) != NULL;) {
         (void)snprintf(path + size, sizeof path - size, "%s", name);
-        examine(search, thread, path, strcmp(table, "fd") == 0 ? name : NULL);
+        count_file(search, path);
     }
     (void)closedir(dir);
     return search->entries > before;

@@ -23,8 +23,7 @@ struct deleted_files_query {
 void deleted_files_add_container(struct pod_usage *usage, const char *id);
 /* Adds the deleted files that the containers in each `running` list keep open or mapped to the
  * pod's `files` or `layers`, and to `deleted_bytes`. If a Kubernetes namespace exceeds
- * `entries_max`, its search stops, and its pod with the most entries counts as USAGE_UNMEASURED.
- * Sets `has_hidden_files` if a socket has queued files, or an io_uring has registered ones. */
+ * `entries_max`, its search stops, and its pod with the most entries counts as USAGE_UNMEASURED. */
 void deleted_files_measure(struct pod_usage *usages, size_t count,
                            const struct deleted_files_query *query);
 

@@ -267,15 +267,12 @@ static void evict(struct eviction *eviction, const struct pod_usage *usage,
     char message[USAGE_MESSAGE_SIZE], text[4][32];
     (void)snprintf(message, sizeof message,
                    "The node was low on resource: %s. Threshold quantity: %s, available: %s. The "
-                   "pod was using %s, request is %s. %s",
+                   "pod was using %s, request is %s. ",
                    resource_of[signal],
                    format_amount(signal, threshold_of(eviction, signal), text[0]),
                    format_amount(signal, eviction->observed[signal].available, text[1]),
                    format_amount(signal, usage_of(usage, query), text[2]),
-                   format_amount(signal, usage_request(usage->pod, signal), text[3]),
-                   usage->has_hidden_files ? "Its usage includes all unattributed storage, because "
-                                             "it held files in a socket queue or an io_uring. "
-                                           : "");
+                   format_amount(signal, usage_request(usage->pod, signal), text[3]));
     /* A pod that is already being evicted is awaited too. */
     sync_evict(eviction->config.sync, usage->pod->uid, message, true);
     (void)snprintf(pressure->awaited, sizeof pressure->awaited, "%s", usage->pod->uid);
@@ -358,16 +355,6 @@ static void stop_writers(struct eviction *eviction, struct volume_charge charge,
     eviction->pressures[TT_PRESSURE_DISK].resume_ms = eviction->scan_due_ms;
 }
 
-static bool has_hidden_files(const struct usages *usages)
-{
-    for (size_t i = 0; i < usages->count; i++) {
-        if (usages->items[i].has_hidden_files) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void reclaim_disk(struct eviction *eviction)
 {
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
@@ -378,22 +365,16 @@ static void reclaim_disk(struct eviction *eviction)
         pressure->resume_ms = now_ms(eviction) + 2 * SETTLE_MS;
         return;
     }
+    const struct pod_usage *chosen =
+        usage_choose(eviction->scanned.items, eviction->scanned.count, query);
+    const struct observation fs = eviction->observed[query.signal];
+    const struct volume_charge charge = local_volumes_find_cause(
+        &eviction->volumes, eviction->scanned.items, eviction->scanned.count, query,
+        threshold_of(eviction, query.signal), without(fs.capacity, fs.available));
     /* The cause may be a layer that has grown since the runtime measured it. */
     bool awaits_layers = concerns_images(eviction, query.signal) &&
                          eviction->layers_ms < pressure->onset_ms &&
                          tt_clock_wall_ms(eviction->config.clock) - pressure->onset_ms < LAYERS_MS;
-    if (awaits_layers && has_hidden_files(&eviction->scanned)) {
-        return; /* the hidden files would be charged for that growth */
-    }
-    const struct observation fs = eviction->observed[query.signal];
-    int64_t used = without(fs.capacity, fs.available);
-    usage_charge_hidden(eviction->scanned.items, eviction->scanned.count, query,
-                        without(used, local_volumes_total(&eviction->volumes, query)));
-    const struct pod_usage *chosen =
-        usage_choose(eviction->scanned.items, eviction->scanned.count, query);
-    const struct volume_charge charge = local_volumes_find_cause(
-        &eviction->volumes, eviction->scanned.items, eviction->scanned.count, query,
-        threshold_of(eviction, query.signal), used);
     if (charge.namespace != NULL) {
         if (!awaits_layers || charge.amount >= threshold_of(eviction, query.signal)) {
             stop_writers(eviction, charge, query);
@@ -421,9 +402,6 @@ static void measure(uv_work_t *work)
                                               .cancel = &eviction->is_stopped};
     deleted_files_measure(eviction->scanned.items, eviction->scanned.count, &query);
     local_volumes_measure(&eviction->volumes, &scan);
-    if (has_hidden_files(&eviction->scanned)) {
-        eviction->volumes.reserved = local_volumes_measure_reserved(eviction->config.root);
-    }
 }
 
 static void enforce_limits(struct eviction *eviction)

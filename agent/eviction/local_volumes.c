@@ -119,17 +119,6 @@ void local_volumes_measure(struct local_volumes *volumes, const struct usage_sca
     }
 }
 
-int64_t local_volumes_total(const struct local_volumes *volumes, struct usage_query query)
-{
-    struct pod_usage sum = {.files.bytes = volumes->reserved};
-    for (size_t i = 0; i < volumes->count; i++) {
-        if (volumes->items[i].used.bytes < USAGE_UNMEASURED) {
-            usage_add(&sum.files, volumes->items[i].used);
-        }
-    }
-    return usage_of(&sum, query);
-}
-
 /* Returns the volume's growth since the baseline. A capacity covers no inodes. */
 static struct disk_usage growth_of(const struct local_volume *volume, bool ignores_capacity)
 {
@@ -168,7 +157,11 @@ struct volume_charge local_volumes_find_cause(const struct local_volumes *volume
                                               int64_t used)
 {
     /* A tree that is too deep to measure cannot be larger than what the pods do not use. */
-    int64_t rest = usage_unattributed(pods, pod_count, query, used);
+    int64_t rest = used;
+    for (size_t i = 0; i < pod_count; i++) {
+        int64_t own = usage_of(&pods[i], query);
+        rest -= own >= USAGE_UNMEASURED ? 0 : own < rest ? own : rest;
+    }
     /* A tenant chooses both capacities and requests, so they count or are ignored together. */
     const int64_t thresholds[] = {threshold, INT64_MAX};
     for (size_t i = 0; i < sizeof thresholds / sizeof thresholds[0]; i++) {

@@ -21,7 +21,6 @@ struct local_volumes {
     struct local_volume *items; /* owned; sorted by namespace */
     size_t count;
     bool has_baseline;
-    int64_t reserved; /* bytes in images; set by the caller for local_volumes_total */
 };
 /* The share of the volumes of one namespace in the pressure. */
 struct volume_charge {
@@ -58,9 +57,6 @@ void local_volumes_list(struct local_volumes *volumes, const struct claims *clai
 /* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of
  * scan->root. Limits the entries per namespace and returns early as usage_measure does. */
 void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan);
-/* Returns how much of the signal's resource the volumes use, including their images. Omits
- * directories that could not be measured. */
-int64_t local_volumes_total(const struct local_volumes *volumes, struct usage_query query);
 /* Returns the namespace whose volumes have the largest charge. The charge is their total growth
  * since the baseline if there is one and that growth reaches `threshold`. Otherwise it is only the
  * growth beyond each volume's capacity, which does not apply to inodes. */

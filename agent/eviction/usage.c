@@ -323,31 +323,6 @@ int64_t usage_of(const struct pod_usage *usage, struct usage_query query)
                : at_least(add_capped(files.inodes, layers.inodes), INODES_MIN);
 }
 
-int64_t usage_unattributed(const struct pod_usage *usages, size_t count, struct usage_query query,
-                           int64_t used)
-{
-    for (size_t i = 0; i < count; i++) {
-        int64_t own = usage_of(&usages[i], query);
-        used -= own >= USAGE_UNMEASURED ? 0 : own < used ? own : used;
-    }
-    return used;
-}
-
-void usage_charge_hidden(struct pod_usage *usages, size_t count, struct usage_query query,
-                         int64_t used)
-{
-    int64_t rest = usage_unattributed(usages, count, query, used);
-    const struct disk_usage charge = usage_is_space(query.signal)
-                                         ? (struct disk_usage){.bytes = rest}
-                                         : (struct disk_usage){.inodes = rest};
-    for (size_t i = 0; i < count; i++) {
-        if (usages[i].has_hidden_files) {
-            usage_add(query.signal >= EVICTION_IMAGEFS ? &usages[i].layers : &usages[i].files,
-                      charge);
-        }
-    }
-}
-
 int64_t usage_request(const struct pod *pod, enum eviction_signal signal)
 {
     if (signal == EVICTION_MEMORY) {

@@ -31,7 +31,6 @@ struct pod_usage {
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */
-    bool has_hidden_files; /* in a socket's queue or an io_uring, where they cannot be measured */
     int64_t memory, pids;
     char (*running)[RT_ID_SIZE]; /* owned; IDs of the containers to search for deleted files */
     size_t running_count;
@@ -87,13 +86,6 @@ int64_t usage_of(const struct pod_usage *usage, struct usage_query query);
 /* Returns the pod's memory or ephemeral-storage request in bytes, depending on the signal. Returns
  * 0 for inodes and process IDs. */
 int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
-/* Charges each pod that has hidden files with the most that these can occupy: the part of `used`
- * that no pod accounts for. `used` is the file system's usage without persistent volumes. */
-void usage_charge_hidden(struct pod_usage *usages, size_t count, struct usage_query query,
-                         int64_t used);
-/* Returns the part of `used` that is not the measured usage of a pod. */
-int64_t usage_unattributed(const struct pod_usage *usages, size_t count, struct usage_query query,
-                           int64_t used);
 /* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
  * then those with the lowest priority, then those with the largest excess. Skips finished and
  * critical pods, and those for which usage_of returns 0. */

@@ -30,22 +30,18 @@ OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-d
            "--volume-namespace-share", "0"]  # only a volume without a limit can cause pressure
 # Only some tests reserve memory, because files on the tmpfs count as memory too.
 RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
-# Fills the disk with a deleted file that only a socket message refers to.
-HIDE_FILE = r"""
-#include <fcntl.h>
+# Leaves a descriptor in a socket's queue.
+PASS_DESCRIPTOR = r"""
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 int main(void)
 {
-    int pair[2], fd = open("/v/f", O_RDWR | O_CREAT, 0600);
+    int pair[2];
     struct { struct cmsghdr header; int fd; } control = {
-        {CMSG_LEN(sizeof fd), SOL_SOCKET, SCM_RIGHTS}, fd};
+        {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, STDOUT_FILENO};
     struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof control};
-    struct statvfs fs;
-    return unlink("/v/f") || socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) ||
-           sendmsg(pair[0], &message, 0) || fstatvfs(fd, &fs) ||
-           posix_fallocate(fd, 0, fs.f_bavail * fs.f_frsize - (4 << 20)) || close(fd) || pause();
+    return socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) || sendmsg(pair[0], &message, 0) ||
+           unlink("/v/pass") || pause();
 }
 """
 
@@ -201,15 +197,25 @@ class PressureTest(unittest.TestCase):
         used = re.search(r"was using (\d+)Ki", self.get("holds")["status"]["message"])
         self.assertGreater(int(used[1]) * 1024, DISK_MIB * MIB // 2)
 
-    def test_pod_that_hides_a_file_in_a_socket_is_evicted(self):
-        script = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; exec /v/hide"
-        self.create(with_volume("hides-file", script))
-        pattern = f"{self.node.data_dir}/pods/{self.get('hides-file')['metadata']['uid']}/**/waits"
+    def test_pod_that_passes_descriptors_is_not_charged_for_files_of_the_host(self):
+        script = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; exec /v/pass"
+        self.create(with_volume("passes", script))
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "passes", "--grace-period", "1")
+        pattern = f"{self.node.data_dir}/pods/{self.get('passes')['metadata']['uid']}/**/waits"
         marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
-        subprocess.run(["gcc", "-static", "-xc", "-o", f"{os.path.dirname(marker)}/hide", "-"],
-                       input=HIDE_FILE, text=True, check=True)  # fmt: skip
+        program = f"{os.path.dirname(marker)}/pass"
+        subprocess.run(["gcc", "-static", "-xc", "-o", program, "-"],
+                       input=PASS_DESCRIPTOR, text=True, check=True)  # fmt: skip
         os.remove(marker)
-        self.wait_evicted("hides-file", "held files in a socket queue", True)
+        wait_for("the descriptor is queued", lambda: not os.path.exists(program))
+        # The host's file is larger than what the next pod can write.
+        fs, path = os.statvfs(self.node.dir), f"{self.node.dir}/host-file"
+        self.addCleanup(os.remove, path)
+        with open(path, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, fs.f_bavail * fs.f_frsize // 2)
+        self.create(with_volume("fills-rest", f"{write('/v/f', 1000)}; {SLEEP}"))
+        self.wait_evicted("fills-rest", "The node was low on resource: ephemeral-storage", True)
+        self.assertEqual(self.get("passes")["status"]["phase"], "Running")
 
     def test_full_persistent_volume_stops_only_its_writers(self):
         base = "/api/v1/namespaces/tenant"

@@ -7,12 +7,9 @@
 #include <cmocka.h>
 
 #include <fcntl.h>
-#include <linux/io_uring.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "agent/eviction/deleted_files.h"
@@ -112,7 +109,7 @@ static void volumes_are_charged_for_their_growth(void **state)
         {.namespace = (char[]){"old"}, .capacity = GI, .used = {50 * GI, 9}},
         {.namespace = (char[]){"spread"}, .capacity = MI, .used = {4 * MI, 9}},
         {.namespace = (char[]){"spread"}, .capacity = MI, .used = {4 * MI, 9}}};
-    struct local_volumes volumes = {.items = items, .count = 4};
+    struct local_volumes volumes = {items, 4, false};
     (void)state;
     assert_string_equal(local_volumes_charge(&volumes, query, GI).namespace, "old");
     volumes.has_baseline = true;
@@ -156,7 +153,7 @@ static void volumes_are_the_cause_only_if_they_contribute_more_than_pods(void **
                              inodes = {EVICTION_NODEFS_INODES, true};
     struct local_volume volume = {
         .namespace = (char[]){"database"}, .capacity = 10 * GI, .used = {2 * GI, 500}};
-    const struct local_volumes volumes = {.items = &volume, .count = 1, .has_baseline = true};
+    const struct local_volumes volumes = {&volume, 1, true};
     struct pod_usage pod = usage_new(0, "{\"requests\":{\"ephemeral-storage\":\"90Gi\"}}", 0);
     (void)state;
     assert_non_null(local_volumes_find_cause(&volumes, &pod, 1, space, GI, 99 * GI).namespace);
@@ -187,7 +184,7 @@ static void deleted_files_do_not_count_toward_limits(void **state)
 }
 
 /* Returns the usage of a pod whose only process is this one. */
-static struct pod_usage measure_self(const char *root, size_t entries_max)
+static struct disk_usage measure_deleted(const char *root, size_t entries_max)
 {
     const struct counters_host host = {root, true};
     const atomic_bool cancel = false;
@@ -201,72 +198,7 @@ static struct pod_usage measure_self(const char *root, size_t entries_max)
     deleted_files_add_container(&usage, "c1");
     deleted_files_measure(&usage, 1, &query);
     usage_fini(&usage);
-    return usage;
-}
-
-static struct disk_usage measure_deleted(const char *root, size_t entries_max)
-{
-    return measure_self(root, entries_max).files;
-}
-
-static void send_descriptor(int socket, int fd)
-{
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof fd)] = {0};
-    struct iovec data = {(char[]){"x"}, 1};
-    const struct msghdr message = {.msg_iov = &data,
-                                   .msg_iovlen = 1,
-                                   .msg_control = control,
-                                   .msg_controllen = sizeof control};
-    const struct cmsghdr header = {
-        .cmsg_len = CMSG_LEN(sizeof fd), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-    memcpy(control, &header, sizeof header);
-    memcpy(control + CMSG_LEN(0), &fd, sizeof fd);
-    assert_int_equal(sendmsg(socket, &message, 0), 1);
-}
-
-static void files_in_sockets_and_rings_are_detected(void **state)
-{
-    char root[] = "/tmp/eviction-XXXXXX";
-    struct io_uring_params params = {0};
-    int pair[2];
-    (void)state;
-    assert_non_null(mkdtemp(root));
-    TT_AUTO_FREE char *path = tt_xasprintf("%s/file", root);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    int ring = (int)syscall(SYS_io_uring_setup, 1, &params); /* may be disabled */
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
-    assert_false(measure_self(root, 10000).has_hidden_files);
-    send_descriptor(pair[0], fd);
-    assert_true(measure_self(root, 10000).has_hidden_files);
-    assert_true(close(pair[0]) == 0 && close(pair[1]) == 0);
-    assert_false(measure_self(root, 10000).has_hidden_files);
-    if (ring >= 0) {
-        assert_int_equal(syscall(SYS_io_uring_register, ring, IORING_REGISTER_FILES, &fd, 1), 0);
-        assert_true(measure_self(root, 10000).has_hidden_files);
-        assert_int_equal(close(ring), 0);
-    }
-    assert_int_equal(close(fd), 0);
-    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
-}
-
-static void hidden_files_are_charged_what_is_unattributed(void **state)
-{
-    const struct usage_query query = {EVICTION_NODEFS, true};
-    struct local_volume items[] = {{.used = {5 * GI, 1}}, {.used = {USAGE_UNMEASURED, 1}}};
-    const struct local_volumes volumes = {.items = items, .count = 2, .reserved = 20 * GI};
-    struct pod_usage usages[] = {usage_new(0, "{}", 0), usage_new(0, "{}", 0)};
-    (void)state;
-    assert_int_equal(local_volumes_total(&volumes, query), 25 * GI);
-    usages[0].files.bytes = 10 * GI;
-    usages[1].has_hidden_files = true;
-    usage_charge_hidden(usages, 2, query, 19 * GI); /* the first pod is the larger cause */
-    assert_int_equal(usage_of(&usages[1], query), 9 * GI);
-    assert_ptr_equal(usage_choose(usages, 2, query), &usages[0]);
-    usages[1].files.bytes = 0;
-    usage_charge_hidden(usages, 2, query, 21 * GI);
-    assert_ptr_equal(usage_choose(usages, 2, query), &usages[1]);
-    usage_fini(&usages[0]);
-    usage_fini(&usages[1]);
+    return usage.files;
 }
 
 static void deleted_files_count_once_while_open_or_mapped(void **state)
@@ -409,8 +341,6 @@ int main(void)
         cmocka_unit_test(volumes_are_the_cause_only_if_they_contribute_more_than_pods),
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),
         cmocka_unit_test(deleted_files_count_once_while_open_or_mapped),
-        cmocka_unit_test(files_in_sockets_and_rings_are_detected),
-        cmocka_unit_test(hidden_files_are_charged_what_is_unattributed),
         cmocka_unit_test(runtime_directories_count_as_layers),
         cmocka_unit_test(volumes_are_found_on_the_disk),
     };
