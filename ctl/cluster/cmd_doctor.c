@@ -60,18 +60,25 @@ static void scrape_members(const struct ctl_common *common, yyjson_val *members,
     }
 }
 
-size_t ctl_diagnosis_format(yyjson_val *diagnosis, struct tt_buf *text)
+/* Appends each entry's message after `prefix`, and its next step. Returns the number of entries. */
+static size_t format_entries(yyjson_val *entries, const char *prefix, struct tt_buf *text)
 {
-    yyjson_val *finding;
+    yyjson_val *entry;
     size_t i, count;
-    yyjson_arr_foreach(yyjson_obj_get(diagnosis, "findings"), i, count, finding)
+    yyjson_arr_foreach(entries, i, count, entry)
     {
-        (void)ctl_write_printable(text, tt_json_get_str(finding, "message"));
+        tt_buf_c(text, prefix);
+        (void)ctl_write_printable(text, tt_json_get_str(entry, "message"));
         tt_buf_c(text, "\n  next: ");
-        (void)ctl_write_printable(text, tt_json_get_str(finding, "next"));
+        (void)ctl_write_printable(text, tt_json_get_str(entry, "next"));
         tt_buf_char(text, '\n');
     }
     return count;
+}
+
+size_t ctl_diagnosis_format(yyjson_val *diagnosis, struct tt_buf *text)
+{
+    return format_entries(yyjson_obj_get(diagnosis, "findings"), "", text);
 }
 
 /* Prints the diagnosis. Returns CTL_CHANGES if it has findings. */
@@ -84,6 +91,7 @@ static int print_diagnosis(enum ctl_format format, yyjson_val *diagnosis, struct
     if (count == 0 && incomplete.len == 0) {
         tt_buf_c(&text, "no problems found with the servers and nodes\n");
     }
+    (void)format_entries(yyjson_obj_get(diagnosis, "recommendations"), "recommendation: ", &text);
     if (format == CTL_FORMAT_TABLE) {
         ctl_print_buf(&text);
     } else {

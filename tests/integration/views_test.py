@@ -182,8 +182,10 @@ class Doctor(unittest.TestCase):
                    subjects=[{"apiGroup": RBAC, "kind": "User", "name": ns}])  # fmt: skip
 
         def unlimited():
-            findings = cluster.call("GET", "/tutti/v1/doctor")["findings"]
-            return [f["message"].partition(": ")[2] for f in findings if "tenants" in f["message"]]
+            diagnosis = cluster.call("GET", "/tutti/v1/doctor")
+            # Findings determine the exit code.
+            self.assertNotIn("tenants", json.dumps(diagnosis["findings"]))
+            return [one["message"].partition(": ")[2] for one in diagnosis["recommendations"]]
 
         create("/api/v1/nodes", "n1")
         bind("shop", "admin")
@@ -194,6 +196,7 @@ class Doctor(unittest.TestCase):
         create(quotas, "scoped", spec={"hard": {"cpu": "1"}, "scopes": ["Terminating"]})
         create(quotas, "memory", spec={"hard": {"limits.memory": "1Gi"}})
         self.assertEqual(unlimited(), ["shop (requests.cpu, requests.storage)"])
+        self.assertIn("recommendation: tenants can exhaust", cluster.ctl("doctor", code=None))
         create(quotas, "rest", spec={"hard": {"cpu": "1", "requests.storage": "0"}})
         self.assertEqual(unlimited(), [])
 

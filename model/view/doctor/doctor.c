@@ -469,9 +469,6 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
     {
         check_node(&findings, value);
     }
-    if (input->reader != NULL && yyjson_arr_size(input->nodes) > 0) {
-        doctor_check_quotas(input->reader, w);
-    }
 }
 
 static void write_server(struct tt_json_writer *w, yyjson_val *member, struct tt_str metrics)
@@ -502,6 +499,11 @@ void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out)
     tt_json_array_end(&w);
     tt_json_array(&w, "findings");
     write_findings(input, &w);
+    tt_json_array_end(&w);
+    tt_json_array(&w, "recommendations");
+    if (input->reader != NULL && yyjson_arr_size(input->nodes) > 0) {
+        doctor_check_quotas(input->reader, &w);
+    }
     tt_json_array_end(&w);
     if (input->incomplete != NULL) {
         tt_json_c(&w, "incomplete", input->incomplete);

@@ -22,8 +22,9 @@ struct tt_doctor_input {
     const char *incomplete;              /* why the nodes were not checked; may be NULL */
     const struct tt_view_reader *reader; /* for RoleBindings and quotas; may be NULL */
 };
-/* Appends the diagnosis as JSON (docs/reference/views.md): the servers, and the findings in the
- * order quorum, pause after a restore, servers, versions, quarantines, nodes, quotas. */
+/* Appends the diagnosis as JSON (docs/reference/views.md): the servers, the findings and the
+ * recommendations. The findings are in the order quorum, pause after a restore, servers, versions,
+ * quarantines, nodes. */
 void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out);
 
 #endif

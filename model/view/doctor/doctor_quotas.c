@@ -1,5 +1,5 @@
 /* Visits the RoleBindings to find the namespaces that have tenants, and then their ResourceQuotas.
- * All namespaces share one finding, so that they cannot crowd out the others. */
+ * All namespaces share one recommendation, so that the output stays short. */
 #include "model/view/doctor/doctor_quotas.h"
 
 #include "base/elide.h"
@@ -77,7 +77,7 @@ static void append_namespace(struct tt_buf *text, struct tt_str name,
     tt_buf_char(text, ')');
 }
 
-/* Appends the finding's message, or nothing if every namespace is limited. */
+/* Appends the recommendation's message, or nothing if every namespace is limited. */
 static void describe(const struct tt_map *namespaces, struct tt_buf *text)
 {
     struct tt_str name;
@@ -123,7 +123,6 @@ void doctor_check_quotas(const struct tt_view_reader *reader, struct tt_json_wri
     }
     if (text.len > 0) {
         tt_json_object(w, NULL);
-        tt_json_c(w, "state", "warning");
         tt_json_str(w, "message", tt_buf_view(&text));
         tt_json_c(w, "next", "docs/ops/security.md, \"Preparing a namespace for a tenant\"");
         tt_json_object_end(w);
