@@ -136,6 +136,8 @@ struct shortage {
     int64_t requested, left;
 };
 
+static const struct shortage no_namespace_slot = {"OutOfpods", "pods of one namespace", 1, 0};
+
 /* Reports whether the pod has a sandbox although the servers have not listed it. */
 static bool is_unconfirmed(const struct sync_pod *sp)
 {
@@ -174,7 +176,7 @@ static struct shortage find_shortage(const struct sync_pod *sp)
         return (struct shortage){"OutOfpods", "pods", 1, left.pods};
     }
     if (slots <= 0) {
-        return (struct shortage){"OutOfpods", "pods of one namespace", 1, 0};
+        return no_namespace_slot;
     }
     if (requested.cpu_milli > left.cpu_milli) {
         return (struct shortage){"OutOfcpu", "cpu", requested.cpu_milli, left.cpu_milli};
@@ -235,6 +237,21 @@ static bool must_wait(const struct sync_pod *sp, bool fits)
     return false;
 }
 
+/* Reports whether the pod's namespace may have another waiting pod. Every pass repeats the
+ * admission of these pods, and a user who sets spec.nodeName can create thousands. */
+static bool may_wait(const struct sync_pod *sp)
+{
+    int64_t slots = tt_pod_slots_per_namespace(sp->sync->config.limits.pods);
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *other = value;
+        slots -= other != sp && other->pod != NULL && strcmp(other->sandbox.reason, WAITING) == 0 &&
+                 strcmp(other->namespace, sp->namespace) == 0;
+    }
+    return slots > 0;
+}
+
 static void reject_for(struct sync_pod *sp, struct shortage shortage)
 {
     if (shortage.what != NULL) {
@@ -256,6 +273,10 @@ void sync_admit(struct sync_pod *sp)
                   !sp->pod->is_deleting;
     struct shortage shortage = is_new ? find_shortage(sp) : (struct shortage){0};
     sp->is_admitted = !is_new || !must_wait(sp, shortage.reason == NULL);
+    if (!sp->is_admitted && !may_wait(sp)) {
+        sp->is_admitted = true;
+        shortage = no_namespace_slot;
+    }
     (void)snprintf(slot->reason, sizeof slot->reason, "%s", sp->is_admitted ? "" : WAITING);
     (void)snprintf(slot->message, sizeof slot->message, "%s",
                    sp->is_admitted ? ""

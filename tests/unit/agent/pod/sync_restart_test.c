@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/pod/milestones.h"
+#include "agent/pod/sync_internal.h"
 
 enum { QUIET_POLLS = 40 }; /* enough for a probe that is due immediately */
 
@@ -204,6 +205,40 @@ static void unlisted_pod_keeps_its_name_and_resources_until_the_list_is_complete
     sync_world_run(restored);
 }
 
+enum { FLOOD = 40, NAMESPACE_SLOTS = 15 }; /* the node has 16 slots */
+
+static void flooded(struct test *test)
+{
+    char uid[16];
+    if (test->phase == 0) {
+        send_pod(test, &later, sync_pod_changed);
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "later")) {
+        for (int i = 0; i < FLOOD; i++) {
+            (void)snprintf(uid, sizeof uid, "large%d", i);
+            send_pod(test, &(struct desired){uid, uid, "2"}, sync_pod_changed);
+        }
+        sync_pods_listed(test->sync, is_in_backup, NULL);
+        test->phase = 2;
+    } else if (test->phase == 2 && ++test->polls == QUIET_POLLS) {
+        int rejected = 0;
+        for (int i = 0; i < FLOOD; i++) {
+            (void)snprintf(uid, sizeof uid, "large%d", i);
+            const struct sync_pod *sp = tt_map_get(test->sync->pods, tt_str_c(uid));
+            rejected += strcmp(sp->rejected_reason, "OutOfpods") == 0;
+        }
+        assert_int_equal(rejected, FLOOD - NAMESPACE_SLOTS);
+        assert_int_equal(test->sim.starts, 1);
+        sync_world_end(test);
+    }
+}
+
+static void pods_that_wait_for_an_unlisted_pod_are_limited_per_namespace(void **state)
+{
+    (void)state;
+    sync_world_run(flooded);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +246,7 @@ int main(void)
         cmocka_unit_test(passed_startup_probe_is_not_rerun),
         cmocka_unit_test(unparsable_pod_keeps_running),
         cmocka_unit_test(unlisted_pod_keeps_its_name_and_resources_until_the_list_is_complete),
+        cmocka_unit_test(pods_that_wait_for_an_unlisted_pod_are_limited_per_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
