@@ -1,10 +1,12 @@
 /* Smaller steps are followed immediately, because a stamp that is behind has a cost too: it
- * misdates audit records and events. A clock that is wrong from the start is not detected. */
+ * misdates audit records and events, and Topics then delete those events early. Correct steps of
+ * several days occur when a suspended machine resumes, or when NTP sets the clock after a boot.
+ * A clock that is wrong from the start is not detected. */
 #include "server/store_clock.h"
 
 enum {
-    STEP_MS_MAX = 12 * 3600000, /* half the lifetime of an idempotency key (store/once.h) */
-    SLEW_DIVISOR = 2,           /* a store that is ahead advances at half speed */
+    STEP_MS_MAX = 7 * 86400000,
+    SLEW_DIVISOR = 2, /* a store that is ahead advances at half speed */
 };
 
 static uint64_t monotonic_ns(void *ctx)

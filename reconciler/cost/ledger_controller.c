@@ -442,14 +442,11 @@ static void set_baseline(struct entry *entry, const struct tt_ledger_state *befo
     state->baseline = state->decision.len > 0 ? entry->desired : state->running;
 }
 
-/* Returns the time of the newest write, which is closer to the change than the pass's own time.
- * Returns the pass's time if the store has not followed a large step of the wall clock
- * (server/store_clock.c), because reports use the wall clock. */
+/* Returns the time of the newest write, which is closer to the change than the pass's own time. */
 static uint64_t change_time_ms(const struct tt_pass *pass)
 {
     uint64_t time_ms = tt_version_time_ms(pass->version);
-    bool is_behind = time_ms == 0 || time_ms + 12 * TT_HOUR_MS < pass->now_ms;
-    return is_behind ? pass->now_ms : time_ms;
+    return time_ms > 0 ? time_ms : pass->now_ms;
 }
 
 /* Returns when the entry's state replaced that of the account. */

@@ -5,7 +5,6 @@
 #include "reconciler/engine/cost/ledger.h"
 #include "reconciler/engine/cost/prices.h"
 #include "tests/unit/reconciler/settle.h"
-#include "tests/unit/store/store_support.h"
 
 #define INFRA  "infra.tutti.dev"
 #define MONDAY UINT64_C(1799020800000) /* 2027-01-04T00:00:00Z */
@@ -160,24 +159,6 @@ static void clock_set_back_books_no_hour_twice(void **state)
     set_server(world, "{" EXISTS "}");
     world->now_ms = MONDAY + 4 * TT_HOUR_MS;
     expect(world, SPENDING, "\"runningSeconds\":14400,\"baselineSeconds\":14400,");
-}
-
-static void set_store_time(struct world *world, uint64_t time_ms)
-{
-    const struct tt_txn_op op = {.kind = TT_OP_DELETE, .key = TT_STR("t/absent")};
-    const struct tt_txn txn = {.ops = &op, .op_count = 1};
-    (void)test_apply(world->store, &world->index, test_encode(&txn), time_ms);
-    tt_store_publish(world->store);
-}
-
-static void store_clock_that_is_far_behind_does_not_backdate_a_change(void **state)
-{
-    struct world *world = *state;
-    create_server(world, "big");
-    set_store_time(world, MONDAY);
-    world->now_ms += TT_DAY_MS;
-    set_server(world, "{" EXISTS ",\"powerState\":\"Stopped\"," STOPPED "}");
-    expect(world, SPENDING, "\"runningSeconds\":86400,");
 }
 
 static void unpriced_is_not_free(void **state)
@@ -381,7 +362,6 @@ int main(void)
         TEST(office_weeks_are_exact_to_the_second),
         TEST(transition_before_an_outage_keeps_its_time),
         TEST(clock_set_back_books_no_hour_twice),
-        TEST(store_clock_that_is_far_behind_does_not_backdate_a_change),
         TEST(unpriced_is_not_free),
         TEST(forged_owner_reference_does_not_hide_a_pod),
         TEST(recreated_namespace_does_not_see_its_predecessor),
