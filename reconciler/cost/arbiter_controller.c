@@ -24,12 +24,13 @@ struct arbiter {
 
 /* ---- observing ---- */
 
+/* Returns the key of a target, or "" if no target can have the name. */
 static struct tt_str key_of(char key[KEY_SIZE], struct tt_str ns, struct tt_str kind,
                             struct tt_str name)
 {
     (void)snprintf(key, KEY_SIZE, "%.*s/%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(kind),
                    TT_STR_ARG(name)); /* valid names fit */
-    return tt_str_c(key);
+    return tt_object_name_is_possible(name) ? tt_str_c(key) : TT_STR("");
 }
 
 static void observe_bound(struct arbiter *self, const struct tt_item *item, bool exists,

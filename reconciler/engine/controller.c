@@ -175,7 +175,7 @@ static void enqueue_field(const struct tt_controller *controller,
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
     write_key(controller, view.ref.ns, name, &key);
-    if (name.len > 0 && tt_buf_ok(&key)) {
+    if (tt_object_name_is_possible(name)) {
         tt_observe_add(observer, tt_buf_view(&key), watch->delay_ms);
     }
 }

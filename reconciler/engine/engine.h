@@ -34,7 +34,8 @@ void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t de
  * or immediately if that time has passed. Do not use it in `poll` or `observe_effect`, whose
  * observer has no wall clock. */
 void tt_observe_add_at(struct tt_observer *observer, struct tt_str key, uint64_t wall_ms);
-/* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled now. */
+/* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled now. This
+ * function and the next ignore a non-empty name that fails tt_object_name_is_possible. */
 void tt_observe_object(struct tt_observer *observer, struct tt_str ns, struct tt_str name);
 /* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled at the Unix
  * time wall_ms. Do not use it in `poll` or `observe_effect`, whose observer has no wall clock. */
@@ -81,6 +82,10 @@ void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, 
 /* Splits "<namespace>/<name>" at the first '/'; both parts point into `key`. Returns false if key
  * has no '/'. */
 bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str *ret_name);
+/* Reports whether `name` has 1 to 253 bytes and no '/'. Check a name from an unvalidated field,
+ * such as an owner reference, before it becomes part of a key: tt_pass_get fails for a malformed
+ * key, and a key whose passes fail never leaves the work queue. */
+bool tt_object_name_is_possible(struct tt_str name);
 
 struct tt_engine_config {
     const char *name;                         /* thread name, at most 15 bytes; NULL: "reconcile" */

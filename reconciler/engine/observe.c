@@ -32,7 +32,7 @@ void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct
     tt_buf_str(&buf, ns);
     tt_buf_char(&buf, '/');
     tt_buf_str(&buf, name);
-    if (tt_buf_ok(&buf)) {
+    if (tt_buf_ok(&buf) && (name.len == 0 || tt_object_name_is_possible(name))) {
         tt_observe_add_at(observer, tt_buf_view(&buf), wall_ms);
     }
 }
@@ -162,6 +162,12 @@ void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, 
         tt_str_eq_c(owner_kind, kind)) {
         tt_observe_object(observer, view.ref.ns, owner_name);
     }
+}
+
+bool tt_object_name_is_possible(struct tt_str name)
+{
+    enum { NAME_SIZE_MAX = 253 };
+    return name.len > 0 && name.len <= NAME_SIZE_MAX && tt_str_find(name, '/') < 0;
 }
 
 bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str *ret_name)

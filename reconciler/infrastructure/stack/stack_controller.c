@@ -698,8 +698,9 @@ static void observe_marked(struct tt_observer *observer, const struct tt_item *i
     if (tt_observe_metadata(observer, item, &annotations, 1) != 0 &&
         tt_observe_contains(observer, item, TT_STACK_ANNOTATION) &&
         tt_observe_view(observer, item, &view)) {
-        struct tt_str mark = tt_stack_mark(view.root);
-        if (mark.len > 0) {
+        struct tt_str mark = tt_stack_mark(view.root), ns, name; /* clients can set any text */
+        if (tt_object_key_split(mark, &ns, &name) && tt_object_name_is_possible(ns) &&
+            tt_object_name_is_possible(name)) {
             tt_observe_add(observer, mark, 0);
         }
     }

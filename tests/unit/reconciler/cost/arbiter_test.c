@@ -138,6 +138,19 @@ static void long_reasons_do_not_overflow_a_large_target(void **state)
     world_free(world);
 }
 
+static void stack_with_an_impossible_name_is_not_enqueued(void **state)
+{
+    struct world *world = world_with_target();
+    (void)state;
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop",
+                 "{\"metadata\":{\"name\":\"a\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+                 "\"kind\":\"Stack\",\"name\":\"a/b\",\"uid\":\"u\",\"controller\":true}]},"
+                 "\"spec\":{\"targetRef\":{\"kind\":\"Deployment\",\"name\":\"web\"},"
+                 "\"source\":\"Override\",\"min\":1}}");
+    assert_safety_applies(world, "incident");
+    world_free(world);
+}
+
 /* ---- the resources of providers ---- */
 
 #define MACHINES "machines.terraform.tutti.dev"
@@ -342,6 +355,7 @@ int main(void)
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass),
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_target),
+        cmocka_unit_test(stack_with_an_impossible_name_is_not_enqueued),
         cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_resource),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_schedule),

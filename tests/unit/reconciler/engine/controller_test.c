@@ -99,6 +99,32 @@ static void owned_object_enqueues_its_current_and_previous_owner(void **state)
     world_free(world);
 }
 
+/* The pass of such a key would fail, so the key would stay in the queue after the reference. */
+static void reference_to_an_impossible_name_enqueues_nothing(void **state)
+{
+    (void)state;
+    TT_AUTO_FREE char *long_name = memset(tt_xcalloc(1501, 1), 'a', 1500);
+    const char *const names[] = {"a/b", long_name};
+    const struct tt_controller declarations[] = {
+        {.owns = {{.plural = "serviceaccounts"}}},
+        {.owns = {{.plural = "serviceaccounts", .adopts = true}}},
+        {.watches = {{.plural = "serviceaccounts",
+                      .enqueue = TT_ENQUEUE_FIELD,
+                      .field = "metadata.annotations.target"}}}};
+    for (size_t i = 0; i < 2 * sizeof declarations / sizeof declarations[0]; i++) {
+        struct world *world = start(declarations[i / 2]);
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"b\",\"annotations\":{\"target\":\"%s\"},"
+                         "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\","
+                         "\"name\":\"%s\",\"uid\":\"u\",\"controller\":true}]}}",
+                         names[i % 2], names[i % 2]);
+        assert_int_equal(run(world), 1);
+        world_create(world, "v1", "ServiceAccount", "default", json);
+        assert_int_equal(run(world), 0);
+        world_free(world);
+    }
+}
+
 static void watch_enqueues_its_namespace_after_the_delay(void **state)
 {
     (void)state;
@@ -189,6 +215,7 @@ int main(void)
         cmocka_unit_test(finalizer_is_added_before_the_first_call),
         cmocka_unit_test(missing_object_is_reconciled_only_on_request),
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
+        cmocka_unit_test(reference_to_an_impossible_name_enqueues_nothing),
         cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
         cmocka_unit_test(exceeded_limit_of_a_namespace_is_reported_in_it),
         cmocka_unit_test(keys_without_a_namespace_are_charged_to_their_controller),

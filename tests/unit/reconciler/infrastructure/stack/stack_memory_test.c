@@ -257,9 +257,32 @@ static void caches_are_divided_among_namespaces(void **state)
     world_free(world);
 }
 
+/* The pass of such a key would fail, so the key would stay in the queue after the annotation. */
+static void mark_that_names_no_stack_enqueues_nothing(void **state)
+{
+    (void)state;
+    TT_AUTO_FREE char *text = memset(tt_xcalloc(100001, 1), 'a', 100000);
+    const char *const marks[][2] = {
+        {"default/a/", "b"}, {"other/", ""}, {"a/", text}, {text, "/a"}};
+    struct world *world = world_new();
+    world_add(world, tt_stack_controller_new());
+    world_create(world, "infra.tutti.dev/v1", "Stack", "default",
+                 "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"resources\":[]}}");
+    world_run(world);
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"m%zu\",\"annotations\":{\"%s\":\"%s%s\"}}}", i,
+                         TT_STACK_ANNOTATION, marks[i][0], marks[i][1]);
+        world_create(world, "v1", "ConfigMap", "default", json);
+        assert_false(world_step(world, 0));
+    }
+    world_free(world);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(cache_does_not_change_the_writes),
+                                       cmocka_unit_test(mark_that_names_no_stack_enqueues_nothing),
                                        cmocka_unit_test(caches_are_divided_among_namespaces)};
     if (argc > 1 && !tt_str_to_u64(tt_str_c(argv[1]), &first_seed)) {
         return 2;
