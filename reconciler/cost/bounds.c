@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "lib/json/build.h"
+#include "model/schema/format.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -95,7 +96,9 @@ struct tt_scaling_bound bounds_read(struct tt_pass *pass, const struct tt_view *
     struct tt_scaling_bound bound = tt_scaling_bound_read(yyjson_obj_get(view->root, "spec"));
     struct tt_str kind, owner, uid;
     bound.name = view->ref.name;
-    if (tt_view_controller(view, &kind, &owner, &uid)) {
+    /* Owner references are not validated, and a ledger account repeats the owner in each span. */
+    if (tt_view_controller(view, &kind, &owner, &uid) && format_label_value(kind) == NULL &&
+        format_dns1123_subdomain(owner) == NULL) {
         bound.owner = bounds_text(pass, "%.*s/%.*s", TT_STR_ARG(kind), TT_STR_ARG(owner));
     }
     return bound;

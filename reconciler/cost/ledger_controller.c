@@ -26,7 +26,6 @@
 enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
 enum { STACK_SIZE_MAX = 63 + 1 + 253 /* NAMESPACE/NAME */ };
 enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
-enum { NAME_SIZE_MAX = 253 };
 enum {
     COVER_MS = 300000, /* the longest termination of a controller's pod that is not billed */
     DOUBT_MS = 10000,  /* between checks of an owner reference that does not cover its object */
@@ -274,7 +273,7 @@ static int find_cover(struct entry *entry, struct tt_err *err)
             ref.resource = tt_str_c(COVERS[i].plural);
         }
     }
-    if (ref.resource.len == 0 || ref.name.len == 0 || ref.name.len > NAME_SIZE_MAX) {
+    if (ref.resource.len == 0 || !tt_object_name_is_possible(ref.name)) {
         return TT_OK;
     }
     uint64_t end_ms = 0, now_ms = entry->pass->now_ms;

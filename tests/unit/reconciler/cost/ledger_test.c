@@ -328,6 +328,48 @@ static void forged_owner_reference_does_not_hide_a_pod(void **state)
     expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":22630.0");
 }
 
+static void set_impossible_owner(struct tt_object *pod)
+{
+    yyjson_mut_val *owners = tt_json_mut_get(pod->root, "metadata.ownerReferences");
+    assert_true(tt_json_set_str(pod->doc, yyjson_mut_arr_get_first(owners), "name", TT_STR("a/b")));
+}
+
+static void impossible_owner_name_does_not_hide_a_pod(void **state)
+{
+    struct world *world = *state;
+    create_owned_pod(world, "p", "ReplicaSet", "u");
+    world_edit(world, world_ref("", "pods", "dev", "p"), set_impossible_owner);
+    world_observe(world);
+    world->now_ms += 60000;
+    world_settle(world);
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":7300.0");
+}
+
+/* Each span of an account repeats the owner, in which a control character takes six bytes. */
+static void crafted_owner_of_a_bound_does_not_overflow_an_account(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 8192);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"b\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+                    "\"name\":\"a\",\"uid\":\"u\",\"controller\":true,\"kind\":\"");
+    for (int i = 0; i < 512; i++) {
+        tt_buf_c(&json, "\\u0001");
+    }
+    tt_buf_c(&json, "\"}]},\"spec\":{\"targetRef\":{\"kind\":\"Deployment\",\"name\":\"web\"},"
+                    "\"source\":\"Override\",\"min\":3}}");
+    world_add(world, tt_arbiter_controller_new());
+    create_deployment(world, "dev", 1);
+    world_create(world, "cost.tutti.dev/v1", "ScalingBound", "dev", json.ptr);
+    for (int hour = 0; hour < TT_LEDGER_SPANS_MAX; hour++) {
+        set_status(world, world_ref("apps", "deployments", "dev", "web"),
+                   hour % 2 == 0 ? "{\"replicas\":2}" : "{\"replicas\":3}");
+        world_run(world);
+        world->now_ms += TT_HOUR_MS;
+    }
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":2190.0");
+}
+
 static void recreated_namespace_does_not_see_its_predecessor(void **state)
 {
     struct world *world = *state;
@@ -364,6 +406,8 @@ int main(void)
         TEST(clock_set_back_books_no_hour_twice),
         TEST(unpriced_is_not_free),
         TEST(forged_owner_reference_does_not_hide_a_pod),
+        TEST(impossible_owner_name_does_not_hide_a_pod),
+        TEST(crafted_owner_of_a_bound_does_not_overflow_an_account),
         TEST(recreated_namespace_does_not_see_its_predecessor),
         TEST(new_price_applies_from_its_start_date),
         TEST(allocation_adds_up_and_idle_is_never_negative),
