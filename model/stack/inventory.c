@@ -1,7 +1,10 @@
 #include "model/stack/inventory.h"
 
 #include "base/json.h"
+#include "base/siphash.h"
 #include "model/stack/provider/plan.h"
+
+#include <stdlib.h>
 
 enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
 
@@ -120,6 +123,80 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
     tt_key_prefix_end(tt_buf_view(&from), &to);
     const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), listed, scratch};
     return read_rows(&rows, arena, ret_inventory, err);
+}
+
+struct tt_inventory_slot {
+    uint64_t hash;      /* of the object */
+    struct tt_str name; /* of the resource; borrowed from the version */
+};
+
+static uint64_t hash_object(const struct tt_object_ref *ref)
+{
+    return tt_keyed_hash(ref->group) + 3 * tt_keyed_hash(ref->resource) +
+           5 * tt_keyed_hash(ref->ns) + 7 * tt_keyed_hash(ref->name);
+}
+
+static int by_hash(const void *a, const void *b)
+{
+    const struct tt_inventory_slot *x = a, *y = b;
+    return x->hash == y->hash ? tt_str_cmp(x->name, y->name) : x->hash < y->hash ? -1 : 1;
+}
+
+static int build_index(struct tt_version *version, struct tt_arena *scratch,
+                       struct tt_inventory_index *index, struct tt_err *err)
+{
+    struct tt_inventory all = {0};
+    int r = tt_inventory_read(version, scratch, &index->stack, &all, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    index->slots = tt_arena_alloc(index->arena, (all.count + 1) * sizeof *index->slots);
+    if (index->slots == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        index->slots[i] =
+            (struct tt_inventory_slot){hash_object(&all.items[i].ref), all.items[i].name};
+        *index->scanned_size += all.items[i].item->value.bytes.len;
+    }
+    index->count = all.count;
+    qsort(index->slots, index->count, sizeof *index->slots, by_hash);
+    return TT_OK;
+}
+
+int tt_inventory_find(struct tt_version *version, struct tt_arena *arena,
+                      struct tt_inventory_index *index, const struct tt_object_ref *ref,
+                      struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    int r = index->slots == NULL ? build_index(version, arena, index, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    uint64_t hash = hash_object(ref);
+    size_t first = 0, end = index->count;
+    while (first < end) {
+        size_t middle = first + (end - first) / 2;
+        if (index->slots[middle].hash < hash) {
+            first = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    while (end < index->count && index->slots[end].hash == hash) {
+        end++;
+    }
+    struct tt_inventory found = {
+        .items = tt_arena_alloc(arena, (end - first + 1) * sizeof *found.items)};
+    if (found.items == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    for (size_t i = first; r == TT_OK && i < end; i++) {
+        struct tt_inventory_entry *entry = &found.items[found.count];
+        r = tt_inventory_get(version, arena, &index->stack, index->slots[i].name, entry, err);
+        found.count += r == TT_OK && tt_is_same_object(&entry->ref, ref);
+    }
+    *ret_inventory = found;
+    return r;
 }
 
 int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,

@@ -50,6 +50,19 @@ struct tt_stack_id {
 int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
                       struct tt_err *err) TT_MUST_USE;
+/* Finds the entries of one Stack in one store version by their object. */
+struct tt_inventory_index {
+    struct tt_stack_id stack;
+    struct tt_arena *arena;          /* borrowed; holds the slots */
+    struct tt_inventory_slot *slots; /* NULL: not built yet */
+    size_t count;
+    uint64_t *scanned_size; /* borrowed; counts the bytes of the scanned rows */
+};
+/* Reads the Stack's entries for the object `ref` into the arena, in name order. Only the first call
+ * with `index` reads all rows. */
+int tt_inventory_find(struct tt_version *version, struct tt_arena *arena,
+                      struct tt_inventory_index *index, const struct tt_object_ref *ref,
+                      struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
 /* The resources that a Stack's spec lists. */
 struct tt_listed {
     const struct tt_graph *graph; /* borrowed */

@@ -81,6 +81,7 @@ struct stack_pass {
     struct stack_placement *placements; /* among the resources (stack_readiness.h); may be NULL */
     bool has_read_placements;
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
+    struct tt_inventory_index rows;    /* its own inventory, by object */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */

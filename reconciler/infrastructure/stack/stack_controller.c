@@ -667,6 +667,8 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     tt_arena_hold_secret(scratch);
     int r = stack_parsed_get(&controller->parsed, stack, &ref, err);
     stack->id = (struct tt_stack_id){ref.ns, ref.name};
+    stack->rows = (struct tt_inventory_index){
+        .stack = stack->id, .arena = pass->arena, .scanned_size = &pass->scanned_size};
     size_t read_size = 0;
     stack->world = (struct tt_stack_world){.version = pass->version,
                                            .read_size = &read_size,

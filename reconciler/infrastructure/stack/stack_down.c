@@ -446,35 +446,47 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
                                             : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
-/* Reports whether the entry depends on a resource that is torn down or on an urgent entry. */
-static bool needs_torn_down(const struct stack_pass *stack, const struct pruning *pruning,
-                            const struct tt_inventory_entry *entry)
-{
-    yyjson_val *need;
-    size_t i, n;
-    yyjson_arr_foreach(entry->needs, i, n, need)
-    {
-        struct tt_str name = tt_json_str_of(need);
-        const struct tt_stack_resource *listed = tt_graph_find(&stack->graph, name);
-        const struct removal *removed =
-            bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
-        if ((listed != NULL && stack_replacement_of(stack, listed)->is_torn_down) ||
-            (removed != NULL && removed->is_urgent)) {
-            return true;
-        }
-    }
-    return false;
-}
+/* An element of the list of entries that depend on one entry. */
+struct dependent {
+    struct removal *removal;
+    const struct dependent *next;
+};
 
-/* Marks the entries that block a replacement, and the entries that depend on those. */
+/* Marks the entries that block a replacement, and the entries that depend on those. Follows each
+ * dependency once, because a chain can have thousands of entries. */
 static void find_urgent(const struct stack_pass *stack, struct pruning *pruning)
 {
-    for (bool has_grown = true; has_grown;) {
-        has_grown = false;
-        for (size_t i = 0; i < pruning->count; i++) {
-            struct removal *removal = &pruning->all[i];
-            if (!removal->is_urgent && needs_torn_down(stack, pruning, removal->entry)) {
-                removal->is_urgent = has_grown = true;
+    size_t edge_count = 0, queued = 0;
+    for (size_t i = 0; i < pruning->count; i++) {
+        edge_count += yyjson_arr_size(pruning->all[i].entry->needs);
+    }
+    TT_AUTO_FREE struct dependent *edges = tt_xcalloc(edge_count + 1, sizeof *edges);
+    TT_AUTO_FREE struct dependent **lists = tt_xcalloc(pruning->count + 1, sizeof *lists);
+    TT_AUTO_FREE struct removal **queue = tt_xcalloc(pruning->count + 1, sizeof *queue);
+    struct dependent *unused = edges;
+    for (struct removal *at = pruning->all; at < pruning->all + pruning->count; at++) {
+        yyjson_arr_iter needs = yyjson_arr_iter_with(at->entry->needs);
+        for (yyjson_val *need; (need = yyjson_arr_iter_next(&needs)) != NULL;) {
+            struct tt_str name = tt_json_str_of(need);
+            const struct tt_stack_resource *listed = tt_graph_find(&stack->graph, name);
+            const struct removal *removed =
+                bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
+            at->is_urgent |= listed != NULL && stack_replacement_of(stack, listed)->is_torn_down;
+            if (removed != NULL) {
+                *unused = (struct dependent){at, lists[removed - pruning->all]};
+                lists[removed - pruning->all] = unused++;
+            }
+        }
+        if (at->is_urgent) {
+            queue[queued++] = at;
+        }
+    }
+    for (size_t i = 0; i < queued; i++) {
+        for (const struct dependent *at = lists[queue[i] - pruning->all]; at != NULL;
+             at = at->next) {
+            if (!at->removal->is_urgent) {
+                at->removal->is_urgent = true;
+                queue[queued++] = at->removal;
             }
         }
     }

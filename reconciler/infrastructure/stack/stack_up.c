@@ -93,14 +93,11 @@ static int inherit_object(struct stack_pass *stack, const struct tt_stack_resour
     struct tt_inventory inventory = {0};
     const struct tt_inventory_entry *old = NULL;
     size_t count = 0;
-    int r =
-        tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
+    int r = tt_inventory_find(stack->pass->version, stack->world.arena, &stack->rows,
+                              &resource->ref, &inventory, err);
     *ret_flags = 0;
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
-        if (!tt_is_same_object(&entry->ref, &resource->ref)) {
-            continue;
-        }
         *ret_flags |= entry->flags & TT_INVENTORY_ADOPTED;
         if (tt_graph_find(&stack->graph, entry->name) == NULL) {
             old = old == NULL || (old->flags & TT_INVENTORY_ADOPTED) ? entry : old;
@@ -175,8 +172,8 @@ static int write_row(struct stack_pass *stack, const struct tt_stack_resource *r
                : r;
 }
 
-/* Copies the resource's settings to the row of an unlisted resource for the same object. Reads all
- * rows, so call it only if this Stack owns the object. */
+/* Copies the resource's settings to the row of an unlisted resource for the same object. Call it
+ * only if this Stack owns the object. */
 static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
                              struct tt_err *err)
 {
@@ -185,12 +182,11 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    int r =
-        tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
+    int r = tt_inventory_find(stack->pass->version, stack->world.arena, &stack->rows,
+                              &resource->ref, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
-        if (!tt_is_same_object(&entry->ref, &resource->ref) ||
-            tt_graph_find(&stack->graph, entry->name) != NULL) {
+        if (tt_graph_find(&stack->graph, entry->name) != NULL) {
             continue;
         }
         serialize_row(stack, resource, entry, entry->flags, &id, &json);
