@@ -19,6 +19,9 @@ int admission_each(const struct tt_admission *admission, const struct tt_object_
         r = tt_scan_new(admission->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
     }
     while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
+        if (admission->scanned_size != NULL) {
+            *admission->scanned_size += item->value.bytes.len;
+        }
         r = each(ctx, item, err);
     }
     return r;

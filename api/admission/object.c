@@ -294,7 +294,9 @@ static int forbid_if_protected(struct tt_admission *admission, const struct tt_o
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_protection_check(admission->version, target, &why);
+    struct tt_protection_target counted = *target;
+    counted.scanned_size = admission->scanned_size;
+    int r = tt_protection_check(admission->version, &counted, &why);
     return r == TT_OK ? r
                       : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
                                 "%s is forbidden: cannot %s: %s",

@@ -22,6 +22,8 @@ struct tt_sealer;
 enum {
     TT_ADMISSION_COMPARES_MAX = 224, /* mostly for the objects that a saved plan read */
     TT_ADMISSION_EXTRA_OPS_MAX = 11, /* 8 ResourceQuotas plus the rows of an Execution */
+    /* Bytes that admission may scan for all objects of one pass, batch or plan. */
+    TT_ADMISSION_SCANNED_SIZE_MAX = 64 << 20,
 };
 struct tt_admission {
     struct tt_version *version;       /* borrowed */
@@ -43,8 +45,9 @@ struct tt_admission {
     uint32_t elapsed_ms;      /* from now_ms, which retries do not change, to this attempt */
     /* Additional writes of the transaction; in the arena. */
     struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX];
-    size_t extra_op_count; /* pending extra_ops are treated as stored */
-    size_t grant_work;     /* spent on checking the roles and bindings of this request */
+    size_t extra_op_count;  /* pending extra_ops are treated as stored */
+    size_t grant_work;      /* spent on checking the roles and bindings of this request */
+    uint64_t *scanned_size; /* borrowed; counts the bytes that scans read; may be NULL */
 };
 
 /* Admits a new object, whether a client or the control plane creates it. Applies defaults and

@@ -28,6 +28,8 @@ struct search {
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
     struct tt_map *seen;             /* borrowed; the Stacks that visit_stack has reached */
+    struct tt_map *cache;            /* borrowed; see check_cached */
+    uint64_t *scanned_size;          /* borrowed; may be NULL */
     int (*visit)(const struct search *search, const struct row *row, struct tt_err *err);
 };
 
@@ -72,6 +74,9 @@ static int each_row(const struct search *search, struct tt_str ns, struct tt_str
     tt_key_prefix_end(tt_buf_view(&from), &to);
     int r = tt_scan_new(search->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
     for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        if (search->scanned_size != NULL) {
+            *search->scanned_size += item->value.bytes.len;
+        }
         if (search->needle.len == 0 || tt_str_find_str(item->value.bytes, search->needle) >= 0) {
             tt_arena_reset(arena);
             r = visit_item(search, arena, item, err);
@@ -167,22 +172,86 @@ static int reject_contained(const struct search *search, const struct row *row, 
     return is_contained && row->entry.is_protected ? reject(row, err) : TT_OK;
 }
 
+/* Writes the cache key of an object in a Stack's inventory. */
+static void cache_key(const struct tt_stack_id *stack, const struct tt_object_ref *ref,
+                      struct tt_buf *key)
+{
+    tt_buf_init(key, 4 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(key, "%.*s.%.*s.%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(stack->ns),
+                  TT_STR_ARG(stack->name), TT_STR_ARG(ref->group), TT_STR_ARG(ref->resource),
+                  TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+}
+
+static int cache_row(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    cache_key(&row->stack, &row->entry.ref, &key);
+    return row->entry.is_protected ? tt_map_set(search->cache, tt_buf_view(&key),
+                                                (void *)(uintptr_t)row->entry.item, err)
+                                   : TT_OK;
+}
+
+/* Visits the row that protects search->ref in the Stack's inventory, if there is one. The cache
+ * maps each protected object to its row. A key with an empty reference marks a scanned Stack, and
+ * its value is the cache itself unless the scan failed. */
+static int check_cached(const struct search *search, const struct tt_stack_id *stack,
+                        struct tt_err *err)
+{
+    const struct tt_object_ref none = {TT_STR(""), TT_STR(""), TT_STR(""), TT_STR("")};
+    TT_AUTO_BUF struct tt_buf marker;
+    TT_AUTO_BUF struct tt_buf key;
+    cache_key(stack, &none, &marker);
+    cache_key(stack, search->ref, &key);
+    void *state = tt_map_get(search->cache, tt_buf_view(&marker));
+    if (state == NULL) {
+        struct search all = *search;
+        all.visit = cache_row;
+        int r = each_row(&all, stack->ns, stack->name, NULL);
+        state = r == TT_OK ? (void *)search->cache : search->version;
+        r = tt_map_set(search->cache, tt_buf_view(&marker), state, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (state != search->cache) {
+        return TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory of the stack %.*s/%.*s",
+                       TT_STR_ARG(stack->ns), TT_STR_ARG(stack->name));
+    }
+    const struct tt_item *item = tt_map_get(search->cache, tt_buf_view(&key));
+    if (item == NULL) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(ROW_CHUNK, ROW_MAX);
+    return visit_item(search, arena, item, err);
+}
+
+/* Reports whether `name` can be that of a namespace or a Stack. An annotation can be any text, and
+ * one with dots would select a part of another Stack's rows. */
+static bool is_label(struct tt_str name)
+{
+    return name.len > 0 && name.len < TT_OBJECT_KEY_SIZE_MAX && tt_str_find(name, '.') < 0;
+}
+
 int tt_protection_check(struct tt_version *version, const struct tt_protection_target *target,
                         struct tt_err *err)
 {
     const struct tt_object_ref *ref = &target->ref;
-    const struct search any = {.version = version, .ref = ref, .visit = reject_any};
+    const struct search any = {
+        .version = version, .ref = ref, .scanned_size = target->scanned_size, .visit = reject_any};
     const struct search contained = {.version = version,
                                      .ref = ref,
                                      .needle = TT_STR("\"protect\":true"),
+                                     .cache = target->cache,
+                                     .scanned_size = target->scanned_size,
                                      .visit = reject_contained};
     bool is_namespace = is_resource(ref, "", "namespaces");
     struct tt_str name = target->stack, ns = TT_STR("");
     int r = TT_OK;
     if (is_namespace || is_resource(ref, TT_DEFINITION_GROUP, TT_DEFINITION_RESOURCE)) {
         r = each_row(&contained, TT_STR(""), TT_STR(""), err);
-    } else if (name.len > 0 && tt_str_cut(&name, '/', &ns) && ns.len > 0 && name.len > 0) {
-        r = each_row(&contained, ns, name, err);
+    } else if (name.len > 0 && tt_str_cut(&name, '/', &ns) && is_label(ns) && is_label(name)) {
+        r = target->cache != NULL ? check_cached(&contained, &(struct tt_stack_id){ns, name}, err)
+                                  : each_row(&contained, ns, name, err);
     }
     if (r != TT_OK) {
         return r;
@@ -227,8 +296,10 @@ static int authorize_contained(const struct search *search, const struct row *ro
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                            struct tt_err *err)
 {
-    const struct search managed = {
-        .version = admission->version, .admission = admission, .visit = authorize_row};
+    const struct search managed = {.version = admission->version,
+                                   .admission = admission,
+                                   .scanned_size = admission->scanned_size,
+                                   .visit = authorize_row};
     struct tt_err why;
     tt_err_init(&why);
     int r = admission_is_superuser(admission) ? TT_OK : each_nested_row(managed, ns, name, &why);
@@ -243,7 +314,8 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     const struct tt_protection_target target = {
         .ref = admission_ref(object),
-        .stack = tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION))};
+        .stack = tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION)),
+        .scanned_size = admission->scanned_size};
     struct tt_err why;
     tt_err_init(&why);
     int r = tt_protection_check(admission->version, &target, &why);

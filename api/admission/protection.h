@@ -10,6 +10,8 @@
 
 #include "api/admission/object.h"
 
+struct tt_map;
+
 /* An object that is about to be deleted. */
 struct tt_protection_target {
     struct tt_object_ref ref;
@@ -18,6 +20,10 @@ struct tt_protection_target {
     /* For a Stack, also checks the objects that it manages. False if the caller has checked its
      * spec, which is newer than its inventory, or if the Stack retains them. */
     bool checks_inventory;
+    /* Borrowed; may be NULL. Shared by the checks of one store version, which then scan the
+     * inventory of `stack` only once. Pass an empty map without a free function at first. */
+    struct tt_map *cache;
+    uint64_t *scanned_size; /* borrowed; counts the bytes of scanned rows; may be NULL */
 };
 /* Returns TT_ECONFLICT if deleting the target would delete a protected object, or if its Stacks are
  * nested too deeply to check. */

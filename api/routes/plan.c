@@ -49,6 +49,7 @@ struct planning {
     struct pending *pending;          /* borrowed */
     struct tt_arena *arena;           /* borrowed; holds this round's plan */
     const struct tt_subject *account; /* the identity of the current Stack; NULL: the user */
+    uint64_t scanned_size;            /* bytes that the admission of deletions has scanned */
 };
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -142,8 +143,13 @@ static int admit_delete(void *ctx, struct tt_object *object, const struct tt_ite
                                       tt_object_name(object)};
     const struct tt_delete_options options = {.dry_run = true};
     enum tt_deletion outcome;
+    if (planning->scanned_size >= 4 * (uint64_t)TT_ADMISSION_SCANNED_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the plan deletes too many objects of large stacks: plan fewer at a time");
+    }
     int r = authorize_verb(planning, &ref, "delete", err);
     struct tt_admission admission = planning->admission; /* discards the writes that it collects */
+    admission.scanned_size = &planning->scanned_size;
     return r ? r : tt_admit_delete(&admission, object, item->mod_revision, &options, &outcome, err);
 }
 

@@ -31,6 +31,7 @@ struct reviewer {
     struct tt_buf quota_texts[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t quota_count;
     uint64_t cost;          /* CEL steps spent */
+    uint64_t scanned_size;  /* bytes read for the savings of Schedules */
     bool has_changed_rules; /* an earlier change may alter the verdicts */
 };
 /* The review of one change. */
@@ -339,6 +340,7 @@ static int review(void *ctx, const struct tt_stack_world *world, struct tt_stack
     }
     reviewer->has_changed_rules |=
         is_rule(&rq->worker->webhooks, change->resource->kind, &change->resource->ref);
+    attempt.admission.scanned_size = &reviewer->scanned_size;
     struct tt_str saving = tt_json_mut_get_str(
         api_schedule_saving(rq, &attempt.admission, &change->desired), "summary");
     if (saving.len > 0) {

@@ -8,10 +8,17 @@
 #include "api/routes/cost.h"
 #include "api/serve/worker.h"
 
-static bool open_item(const void *sealer, const struct tt_item *item, struct tt_arena *arena,
+struct reader {
+    const struct tt_sealer *sealer; /* borrowed */
+    uint64_t *scanned_size;         /* borrowed */
+};
+
+static bool open_item(const void *ctx, const struct tt_item *item, struct tt_arena *arena,
                       struct tt_str *ret_text)
 {
-    return tt_item_text(item, sealer, arena, ret_text, NULL) == TT_OK;
+    const struct reader *reader = ctx;
+    *reader->scanned_size += item->value.bytes.len;
+    return tt_item_text(item, reader->sealer, arena, ret_text, NULL) == TT_OK;
 }
 
 yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admission *admission,
@@ -20,6 +27,13 @@ yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admi
     if (object->root == NULL || !tt_str_eq_c(object->kind->kind, "Schedule") ||
         !tt_str_eq_c(object->kind->group, TT_COST_GROUP) || tt_object_namespace(object).len == 0) {
         return NULL;
+    }
+    uint64_t own_size = 0;
+    const struct reader reader = {rq->worker->api->config.sealer, admission->scanned_size != NULL
+                                                                      ? admission->scanned_size
+                                                                      : &own_size};
+    if (*reader.scanned_size >= TT_ADMISSION_SCANNED_SIZE_MAX) {
+        return NULL; /* each Schedule of a plan reads all workloads of its namespace */
     }
     TT_AUTO(tt_prices)
     prices = api_plan_prices_new(rq, admission->version, tt_object_namespace(object));
@@ -32,7 +46,7 @@ yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admi
                                             .prices = prices,
                                             .now_ms = admission->now_ms,
                                             .text = open_item,
-                                            .ctx = rq->worker->api->config.sealer};
+                                            .ctx = &reader};
     /* A plan does not run the Schedule's own admission, and the saving describes its targets. */
     struct tt_admission requester = {.version = admission->version,
                                      .arena = admission->arena,

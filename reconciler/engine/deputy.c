@@ -7,6 +7,7 @@
 
 #include "api/admission/reviews/budget.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "base/service_account.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
@@ -428,10 +429,16 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
 
 int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
 {
+    enum { PROTECTED_ROWS_MAX = 1 << 24 };
+    if (pass->protected_rows == NULL) {
+        pass->protected_rows = tt_map_new(PROTECTED_ROWS_MAX, NULL);
+    }
     const struct tt_protection_target target = {
         .ref = view->ref,
         .stack = managing_stack(view->root),
-        .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
+        .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain"),
+        .cache = pass->protected_rows,
+        .scanned_size = &pass->scanned_size};
     return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
 }
 

@@ -7,6 +7,8 @@
 #include "reconciler/engine/pass.h"
 
 #include "api/admission/reviews/budget.h"
+#include "base/intmath.h"
+#include "base/map.h"
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/secret.h"
@@ -19,6 +21,8 @@
 enum {
     ARENA_CHUNK = 64 << 10,
     WRITE_OVERHEAD = 256, /* bytes per write, including encryption */
+    /* A depleted pass without writes may still admit one of its own, such as a StackRevision. */
+    OBJECT_SCAN_CHARGE_MAX = TT_ADMISSION_SCANNED_SIZE_MAX / 2,
 };
 
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
@@ -68,6 +72,7 @@ void tt_pass_free(struct tt_pass *pass)
     }
     tt_pass_keep_events(pass);
     tt_arena_free(pass->event_arena);
+    tt_map_free(pass->protected_rows);
     tt_kinds_unref(pass->kinds);
     tt_version_unref(pass->version);
     tt_free(pass);
@@ -427,7 +432,11 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                  const struct tt_object_create *params, const struct tt_object *old,
                  enum tt_object_part part, struct tt_err *err)
 {
-    uint64_t left;
+    uint64_t left, scanned_size = 0;
+    if (pass->admission_scanned_size >=
+        (uint64_t)TT_ADMISSION_SCANNED_SIZE_MAX * (pass->write_count > 0 ? 1 : 2)) {
+        return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for scans in admission");
+    }
     int r = tt_reviews_begin_object(pass->reviews, pass->write_count > 0, &left, err);
     if (r != TT_OK) {
         return r;
@@ -442,11 +451,13 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .sealer = pass->seal != NULL ? pass->seal->sealer : NULL,
                                      .causes = &causes,
                                      .now_ms = pass->now_ms,
-                                     .extra_op_count = pass->side_write_count};
+                                     .extra_op_count = pass->side_write_count,
+                                     .scanned_size = &scanned_size};
     memcpy(admission.extra_ops, pass->side_writes, sizeof pass->side_writes);
     r = params != NULL ? tt_admit_create(&admission, object, params, err)
                        : admit_update(&admission, object, old, part, err);
     tt_reviews_end_object(pass->reviews, left);
+    pass->admission_scanned_size += tt_u64_min(scanned_size, OBJECT_SCAN_CHARGE_MAX);
     if (r == TT_EPENDING) { /* continue, to collect further webhook requests */
         pass->is_pending = true;
         return TT_OK;

@@ -108,7 +108,9 @@ struct tt_pass {
     struct tt_arena *event_arena;           /* owned; NULL before the first event */
     struct tt_contention_table *contention; /* borrowed (contention.h); NULL: not tracked */
     struct tt_round *round;                 /* borrowed (admission/reviewed.h), or NULL */
-    uint64_t scanned_size; /* of the objects that tt_pass_each and tt_pass_search have read */
+    uint64_t scanned_size;           /* of the objects and inventory rows that its scans read */
+    uint64_t admission_scanned_size; /* charged for the scans of admission (admission/round.h) */
+    struct tt_map *protected_rows;   /* owned; cache (api/admission/protection.h); NULL: none yet */
 };
 
 /* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and
@@ -217,8 +219,7 @@ int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
 /* Adds the deletion of the internal (non-API) store record t/<table>/<id>, if it exists. */
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                        struct tt_err *err) TT_MUST_USE;
-/* Schedules the pass's key to be reconciled again after `ms` milliseconds. The shortest requested
- * delay wins; 0 has no effect. */
+/* Reconciles the key again after `ms` milliseconds. The shortest delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
 /* Records a Kubernetes Event about an object once the pass commits or its reconcile function fails.

@@ -15,9 +15,9 @@
  * Objects are created and deleted in a level-triggered way: work that does not fit in a pass waits
  * for the next, as does a task whose object another task has just written. A task fails if another
  * object has its object's name. */
-#include "api/admission/review.h"
 #include "lib/json/build.h"
 #include "model/kinds/workflow/resource.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_derive.h"
 #include "reconciler/workflow/put_events.h"
@@ -321,7 +321,7 @@ int tasks_sync(struct execution_step *step, struct tt_err *err)
             continue;
         }
         bool fits = pass->write_count < TT_PASS_WRITES_MAX / 2 &&
-                    pass->write_size < CREATE_SIZE_MAX && !tt_reviews_is_depleted(pass->reviews) &&
+                    pass->write_size < CREATE_SIZE_MAX && !tt_pass_is_depleted(pass) &&
                     !is_written(step, task);
         if (!fits && (is_created || !is_dropped)) {
             step->is_unfinished = true;

@@ -175,6 +175,15 @@ class Schedules(unittest.TestCase):
         text = text.replace("18:00", "20:00")
         self.assertIn("64.2%", self.run_ctl("apply", "--dry-run=server", "-f", "-", stdin=text))
 
+    def test_plan_limits_the_objects_that_it_reads_for_savings(self):
+        for i in range(8):
+            large = workload(f"large{i}", replicas=0)
+            large["metadata"]["annotations"] = {"a": "x" * 250_000}
+            self.create(large)
+        text = "\n---\n".join(json.dumps(schedule(f"s{i}")) for i in range(50))
+        plan = self.run_ctl("plan", "-f", "-", stdin=text, code=2)
+        self.assertIn(plan.count("of the running time"), range(30, 40))
+
     def test_stack_stops_and_starts_in_order(self):
         claims = [{"metadata": {"name": "data"}, "spec": {
             "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}}]

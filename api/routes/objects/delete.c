@@ -266,6 +266,7 @@ struct batch {
     struct tt_version *version; /* borrowed; the version used for admission */
     struct tt_reviews *reviews; /* borrowed; NULL if no webhook is registered */
     size_t pending_count;       /* objects waiting for webhooks */
+    uint64_t scanned_size;      /* bytes that admission has scanned */
 };
 
 static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -355,6 +356,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
                                      .rbac = api_rbac_index(rq->worker),
                                      .kinds = rq->kinds,
                                      .reviews = batch->reviews,
+                                     .scanned_size = &batch->scanned_size,
                                      .sealer = rq->worker->api->config.sealer,
                                      .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     struct tt_object object;
@@ -431,7 +433,7 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
     const struct tt_item *newest = NULL;
     while (r == TT_OK && batch->op_count + batch->pending_count < BATCH_OPS &&
            batch->size < BATCH_SIZE_MAX && !tt_reviews_is_depleted(batch->reviews) &&
-           (item = tt_scan_next(scan))) {
+           batch->scanned_size < TT_ADMISSION_SCANNED_SIZE_MAX && (item = tt_scan_next(scan))) {
         r = add_item(rq, op, item, batch, err);
         newest = item;
         if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */

@@ -78,6 +78,12 @@ struct tt_round tt_round_begin(struct tt_rounds *rounds, const struct tt_pass *p
         .inputs = inputs, .skip_count = entry->skip_count, .seed = entry->seed};
 }
 
+bool tt_pass_is_depleted(const struct tt_pass *pass)
+{
+    return tt_reviews_is_depleted(pass->reviews) ||
+           pass->admission_scanned_size >= TT_ADMISSION_SCANNED_SIZE_MAX;
+}
+
 bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass)
 {
     if (round->position < round->skip_count) {
@@ -88,7 +94,7 @@ bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass)
      * first object is always reviewed, because another round may have spent the budget. */
     round->is_full |= round->webhook_count == WEBHOOK_OBJECTS_MAX ||
                       (round->position > round->skip_count && pass->write_count == 0 &&
-                       tt_reviews_is_depleted(pass->reviews));
+                       tt_pass_is_depleted(pass));
     round->position += !round->is_full;
     return round->is_full;
 }
