@@ -21,7 +21,9 @@
 #include "model/kinds/core/system_namespace.h"
 
 enum {
-    SERVICES_MAX = 1 << 16,
+    /* Exceeds the servers' limits on Services, EndpointSlices and Activators together, because each
+     * can have its own entry: an orphan deletion of a Service leaves the other two behind. */
+    ENTRIES_MAX = 1 << 20,
     SLICES_MAX = 1 << 17,
     UDP_FRONTENDS_MAX = 1 << 20,
     VARIABLE_SIZE = 64, /* one DNS label in a variable name */
@@ -174,7 +176,7 @@ static struct service *ensure_service(struct services *services, struct tt_str k
         tt_list_init(&service->slices);
         tt_list_init(&service->changed);
         if (tt_map_set(services->all, key, service, NULL) != TT_OK) {
-            service_free(service); /* more Services than cluster IPs */
+            service_free(service);
             return NULL;
         }
     }
@@ -763,9 +765,9 @@ struct services *services_new(struct pacer *pacer)
     services->lock = TT_NEW(pthread_rwlock_t);
     (void)pthread_rwlock_init(services->lock, NULL); /* cannot fail with default attributes */
     tt_list_init(&services->changed);
-    services->all = tt_map_new(SERVICES_MAX, service_free);
+    services->all = tt_map_new(ENTRIES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
-    services->usage = tt_map_new(SERVICES_MAX, tt_free);
+    services->usage = tt_map_new(ENTRIES_MAX, tt_free);
     services->udp_frontends = tt_map_new(UDP_FRONTENDS_MAX, tt_free);
     return services;
 }

@@ -1,5 +1,5 @@
 /* Allocates a Service's cluster IP and node ports during admission, so that the response contains
- * them. Also limits the number of Services and EndpointSlices of a namespace.
+ * them. Also limits the number of Services, EndpointSlices and Activators of a namespace.
  *
  *   requested value              → must be in range, free and not reserved
  *   no value                     → the next free one
@@ -694,16 +694,18 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     return r != TT_OK ? r : serialize_allocations(admission, service, scan_ctx.own_key, err);
 }
 
-static bool is_slice(const struct tt_object *object)
+static bool is_service(const struct tt_object *object)
 {
-    return object->kind->group.len > 0;
+    return object->kind->group.len == 0;
 }
 
 static int service_create(struct tt_admission *admission, struct tt_object *service,
                           struct tt_err *err)
 {
-    if (is_slice(service)) {
-        return check_count(admission, service, SLICES_MAX, "EndpointSlices", err);
+    if (!is_service(service)) { /* an orphan deletion of its Service leaves it behind */
+        return tt_str_eq_c(service->kind->plural, "activators")
+                   ? check_count(admission, service, SERVICES_MAX, "Activators", err)
+                   : check_count(admission, service, SLICES_MAX, "EndpointSlices", err);
     }
     int r = check_count(admission, service, SERVICES_MAX, "Services", err);
     return r != TT_OK ? r : admit(admission, service, err);
@@ -712,7 +714,7 @@ static int service_create(struct tt_admission *admission, struct tt_object *serv
 static int service_update(struct tt_admission *admission, struct tt_object *service,
                           const struct tt_object *old, struct tt_err *err)
 {
-    if (is_slice(service)) {
+    if (!is_service(service)) {
         return TT_OK;
     }
     drop_fields_of_old_type(service, old);
@@ -725,7 +727,8 @@ static int service_update(struct tt_admission *admission, struct tt_object *serv
 const struct tt_admission_plugin admission_service_plugin = {
     .name = "ServiceAllocation",
     .resources = {ADMISSION_RESOURCE("", "services"),
-                  ADMISSION_RESOURCE("discovery.k8s.io", "endpointslices")},
+                  ADMISSION_RESOURCE("discovery.k8s.io", "endpointslices"),
+                  ADMISSION_RESOURCE("network.tutti.dev", "activators")},
     .on_create = service_create,
     .on_update = service_update,
 };

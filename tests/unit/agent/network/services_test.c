@@ -306,12 +306,32 @@ static void one_namespace_cannot_fill_the_ruleset(void **state)
     ruleset_free(rules);
 }
 
+static void slices_without_a_service_do_not_displace_services(void **state)
+{
+    enum { SLICE_SHARE = 75000 };
+    struct fixture *f = *state;
+    struct services_name found;
+    char name[16], json[128];
+    for (int i = 0; i < SLICE_SHARE; i++) {
+        (void)snprintf(name, sizeof name, "s%d", i);
+        (void)snprintf(json, sizeof json,
+                       "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
+                       "\"addressType\":\"IPv4\"}",
+                       name);
+        set(f, services_set_slice, "flood", name, json);
+    }
+    put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":5432}]");
+    assert_true(services_find(f->services, TT_STR("shop"), TT_STR("db"), &found));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
                                         tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
+        cmocka_unit_test_setup_teardown(slices_without_a_service_do_not_displace_services, set_up,
+                                        tear_down),
         cmocka_unit_test(deferred_changes_delay_drains_and_held_connections),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_ruleset, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stored_services_cannot_have_reserved_addresses, set_up,

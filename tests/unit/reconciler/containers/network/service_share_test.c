@@ -1,4 +1,4 @@
-/* Tests that one namespace cannot take all node ports, Services or EndpointSlices. */
+/* Tests that one namespace cannot take all node ports, Services, EndpointSlices or Activators. */
 #include "tests/unit/reconciler/world.h"
 
 enum { PORTS = 50 }; /* per Service */
@@ -85,11 +85,10 @@ static void store_many(struct world *world, const char *prefix, size_t count)
     tt_store_publish(world->store);
 }
 
-static int create_slice(struct world *world, const char *ns, const char *name)
+static int try_create(struct world *world, const char *api_version, const char *kind_name,
+                      const char *ns, const char *json)
 {
     struct tt_pass *pass = world_pass(world);
-    TT_AUTO_FREE char *json = tt_xasprintf(
-        "{\"metadata\":{\"name\":\"%s\"},\"addressType\":\"IPv4\",\"endpoints\":[]}", name);
     yyjson_mut_doc *doc;
     struct tt_err err;
     tt_err_init(&err);
@@ -97,10 +96,24 @@ static int create_slice(struct world *world, const char *ns, const char *name)
         tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         TT_OK);
     const struct tt_kind *kind =
-        tt_kinds_kind(pass->kinds, TT_STR("discovery.k8s.io/v1"), TT_STR("EndpointSlice"));
+        tt_kinds_kind(pass->kinds, tt_str_c(api_version), tt_str_c(kind_name));
     int r = tt_pass_create(pass, kind, tt_str_c(ns), doc, &err);
     world_commit(world, pass);
     return r;
+}
+
+static int create_slice(struct world *world, const char *ns, const char *name)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"%s\"},\"addressType\":\"IPv4\",\"endpoints\":[]}", name);
+    return try_create(world, "discovery.k8s.io/v1", "EndpointSlice", ns, json);
+}
+
+static int create_activator(struct world *world, const char *ns, const char *name)
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"phase\":\"Idle\"}}", name);
+    return try_create(world, "network.tutti.dev/v1", "Activator", ns, json);
 }
 
 static void namespace_cannot_fill_the_caches_of_agents(void **state)
@@ -117,6 +130,10 @@ static void namespace_cannot_fill_the_caches_of_agents(void **state)
     assert_int_equal(create_slice(world, "a", "first"), TT_OK);
     assert_int_equal(create_slice(world, "a", "second"), TT_EFORBIDDEN);
     assert_int_equal(create_slice(world, "b", "first"), TT_OK);
+    store_many(world, "o/network.tutti.dev/activators/a", 49151);
+    assert_int_equal(create_activator(world, "a", "first"), TT_OK);
+    assert_int_equal(create_activator(world, "a", "second"), TT_EFORBIDDEN);
+    assert_int_equal(create_activator(world, "b", "first"), TT_OK);
     world_free(world);
 }
 
