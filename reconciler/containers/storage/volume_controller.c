@@ -12,6 +12,7 @@
  * decision. A claim's strings are borrowed from the store, because users choose their size.
  * One pass writes either for the claims of one namespace or for the volumes. */
 #include "base/map.h"
+#include "base/share.h"
 #include "lib/json/build.h"
 #include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
@@ -29,6 +30,7 @@
 enum {
     OBJECTS_MAX = 1 << 20,
     RETRY_MS = 30000,
+    SHARED_VOLUMES_MAX = 1 << 16, /* every agent watches all volumes, and fails beyond 100,000 */
     RELEASED_MAX = 1000, /* per namespace; volumes do not count toward its share of the store */
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
 };
@@ -54,6 +56,9 @@ struct volume {
     bool is_removed; /* its node has removed the directory */
     bool is_written; /* in this pass; further steps wait for the next */
 };
+struct usage { /* the volumes that name a claim in one namespace */
+    size_t count, released_count;
+};
 struct volume_pass {
     struct tt_pass *pass;           /* borrowed */
     struct claim *claims;           /* in the arena */
@@ -66,7 +71,8 @@ struct volume_pass {
     struct tt_map *volumes_by_name; /* owned */
     struct tt_map *users;           /* owned; claim key to the create_revision of its oldest pod */
     struct tt_map *searched;        /* owned; the namespaces whose pods are in `users` */
-    struct tt_map *released;        /* owned; namespace to the number of its released volumes */
+    struct tt_map *usage;           /* owned; namespace to struct usage */
+    struct usage overflow;          /* of the namespaces that do not fit in `usage` */
     bool is_full;                   /* the arena is full, so the lists are incomplete */
 };
 
@@ -115,14 +121,15 @@ static int collect_claim(void *ctx, const struct claim *found, struct tt_err *er
     return r != TT_OK ? r : tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
-static void count_released(struct volume_pass *rec, struct tt_str ns)
+static struct usage *usage_of(struct volume_pass *rec, struct tt_str ns)
 {
-    size_t *known = tt_map_get(rec->released, ns);
-    size_t *count = known != NULL ? known : TT_NEW(size_t);
-    ++*count;
-    if (known == NULL && tt_map_set(rec->released, ns, count, NULL) != TT_OK) {
-        tt_free(count); /* there are more volumes than a pass can read */
+    struct usage *known = tt_map_get(rec->usage, ns);
+    struct usage *usage = known != NULL ? known : TT_NEW(struct usage);
+    if (known == NULL && tt_map_set(rec->usage, ns, usage, NULL) != TT_OK) {
+        tt_free(usage);
+        return &rec->overflow;
     }
+    return usage;
 }
 
 static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -160,10 +167,12 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     }
     *rec->last_volume = volume;
     rec->last_volume = &volume->next;
+    struct usage *usage = usage_of(rec, tt_json_get_str(spec, "claimRef.namespace"));
+    usage->count++;
     int r = rec->is_full ? TT_TOO_LARGE(err, "the volume list") : TT_OK;
     if (r == TT_OK && volume->claim_uid.len > 0 &&
         (named == NULL || !tt_str_eq(named->uid, volume->claim_uid))) {
-        count_released(rec, tt_json_get_str(spec, "claimRef.namespace"));
+        usage->released_count++;
         r = track_users(rec, volume->claim, err);
     }
     return r != TT_OK ? r : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
@@ -362,8 +371,13 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
     if (claim->request.node.len == 0 || claim->request.is_block || claim->has_selector) {
         return TT_OK;
     }
-    const size_t *released = tt_map_get(rec->released, claim->ns);
-    if (released != NULL && *released >= RELEASED_MAX) {
+    const struct usage *usage = usage_of(rec, claim->ns);
+    if (!tt_share_fits(usage->count + 1, tt_map_count(rec->volumes_by_name) + 1,
+                       SHARED_VOLUMES_MAX)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "the namespace has too many volumes: delete some claims");
+    }
+    if (usage->released_count >= RELEASED_MAX) {
         return TT_FAIL(
             err, TT_EFORBIDDEN,
             "the namespace has %d released PersistentVolumes: ask an administrator to delete them",
@@ -720,7 +734,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
                               .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
-                              .released = tt_map_new(OBJECTS_MAX, tt_free),
+                              .usage = tt_map_new(OBJECTS_MAX, tt_free),
                               .searched = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL)};
     (void)key;             /* there is only one key */
     pass->ns = TT_STR(""); /* the pass serves all namespaces */
@@ -732,7 +746,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     tt_map_free(rec.volumes_by_name);
     tt_map_free(rec.users);
     tt_map_free(rec.searched);
-    tt_map_free(rec.released);
+    tt_map_free(rec.usage);
     return r;
 }
 

@@ -533,6 +533,55 @@ static void released_volumes_of_a_namespace_are_limited(void **state)
     assert_true(world_has_event(world, "ProvisioningSucceeded"));
 }
 
+/* Stores `count` volumes that are reserved for the namespace "flood", without admission. */
+static void store_reserved(struct world *world, size_t count)
+{
+    enum { BATCH = 64 };
+    const struct tt_value value = {
+        .codec = TT_CODEC_JSON,
+        .bytes = TT_STR("{\"spec\":{\"claimRef\":{\"namespace\":\"flood\",\"name\":\"old\"}},"
+                        "\"status\":{\"phase\":\"Available\"}}")};
+    char keys[BATCH][80];
+    struct tt_txn_op ops[BATCH];
+    while (count > 0) {
+        struct tt_txn txn = {.ops = ops, .actor = TT_STR("test")};
+        struct tt_bytes *command = NULL;
+        struct tt_apply_result result;
+        for (size_t i = 0; i < BATCH && count > 0; i++) {
+            (void)snprintf(keys[i], sizeof keys[i], "o/core/persistentvolumes//v%zu", count--);
+            ops[txn.op_count++] =
+                (struct tt_txn_op){.kind = TT_OP_PUT, .key = tt_str_c(keys[i]), .value = value};
+        }
+        assert_int_equal(tt_txn_encode(&txn, &command, NULL), TT_OK);
+        assert_int_equal(tt_store_apply(world->store, ++world->index,
+                                        tt_str((const char *)command->ptr, command->size), &result,
+                                        NULL),
+                         TT_OK);
+        tt_bytes_unref(command);
+    }
+    tt_store_publish(world->store);
+}
+
+static void namespace_cannot_fill_the_volume_caches_of_agents(void **state)
+{
+    static const char claim[] =
+        "{\"metadata\":{\"name\":\"c\",\"annotations\":{\"" TT_VOLUME_SELECTED_NODE "\":\"n1\"}},"
+        "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+        "\"resources\":{\"requests\":{\"storage\":\"1\"}}}}";
+    struct world *world = *state;
+    add_class(world, "Delete");
+    store_reserved(world, 49152);
+    world_create(world, "v1", "PersistentVolumeClaim", "flood", claim);
+    world_create(world, "v1", "PersistentVolumeClaim", NS, claim);
+    world_run(world);
+    assert_true(world_has_event(world, "the namespace has too many volumes"));
+    assert_string_equal(
+        text(world, world_ref("", "persistentvolumeclaims", "flood", "c"), "status.phase"),
+        "Pending");
+    assert_string_equal(
+        text(world, world_ref("", "persistentvolumeclaims", NS, "c"), "status.phase"), "Bound");
+}
+
 #define LARGE_CLAIM_SPEC                                                                           \
     "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"                                               \
     "\"resources\":{\"requests\":{\"storage\":\"3Gi\"}}}"
@@ -627,6 +676,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(claim_rejected_by_quota_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(namespace_cannot_fill_the_volume_caches_of_agents, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(released_volumes_of_a_namespace_are_limited, setup,
                                         teardown),
         cmocka_unit_test(limit_range_bounds_the_claims_of_controllers),
