@@ -6,6 +6,8 @@
 
 #include "lib/json/find.h"
 #include "model/execution/journal.h"
+#include "model/kinds/core/pod_slots.h"
+#include "model/object/object.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -115,4 +117,47 @@ bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice)
 {
     const struct tt_str name = TT_STR("deletionTimestamp");
     return splice > 0 && tt_json_find_members(json, splice, &name, 1) != 0;
+}
+
+/* The headroom up to TT_OBJECT_GROWN_MAX fits the status of a pod with one container, including all
+ * messages. Each further container needs up to this many bytes (agent/pod/status.c). */
+enum { CONTAINER_STATUS_SIZE = 2560, POD_ARENA_CHUNK = 64 << 10, POD_ARENA_MAX = 64 << 20 };
+
+/* Returns the size of a pod with the room for its status in place of the current status, or the
+ * size of `text` if it cannot be parsed. */
+static size_t pod_size(struct tt_str text)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(POD_ARENA_CHUNK, POD_ARENA_MAX);
+    TT_AUTO_BUF struct tt_buf status;
+    yyjson_doc *doc = NULL;
+    tt_buf_init(&status, text.len);
+    if (tt_json_read(arena, text, &doc, NULL) != TT_OK) {
+        return text.len;
+    }
+    yyjson_val *pod = yyjson_doc_get_root(doc);
+    size_t count = yyjson_arr_size(tt_json_get(pod, "spec.containers")) +
+                   yyjson_arr_size(tt_json_get(pod, "spec.initContainers")) +
+                   yyjson_arr_size(tt_json_get(pod, "spec.ephemeralContainers"));
+    if (yyjson_obj_get(pod, "status") != NULL) {
+        tt_json_write(&status, yyjson_obj_get(pod, "status"));
+    }
+    return text.len - status.len + (count > 0 ? count - 1 : 0) * CONTAINER_STATUS_SIZE;
+}
+
+int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, struct tt_str text,
+                          struct tt_err *err)
+{
+    if (text.len <= TT_OBJECT_SIZE_MAX - TT_POD_CONTAINERS_MAX * CONTAINER_STATUS_SIZE ||
+        !tt_str_starts(key, TT_STR("o/core/pods/"))) {
+        return TT_OK;
+    }
+    const struct tt_item *old = tt_version_get(version, key);
+    size_t size = pod_size(text);
+    if (size <= TT_OBJECT_SIZE_MAX || (old != NULL && size <= pod_size(old->value.bytes))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ETOOLARGE,
+                   "the pod leaves no room for the status of its containers; reduce its size by "
+                   "%zu bytes",
+                   size - TT_OBJECT_SIZE_MAX);
 }

@@ -45,5 +45,9 @@ bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes);
  * `splice`, has a deletionTimestamp. Returns false if `splice` is 0, as for a row that is not an
  * object. */
 bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice);
+/* Checks that the object `text`, if `key` is a pod's, leaves room for the status of its containers.
+ * Returns TT_ETOOLARGE if it does not and leaves less room than the pod in `version`. */
+int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, struct tt_str text,
+                          struct tt_err *err) TT_MUST_USE;
 
 #endif

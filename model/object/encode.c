@@ -110,7 +110,8 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
         return r;
     }
     size_t start = buf->len;
-    r = encode_as_is(&stored, tt_object_json_max(stored.kind), buf, ret_splice, err);
+    size_t reserve = tt_object_is_deleting(&stored) ? 0 : TT_DELETION_RESERVE_SIZE;
+    r = encode_as_is(&stored, tt_object_json_max(stored.kind) - reserve, buf, ret_splice, err);
     if (r != TT_OK) {
         return r;
     }

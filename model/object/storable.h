@@ -15,6 +15,10 @@
  * every writer of a custom resource, such as a Stack that repeats a parameter. */
 enum { TT_OBJECT_VALUES_MAX = 200000, TT_CUSTOM_VALUES_MAX = 300000 };
 
+/* Bytes of the maximum size that only an object that is being deleted may use. They fit the
+ * deletion's metadata and a condition, so that no status can make an object undeletable. */
+enum { TT_DELETION_RESERVE_SIZE = 1 << 10 };
+
 /* Checks the nesting depth (TT_JSON_STORED_DEPTH_MAX), that each number fits in a float64, and that
  * each known field has the type of its schema, unless that is a CRD's. Rewrites values that have an
  * equivalent which Go accepts, such as 3.0 in any integer field. An object that is being deleted is

@@ -678,7 +678,8 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
             return r;
         }
         TT_AUTO_BUF struct tt_buf text;
-        tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+        size_t reserve = tt_view_is_deleting(view) ? 0 : TT_DELETION_RESERVE_SIZE;
+        tt_buf_init(&text, TT_OBJECT_GROWN_MAX - reserve);
         tt_object_write_status(&text, view->root, status);
         char *json = tt_buf_ok(&text) ? tt_arena_strndup(pass->arena, text.ptr, text.len) : NULL;
         const struct tt_pass_write write = {.kind = TT_OP_PUT,

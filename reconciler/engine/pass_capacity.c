@@ -22,6 +22,11 @@ int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
     struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op.key, &op.value),
                                           .growth = tt_capacity_growth(pass->version, &op),
                                           .priority = is_report ? TT_WRITE_REPORT : TT_WRITE_NEW};
+    int r = tt_capacity_check_pod(pass->version, op.key, write->json, err);
+    if (r != TT_OK) {
+        tt_pass_truncate(pass, pass->write_count - 1);
+        return r;
+    }
     if (request.growth <= 0) {
         return TT_OK;
     }

@@ -216,5 +216,34 @@ class Expiry(ApiTest):
             self.rejected(response, 400, "BadRequest", "continue key is not valid")
 
 
+class LargePods(ApiTest):
+    def test_largest_pod_has_room_for_its_status_and_its_deletion(self):
+        pods = "/api/v1/namespaces/default/pods"
+        headers = {"Content-Type": "application/merge-patch+json"}
+
+        def create(size):
+            containers = [{"name": f"c{i}", "image": "x"} for i in range(64)]
+            return self.call("POST", pods, {
+                "metadata": {"name": "full", "annotations": {"example.com/x": "x" * size}},
+                "spec": {"nodeName": "n1", "containers": containers}})  # fmt: skip
+
+        def report(size):
+            body = json.dumps({"status": {"message": "x" * size}})
+            return self.call("PATCH", f"{pods}/full/status", body, user="agent-n1",
+                             headers=headers).code  # fmt: skip
+
+        response = create(950000)
+        self.rejected(response, 413, "RequestEntityTooLarge")
+        excess = int(response.json["message"].split()[-2])
+        self.assertEqual(create(950000 - excess).code, 201)
+        fits, exceeds = 180000, 200000
+        self.assertEqual(report(fits), 200)
+        while exceeds - fits > 32:
+            size = (fits + exceeds) // 2
+            fits, exceeds = (size, exceeds) if report(size) == 200 else (fits, size)
+        self.assertEqual(self.call("DELETE", f"{pods}/full").code, 200)
+        self.assertEqual(self.call("DELETE", f"{pods}/full?gracePeriodSeconds=0").code, 200)
+
+
 if __name__ == "__main__":
     api_test.main("__main__", __doc__)

@@ -553,9 +553,10 @@ static size_t written_size(struct api_request *rq, struct tt_str text)
 static int check_growth(struct api_request *rq, const struct api_write *op,
                         struct tt_version *version, struct tt_err *err)
 {
-    enum { AGENT_PART_SIZE_MAX = 128 << 10 };
+    enum { NODE_MAX = 128 << 10, STATUS_MAX = 192 << 10 }; /* the latter fits 64 containers */
+    size_t agent_max = tt_str_starts(op->key, TT_STR("o/core/pods/")) ? STATUS_MAX : NODE_MAX;
     bool is_agent = rq->subject.kind == TT_SUBJECT_AGENT;
-    size_t size_max = is_agent ? AGENT_PART_SIZE_MAX : TT_OBJECT_SIZE_MAX;
+    size_t size_max = is_agent ? agent_max : TT_OBJECT_SIZE_MAX;
     if (op->action != API_WRITE_PUT || op->is_system || op->text.len <= size_max) {
         return TT_OK;
     }
@@ -571,13 +572,16 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
                    is_agent ? "a node agent" : "a client", size_max);
 }
 
-/* Limits the number of values in a client's object. Each takes at least two bytes. */
-static int check_values(struct api_request *rq, const struct api_write *op,
-                        struct tt_version *version, struct tt_err *err)
+/* Limits a client's pod, and the values of any client's object. Each takes at least two bytes. */
+static int check_content(struct api_request *rq, const struct api_write *op,
+                         struct tt_version *version, struct tt_err *err)
 {
-    if (op->action != API_WRITE_PUT || op->is_system || rq->subject.kind == TT_SUBJECT_AGENT ||
-        op->text.len / 2 < TT_OBJECT_VALUES_MAX) {
+    if (op->action != API_WRITE_PUT || op->is_system || rq->subject.kind == TT_SUBJECT_AGENT) {
         return TT_OK;
+    }
+    int r = tt_capacity_check_pod(version, op->key, op->text, err);
+    if (r != TT_OK || op->text.len / 2 < TT_OBJECT_VALUES_MAX) {
+        return r;
     }
     size_t count = tt_json_find_count(op->text);
     const struct tt_item *old = tt_version_get(version, op->key);
@@ -636,7 +640,7 @@ static int run_admission(struct api_request *rq, struct api_write *op, struct tt
         r = check_growth(rq, op, version, err);
     }
     if (r == TT_OK) {
-        r = check_values(rq, op, version, err);
+        r = check_content(rq, op, version, err);
     }
     if (r == TT_OK && rq->query.planned_at > 0) {
         r = api_write_check_plan(rq, op, version, err);

@@ -6,6 +6,7 @@
 #ifndef TESTS_UNIT_RECONCILER_LARGE_H
 #define TESTS_UNIT_RECONCILER_LARGE_H
 
+#include "model/object/storable.h"
 #include "tests/unit/reconciler/world.h"
 
 static inline void large_inflate(struct tt_object *object)
@@ -15,6 +16,20 @@ static inline void large_inflate(struct tt_object *object)
         assert_true(yyjson_mut_arr_add_str(object->doc, list, "a"));
     }
     assert_true(tt_json_set(object->doc, object->root, "metadata.finalizers", list));
+}
+
+/* Sets an annotation that gives the object the largest size that can be stored. */
+static inline void large_fill(struct tt_object *object)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    uint32_t splice;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    assert_true(tt_json_set_str(object->doc, object->root, "metadata.annotations.a", TT_STR("x")));
+    assert_int_equal(tt_object_encode(object, &text, &splice, NULL), TT_OK);
+    size_t size = TT_OBJECT_GROWN_MAX - TT_DELETION_RESERVE_SIZE - text.len + 1;
+    char *padding = memset(tt_arena_alloc(object->arena, size), 'x', size);
+    assert_true(tt_json_set_str(object->doc, object->root, "metadata.annotations.a",
+                                tt_str(padding, size)));
 }
 
 /* Creates objects named "0", "1", ... in ref.ns that together take more than a pass's arena to

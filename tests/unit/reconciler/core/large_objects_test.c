@@ -164,12 +164,36 @@ static void a_dependent_with_many_owners_is_orphaned(void **state)
     world_free(world);
 }
 
+static void a_controller_cannot_create_a_pod_without_room_for_its_status(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"shop\"}}");
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"p\",\"annotations\":{\"a\":\"%0*d\"}},"
+                     "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                     TT_OBJECT_SIZE_MAX, 0);
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Pod"));
+    yyjson_mut_doc *doc;
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
+        TT_OK);
+    assert_int_equal(tt_pass_create(pass, kind, TT_STR("shop"), doc, &err), TT_ETOOLARGE);
+    assert_int_equal(pass->write_count, 0);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_with_large_objects_is_deleted),
         cmocka_unit_test(a_blocked_deletion_of_large_objects_is_polled_less_often),
         cmocka_unit_test(an_object_that_keeps_changing_does_not_block_other_kinds),
+        cmocka_unit_test(a_controller_cannot_create_a_pod_without_room_for_its_status),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
     };

@@ -362,15 +362,12 @@ static void the_largest_pod_of_a_client_is_bound_and_deleted(void **state)
 
 static void pod_too_large_to_bind_does_not_block_others(void **state)
 {
-    enum { ONE = 1 << 10 };
     struct world *world = *state;
     add_node(world, "n0", "");
-    size_t rest = add_large_pod(world, "full0", ONE) - ONE;
-    force_delete_pod(world, "full0");
-    assert_int_equal(add_large_pod(world, "full1", TT_OBJECT_GROWN_MAX - rest),
-                     TT_OBJECT_GROWN_MAX);
-    assert_int_equal(add_large_pod(world, "full2", TT_OBJECT_GROWN_MAX - rest),
-                     TT_OBJECT_GROWN_MAX);
+    add_pod(world, "full1", "", "");
+    add_pod(world, "full2", "", "");
+    world_edit(world, world_ref("", "pods", "default", "full1"), large_fill);
+    world_edit(world, world_ref("", "pods", "default", "full2"), large_fill);
     add_pod(world, "small", "\"cpu\":\"1m\"", "");
     for (int i = 0; i < 4; i++) { /* each large pod starts a later pass */
         world_run(world);
