@@ -39,6 +39,8 @@ void sync_apply_shutdown(struct sync_pod *sp);
 /* Returns `grace_s`, limited to the seconds left until sync->shutdown.end_ms if the node is
  * shutting down. */
 uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s);
+/* Reports whether a container has grown beyond its size in the last status that was sent. */
+bool sync_exceeds_reported_size(const struct sync_pod *sp);
 
 enum { SYNC_HEAVY_MAX = 6 }; /* concurrent heavy steps; more only adds latency */
 /* The place of a step in sync->heavy. */

@@ -167,13 +167,15 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
 
 /* Requeues the pod and returns true if it has exceeded its rate limit. The final status of a
  * deleted or rejected pod is exempt, because the removal of its sandbox, which discards the exit
- * codes, or the node's shutdown follows as soon as its containers have stopped. */
+ * codes, or the node's shutdown follows as soon as its containers have stopped. So is a
+ * container's growth: if the user reverts the resize, quotas know its size only from the status. */
 static bool defer_status(struct sync_pod *sp)
 {
     uint64_t allowed_ms = sync_mono_ms(sp->sync) + BURST_MS;
     bool is_final =
         (sp->pod->is_deleting || sp->rejected_reason[0] != '\0') && !sync_may_run_containers(sp);
-    if (sp->status_paid_ms <= allowed_ms || (is_final && !sp->is_status_failing)) {
+    if (sp->status_paid_ms <= allowed_ms ||
+        (!sp->is_status_failing && (is_final || sync_exceeds_reported_size(sp)))) {
         return false;
     }
     sync_requeue(sp, sp->status_paid_ms - allowed_ms);

@@ -8,7 +8,7 @@
  * Failure: an increase that does not fit is deferred, and a failed update is retried. */
 #include <stdio.h>
 
-#include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 
 enum { RETRY_MS = 5000 };
 
@@ -21,13 +21,13 @@ struct resize {
     char id[RT_ID_SIZE];
 };
 
-/* Returns the container's entry in the pod's status if it has a size, otherwise NULL. */
-static yyjson_val *reported(const struct pod *pod, size_t index)
+/* Returns the container's entry in `pod_status` if it has a size, otherwise NULL. */
+static yyjson_val *find_size(const struct pod *pod, yyjson_val *pod_status, size_t index)
 {
     const char *list = index < pod->init_count ? "initContainerStatuses" : "containerStatuses";
     yyjson_val *status;
     size_t i, n;
-    yyjson_arr_foreach(yyjson_obj_get(pod->status, list), i, n, status)
+    yyjson_arr_foreach(yyjson_obj_get(pod_status, list), i, n, status)
     {
         if (tt_str_eq_c(tt_json_get_str(status, "name"), pod->containers[index].name)) {
             return yyjson_obj_get(status, "resources") != NULL ? status : NULL;
@@ -40,13 +40,29 @@ void sync_keep_sizes(const struct sync_pod *sp, struct pod *pod)
 {
     bool is_known = sp->is_admitted && sp->pod != NULL && sp->pod->main_end == pod->main_end;
     for (size_t i = 0; i < pod->main_end; i++) {
-        yyjson_val *status = is_known ? NULL : reported(pod, i);
+        yyjson_val *status = is_known ? NULL : find_size(pod, pod->status, i);
         if (is_known) {
             pod->containers[i].allocated = sp->pod->containers[i].allocated;
         } else if (status != NULL) {
             pod->containers[i].allocated = tt_size_of(status);
         }
     }
+}
+
+bool sync_exceeds_reported_size(const struct sync_pod *sp)
+{
+    for (size_t i = 0; i < sp->pod->main_end; i++) {
+        const struct sync_slot *slot = &sp->containers[i];
+        yyjson_val *status = slot->sized_id[0] != '\0' ? find_size(sp->pod, sp->previous, i) : NULL;
+        const struct tt_size size = tt_size_of(status);
+        for (enum tt_resource k = 0; status != NULL && k < TT_RESOURCES; k++) {
+            if (slot->actual.requests[k] > size.requests[k] ||
+                slot->actual.limits[k] > size.limits[k]) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 static int64_t requested(const struct pod *pod, enum tt_resource resource)
@@ -191,7 +207,7 @@ static void note_instance(struct sync_pod *sp, const struct rt_pod *observed, si
     if (newest == NULL || newest->state == RT_EXITED) {
         slot->sized_id[0] = '\0';
     } else if (strcmp(slot->sized_id, newest->id) != 0) {
-        yyjson_val *status = reported(sp->pod, index);
+        yyjson_val *status = find_size(sp->pod, sp->pod->status, index);
         bool is_reported =
             tt_str_ends(tt_json_get_str(status, "containerID"), tt_str_c(newest->id));
         (void)snprintf(slot->sized_id, sizeof slot->sized_id, "%s", newest->id);

@@ -239,12 +239,13 @@ static int fake_send(struct tt_api_client *client, const struct request *request
     return TT_OK;
 }
 
-static void set_large_pod(struct test *test, const char *extra)
+static void set_large_pod(struct test *test, const char *extra, const char *memory)
 {
     TT_AUTO_FREE char *json = tt_xasprintf(
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"flood\",\"uid\":\"u\",\"annotations\":{"
-        "\"a\":\"%*s\"}%s},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
-        1040000, "", extra);
+        "\"a\":\"%*s\"}%s},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\","
+        "\"resources\":{\"limits\":{\"memory\":\"%s\"}}}]}}",
+        1040000, "", extra, memory);
     sync_pod_changed(test->sync, tt_str_c(json));
 }
 
@@ -265,7 +266,7 @@ static void step_large(struct test *test)
     if (test->phase == 0) {
         test->sync->config.client = (void *)&server;
         test->sync->config.send = fake_send;
-        set_large_pod(test, "");
+        set_large_pod(test, "", "1Mi");
         test->phase++;
     } else if (test->phase == 1) {
         sync_pods_listed(test->sync, is_always_listed, NULL); /* resends the status */
@@ -276,9 +277,12 @@ static void step_large(struct test *test)
             test->phase++;
         }
     } else if (test->phase == 2 && server.writes == 6) {
-        set_large_pod(test, DELETED);
+        set_large_pod(test, "", "2Mi"); /* quotas must see the growth immediately */
         test->phase++;
-    } else if (test->phase == 3 && request.done != NULL && strcmp(request.method, "DELETE") == 0) {
+    } else if (test->phase == 3 && server.writes == 7) {
+        set_large_pod(test, DELETED, "2Mi");
+        test->phase++;
+    } else if (test->phase == 4 && request.done != NULL && strcmp(request.method, "DELETE") == 0) {
         assert_true(server.has_exit_code); /* reported before the container was removed */
         test->sync->config.client = NULL;
         sync_world_end(test);
