@@ -2,9 +2,8 @@
  *
  * Happy path: every Node is readable. The agent's own Node and Lease are matched by name. A pod is
  * fetched and its spec.nodeName compared. For a Secret or ConfigMap, the node's pods in that
- * namespace are searched for a reference. Pods whose bytes do not contain both names are skipped
- * without parsing, so a large namespace costs only a memory scan. Failure: an unreadable object
- * grants nothing. */
+ * namespace are searched for a reference. Pods whose bytes do not contain the name are skipped
+ * without parsing. Failure: an unreadable object grants nothing. */
 #include "api/auth/agent.h"
 
 #include "api/auth/pod_node.h"
@@ -343,8 +342,8 @@ static bool item_references(struct tt_arena *arena, const struct tt_item *item, 
                             bool is_secret, struct tt_str name)
 {
     struct tt_str bytes = item->value.bytes;
-    if (item->value.codec != TT_CODEC_JSON || !memmem(bytes.ptr, bytes.len, name.ptr, name.len) ||
-        !memmem(bytes.ptr, bytes.len, node.ptr, node.len)) {
+    if (item->value.codec != TT_CODEC_JSON || !tt_str_eq(tt_pod_node(item, bytes, NULL), node) ||
+        !memmem(bytes.ptr, bytes.len, name.ptr, name.len)) {
         return false;
     }
     tt_arena_reset(arena);

@@ -3,14 +3,16 @@
  * pods reference, until the last such pod is deleted.
  *
  * Happy path for agents: the changes since the last tick are scanned for deleted pods. Watches with
- * the same namespace and node are authorized again and ended if denied, well within a second. (A
- * pod's node and references never change.) Failure: if the history was truncated by a snapshot,
- * every guarded watch is authorized again.
+ * the same namespace and node are authorized again and ended if denied. (A pod's node and
+ * references never change.) Failure: if the history was truncated by a snapshot, every guarded
+ * watch is authorized again.
  *
- * A namespace's admin controls the number of streams and the cost of authorizing each. Streams
- * that exceed a budget are ended, so that their clients reconnect and are charged for the check. */
+ * A tenant controls the number of streams, including those of agents, and the cost of authorizing
+ * each. Streams that exceed a budget are ended, so that their clients reconnect and are charged for
+ * the check. */
 #include "api/serve/worker.h"
 
+#include "api/auth/pod_node.h"
 #include "api/serve/console/session.h"
 #include "base/intmath.h"
 
@@ -21,14 +23,12 @@ enum {
     BUDGETS_MAX = 1 << 16,
 };
 
-static void mark(struct api_guards *guards, const struct tt_object_ref *pod, struct tt_str bytes)
+static void mark(struct api_guards *guards, struct tt_str ns, struct tt_str node_name)
 {
     for (struct tt_list *node = guards->requests.next; node != &guards->requests;
          node = node->next) {
         struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
-        struct tt_str name = rq->subject.node;
-        rq->guard_due =
-            rq->guard_due || (tt_str_eq(rq->path.ns, pod->ns) && tt_str_find_str(bytes, name) >= 0);
+        rq->guard_due |= tt_str_eq(rq->path.ns, ns) && tt_str_eq(rq->subject.node, node_name);
     }
 }
 
@@ -52,29 +52,13 @@ static void scan_deleted_pods(struct api_guards *guards, struct tt_version *vers
         struct tt_object_ref ref;
         if (change.item == NULL && change.prev != NULL &&
             tt_str_starts(change.prev->key, TT_STR("o/core/pods/")) &&
-            tt_key_parse(change.prev->key, &ref)) {
-            mark(guards, &ref, change.prev->value.bytes);
+            change.prev->value.codec == TT_CODEC_JSON && tt_key_parse(change.prev->key, &ref)) {
+            mark(guards, ref.ns, tt_pod_node(change.prev, change.prev->value.bytes, NULL));
         }
     }
 }
 
-static void reauthorize(struct tt_list *requests, struct tt_version *version)
-{
-    struct tt_list *next;
-    for (struct tt_list *node = requests->next; node != requests; node = next) {
-        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
-        next = node->next;
-        struct tt_err err;
-        tt_err_init(&err);
-        bool is_due = rq->guard_due;
-        rq->guard_due = false;
-        if (is_due && api_authorize(rq, version, &err) != TT_OK) {
-            api_stream_revoke(rq);
-        }
-    }
-}
-
-/* Authorizes a user's stream again. `spent` holds nanoseconds by account and namespace. The first
+/* Authorizes a stream again. `spent` holds nanoseconds by account and namespace. The first
  * check of each is free, because it may compile the namespace's roles. */
 static bool is_still_allowed(struct api_request *rq, struct tt_version *version,
                              struct tt_map *spent)
@@ -98,11 +82,9 @@ static bool is_still_allowed(struct api_request *rq, struct tt_version *version,
     return is_allowed;
 }
 
-static void reauthorize_users(struct tt_api_worker *worker, struct tt_version *version)
+static void reauthorize(struct tt_list *requests, struct tt_version *version, struct tt_map *spent)
 {
-    struct tt_list *requests = &worker->guards.by_rbac, *next;
-    struct tt_map *spent = tt_map_new(BUDGETS_MAX, tt_free);
-    uint64_t began_ns = tt_clock_thread_ns();
+    struct tt_list *next;
     for (struct tt_list *node = requests->next; node != requests; node = next) {
         struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
         next = node->next;
@@ -112,10 +94,6 @@ static void reauthorize_users(struct tt_api_worker *worker, struct tt_version *v
             api_stream_revoke(rq);
         }
     }
-    tt_map_free(spent);
-    uint64_t used_ms = (tt_clock_thread_ns() - began_ns) / 1000000;
-    worker->guards.rbac_due_ms =
-        api_now_ms(worker) + tt_u64_min(used_ms * PAUSE_FACTOR, PAUSE_MS_MAX);
 }
 
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
@@ -126,18 +104,27 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
         mark_all(&guards->by_rbac);
         guards->rbac_revision = known;
     }
-    if (!tt_list_empty(&guards->by_rbac) && api_now_ms(worker) >= guards->rbac_due_ms) {
-        reauthorize_users(worker, version);
-    }
     uint64_t revision = tt_version_revision(version);
-    if (revision < guards->revision) {
-        return; /* a snapshot is being installed; decide afterwards */
+    bool is_current = revision >= guards->revision; /* not while a snapshot is being installed */
+    if (is_current) {
+        if (!tt_list_empty(&guards->requests)) {
+            scan_deleted_pods(guards, version);
+        }
+        guards->revision = revision;
     }
-    if (!tt_list_empty(&guards->requests)) {
-        scan_deleted_pods(guards, version);
+    if (api_now_ms(worker) < guards->due_ms ||
+        (tt_list_empty(&guards->by_rbac) && tt_list_empty(&guards->requests))) {
+        return;
     }
-    guards->revision = revision;
-    reauthorize(&guards->requests, version);
+    struct tt_map *spent = tt_map_new(BUDGETS_MAX, tt_free);
+    uint64_t began_ns = tt_clock_thread_ns();
+    reauthorize(&guards->by_rbac, version, spent);
+    if (is_current) {
+        reauthorize(&guards->requests, version, spent);
+    }
+    tt_map_free(spent);
+    uint64_t used_ms = (tt_clock_thread_ns() - began_ns) / 1000000;
+    guards->due_ms = api_now_ms(worker) + tt_u64_min(used_ms * PAUSE_FACTOR, PAUSE_MS_MAX);
 }
 
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)

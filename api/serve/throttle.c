@@ -6,6 +6,7 @@
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
 #include "lib/http/tenant.h"
+#include "model/object/strategy.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
@@ -93,8 +94,26 @@ static struct tt_str delivered_namespace(struct api_request *rq)
     return ns;
 }
 
+/* Returns the account for a node's request. Reads of Secrets and ConfigMaps share one for each
+ * namespace, because its pods determine their number and the cost of authorizing each. */
+static uint64_t node_account_of(struct api_request *rq)
+{
+    struct api_path path;
+    if (rq->http->method != TT_HTTP_GET ||
+        api_path_parse(&rq->worker->api->routing, rq->arena, rq->http->method, rq->http->path,
+                       &path, NULL) != TT_OK ||
+        tt_strategy_of(path.group, path.resource)->agents != TT_AGENT_REFERENCED) {
+        return TT_CPU_EXEMPT;
+    }
+    return (tt_cpu_account(TT_STR("system:nodes")) ^ tt_cpu_account(path.ns)) | 1;
+}
+
 int api_throttle_admit(struct api_request *rq, struct tt_err *err)
 {
+    if (rq->subject.kind == TT_SUBJECT_AGENT) {
+        rq->account = node_account_of(rq);
+        return check(rq, 0, err);
+    }
     rq->account = account_of(&rq->subject);
     if (is_heartbeat(rq)) {
         rq->account ^= HEARTBEAT_ACCOUNT_BIT;

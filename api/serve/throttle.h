@@ -10,9 +10,10 @@
 #include "base/cpu_share.h"
 
 /* Sets rq->account for the authenticated caller, and returns TT_EBUSY if that account has exceeded
- * its CPU share. Only sites and users who are not administrators are throttled; the ServiceAccounts
- * of a namespace share one account, and a site agent has one for each namespace that it delivers
- * to. Call it before impersonation, which must not change who is charged. */
+ * its CPU share. Sites and users who are not administrators are throttled; the ServiceAccounts of a
+ * namespace share one account, and a site agent has one for each namespace that it delivers to.
+ * Nodes share one for each namespace whose Secrets and ConfigMaps they read. Call it before
+ * impersonation, which must not change who is charged. */
 int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Runs `handle` for a public route whose cost depends on the objects of the namespace `ns`. An
  * anonymous caller is charged to an account that all such requests for `ns` share. That is not the

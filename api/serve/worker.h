@@ -61,7 +61,7 @@ struct api_guards {
     uint64_t revision;       /* changes are processed up to here */
     struct tt_list by_rbac;  /* users' streams, which depend on RBAC */
     uint64_t rbac_revision;  /* RBAC index revision of the last check */
-    uint64_t rbac_due_ms;    /* monotonic; earliest time of the next check */
+    uint64_t due_ms;         /* monotonic; earliest time of the next check */
 };
 /* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
  * one of the server's file descriptors (tunnels.c). */
@@ -184,8 +184,8 @@ bool api_guard_needed(const struct api_request *rq);
 
 /* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it
  * is new, the RBAC index has changed (users), or one of the node's pods was deleted (agents).
- * Checks of users may be deferred to a later tick. Once the checks for one user and namespace have
- * used 100 ms of CPU time, their remaining streams that are due are ended even if authorized. */
+ * Checks may be deferred to a later tick. Once the checks for one account and namespace have used
+ * 100 ms of CPU time, their remaining streams that are due are ended even if authorized. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
 /* Ends the streams whose bearer token or console session is no longer valid. Checks at most once
  * every API_BEARER_RECHECK_MS. */

@@ -266,6 +266,45 @@ class CpuShare(unittest.TestCase):
 
         wait_for("a closed watch", is_any_closed, step_s=0)
 
+    def test_nodes_are_charged_for_the_references_of_each_namespace(self):
+        cluster, poll, numbers = self.cluster, select.poll(), itertools.count()
+        cluster.issue("agent", "n1")
+        cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
+        node, bob = (self.enterContext(cluster.client(user=user)) for user in ("n1", "bob"))
+
+        def create_pod(name, args=(), **spec):
+            spec |= {"nodeName": "n1", "containers": [{"name": "c", "image": "i", "args": args}]}
+            pod = {"metadata": {"name": name}, "spec": spec}
+            cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
+
+        create_pod("z", imagePullSecrets=[{"name": "s"}])
+        for _ in range(100):
+            connection = self.enterContext(contextlib.closing(node.open()))
+            connection.request("GET", f"{NS}/secrets?watch=1&fieldSelector=metadata.name%3Ds")
+            response = self.enterContext(connection.getresponse())
+            self.assertEqual(response.status, 200)
+            poll.register(response.fileno(), select.POLLIN)
+
+        def add_large_pod():  # the authorizer parses these before it finds the reference
+            create_pod(f"a{next(numbers)}", ["s"] * 190000)
+
+        def is_any_closed():
+            add_large_pod()
+            create_pod("b")
+            cluster.call("DELETE", f"{NS}/pods/b?gracePeriodSeconds=0")
+            return poll.poll(500)  # these watches receive nothing but their end
+
+        def is_throttled():
+            self.assertEqual(bob.call("GET", f"{NS}/secrets").code, 200)
+            return node.call("GET", f"{NS}/secrets/s").code == 429
+
+        wait_for("a closed watch", is_any_closed, step_s=0)
+        for _ in range(16):
+            add_large_pod()
+        wait_for("a 429", is_throttled, step_s=0)
+        self.assertEqual(node.call("GET", "/api/v1/namespaces/kube-system/secrets/s").code, 403)
+        self.assertEqual(node.call("GET", f"{NS}/pods/z").code, 200)
+
     def test_pod_reaches_more_budgets_than_are_enqueued_immediately(self):
         path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
         for i in range(20):
