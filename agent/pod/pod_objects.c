@@ -1,6 +1,7 @@
 #include "agent/pod/pod_objects.h"
 
 #include "base/map.h"
+#include "model/schema/format.h"
 
 enum { KEY_SIZE = 256 }; /* kind and name; valid names always fit */
 
@@ -16,7 +17,9 @@ static void find(struct finder *finder, yyjson_val *object, const char *path,
     struct pod *pod = finder->pod;
     struct tt_str name = tt_json_get_str(object, path);
     char key[KEY_SIZE];
-    if (name.len == 0 || name.len >= sizeof key || pod->has_more_objects) {
+    /* No object has an invalid name, and the servers could reject every retry of its watch. */
+    if (name.len == 0 || name.len >= sizeof key || format_dns1123_subdomain(name) != NULL ||
+        pod->has_more_objects) {
         return;
     }
     key[0] = (char)('0' + kind);

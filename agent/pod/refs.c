@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/share.h"
+#include "model/schema/format.h"
 
 enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
 
@@ -238,6 +239,9 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
                           struct tt_str name, yyjson_val **ret_object)
 {
     struct refs *refs = ctx;
+    if (format_dns1123_subdomain(name) != NULL) {
+        return REF_ABSENT; /* it is not watched */
+    }
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, KEY_MAX);
     struct tt_str key = key_of(&buf, kind, ns, name);

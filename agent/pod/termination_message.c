@@ -11,15 +11,15 @@
 
 enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_MAX = 32 << 10 };
 
-/* Reads the tail of a regular file, starting no earlier than `from`. Returns -1 on error. */
-static ssize_t read_tail(int fd, char *out, size_t out_size, int64_t from)
+/* Reads the tail of a regular file. Returns -1 on error. */
+static ssize_t read_tail(int fd, char *out, size_t out_size)
 {
     struct stat st;
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || from < 0) {
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
         return -1;
     }
     int64_t capacity = (int64_t)out_size;
-    return pread(fd, out, out_size, st.st_size - from > capacity ? st.st_size - capacity : from);
+    return pread(fd, out, out_size, st.st_size > capacity ? st.st_size - capacity : 0);
 }
 
 static int open_file(const char *path)
@@ -44,11 +44,23 @@ static char *read_from_file(const char *path)
 {
     char text[FILE_SIZE_MAX];
     int fd = open_file(path);
-    ssize_t size = fd >= 0 ? read_tail(fd, text, sizeof text, 0) : -1;
+    ssize_t size = fd >= 0 ? read_tail(fd, text, sizeof text) : -1;
     if (fd >= 0) {
         (void)close(fd); /* read-only */
     }
     return size > 0 ? sanitize(tt_str(text, (size_t)size)) : NULL;
+}
+
+/* Returns the last LOG_LINES_MAX lines of `text`, but at most LOG_TEXT_MAX bytes. */
+static struct tt_str last_lines(struct tt_str text)
+{
+    size_t start = text.len;
+    for (size_t lines = 0; start > 0 && text.len - start < LOG_TEXT_MAX; start--) {
+        if (text.ptr[start - 1] == '\n' && ++lines > LOG_LINES_MAX) {
+            break;
+        }
+    }
+    return tt_str_skip(text, start);
 }
 
 static char *read_from_log(const char *path)
@@ -56,8 +68,7 @@ static char *read_from_log(const char *path)
     TT_AUTO_BUF struct tt_buf out = {0};
     TT_AUTO_FREE char *records = tt_xmalloc(LOG_READ_MAX);
     int fd = open_file(path);
-    ssize_t size =
-        fd >= 0 ? read_tail(fd, records, LOG_READ_MAX, log_tail_offset(fd, LOG_LINES_MAX)) : -1;
+    ssize_t size = fd >= 0 ? read_tail(fd, records, LOG_READ_MAX) : -1;
     if (fd >= 0) {
         (void)close(fd); /* read-only */
     }
@@ -71,8 +82,7 @@ static char *read_from_log(const char *path)
     struct log_filter filter = {.bytes_max = UINT64_MAX};
     tt_buf_init(&out, LOG_READ_MAX);
     log_filter_run(&filter, &input, LOG_READ_MAX, &out);
-    struct tt_str text = tt_buf_view(&out);
-    return sanitize(tt_str_skip(text, text.len > LOG_TEXT_MAX ? text.len - LOG_TEXT_MAX : 0));
+    return sanitize(last_lines(tt_buf_view(&out)));
 }
 
 char *termination_message_read(const char *file, const char *log)

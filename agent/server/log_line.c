@@ -1,7 +1,6 @@
 /* A record that does not parse is passed through unchanged, so that no output is lost. */
 #include "agent/server/log_line.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -94,13 +93,7 @@ static bool ends_line(int fd, int64_t offset, struct tt_str cached)
     return !log_line_parse(record, &line) || line.is_full;
 }
 
-int64_t log_tail_offset(int fd, uint64_t lines)
-{
-    struct stat st;
-    return fstat(fd, &st) == 0 ? log_tail_offset_within(fd, st.st_size, lines) : -1;
-}
-
-int64_t log_tail_offset_within(int fd, int64_t log_size, uint64_t lines)
+int64_t log_tail_offset(int fd, int64_t log_size, uint64_t lines)
 {
     TT_AUTO_FREE char *block = tt_xmalloc(BLOCK);
     uint64_t ends = 0;             /* complete lines after the position */

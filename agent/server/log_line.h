@@ -39,13 +39,10 @@ void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limi
 /* Reports whether the log output has reached its limit, filter->bytes_max. */
 bool log_filter_is_full(const struct log_filter *filter);
 
-/* Returns the offset at which the last `lines` lines of the CRI log `fd` start; partial records
- * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error.
- * Stops searching after the last 16 MiB, and then returns the offset of the earliest record
- * found. */
-int64_t log_tail_offset(int fd, uint64_t lines);
-/* Returns the offset at which the last `lines` lines of the CRI log `fd` start, or -1 on error.
- * Equals log_tail_offset, except that it ignores everything after the first `log_size` bytes. */
-int64_t log_tail_offset_within(int fd, int64_t log_size, uint64_t lines);
+/* Returns the offset at which the last `lines` lines of the first `log_size` bytes of the CRI log
+ * `fd` start; partial records count as part of their line. Returns 0 if the log has no more lines
+ * than that, or -1 on error. Stops searching after the last 16 MiB, and then returns the offset of
+ * the earliest record found. */
+int64_t log_tail_offset(int fd, int64_t log_size, uint64_t lines);
 
 #endif

@@ -326,7 +326,7 @@ static void start(struct stream *stream)
     struct stat st;
     stream->read_left = UINT64_MAX;
     if (stream->tail_lines != UINT64_MAX && fstat(stream->fd, &st) == 0) {
-        int64_t offset = log_tail_offset_within(stream->fd, st.st_size, stream->tail_lines);
+        int64_t offset = log_tail_offset(stream->fd, st.st_size, stream->tail_lines);
         offset = offset > 0 ? offset : 0;
         (void)lseek(stream->fd, offset, SEEK_SET); /* a regular file */
         stream->read_left = stream->follow ? UINT64_MAX : (uint64_t)(st.st_size - offset);

@@ -11,6 +11,7 @@
 
 #include "agent/pod/pod.h"
 #include "agent/pod/status.h"
+#include "agent/pod/termination_message.h"
 #include "agent/probes/probe.h"
 #include "agent/runtime/cri.h"
 #include "agent/server/log_line.h"
@@ -83,7 +84,7 @@ static void malformed_records_pass_through(void **state)
 
 static const char *tail_of(int fd, uint64_t lines)
 {
-    int64_t offset = log_tail_offset(fd, lines);
+    int64_t offset = log_tail_offset(fd, lseek(fd, 0, SEEK_END), lines);
     assert_true(offset >= 0);
     return log_text + offset;
 }
@@ -342,9 +343,56 @@ static void tail_search_is_bounded(void **state)
     char path[] = "/tmp/tutti-tail-XXXXXX";
     int fd = mkstemp(path);
     assert_int_equal(pwrite(fd, "\nlast\n", 6, 64 << 20), 6);
-    assert_int_equal(log_tail_offset(fd, 100), (64 << 20) + 1);
+    assert_int_equal(log_tail_offset(fd, (64 << 20) + 6, 100), (64 << 20) + 1);
     (void)close(fd);
     (void)unlink(path);
+}
+
+/* Returns how many bytes the process has read, or 0 if the kernel does not count them. */
+static uint64_t bytes_read(void)
+{
+    char line[64] = "rchar: 0";
+    FILE *file = fopen("/proc/self/io", "re");
+    if (file != NULL) {
+        assert_non_null(fgets(line, sizeof line, file));
+        (void)fclose(file);
+    }
+    return strtoull(line + strlen("rchar: "), NULL, 10);
+}
+
+static void termination_message_reads_only_the_end_of_a_log(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/tutti-tail-XXXXXX";
+    int fd = mkstemp(path);
+    assert_int_equal(lseek(fd, 64 << 20, SEEK_SET), 64 << 20);
+    assert_true(dprintf(fd, "\n" T1 "stdout F last\n") > 0);
+    uint64_t before = bytes_read();
+    TT_AUTO_FREE char *one = termination_message_read(NULL, path);
+    assert_in_range(bytes_read() - before, 0, 1 << 20);
+    assert_string_equal(one, "last\n");
+    for (int i = 10; i < 100; i++) {
+        assert_true(dprintf(fd, T1 "stdout F %d\n", i) > 0);
+    }
+    TT_AUTO_FREE char *many = termination_message_read(NULL, path);
+    assert_int_equal(strlen(many), 80 * 3);
+    assert_memory_equal(many, "20\n", 3);
+    (void)close(fd);
+    (void)unlink(path);
+}
+
+static void invalid_names_are_not_watched(void **state)
+{
+    static const char json[] =
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u\"},\"spec\":{"
+        "\"imagePullSecrets\":[{\"name\":\"a,b=c\"},{\"name\":\"a.b\"}],"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}";
+    struct pod *pod;
+    (void)state;
+    assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
+    assert_int_equal(pod->object_count, 1);
+    assert_string_equal(pod->objects[0].name, "a.b");
+    pod_unref(pod);
 }
 
 static void unset_host_ports_are_not_compared(void **state)
@@ -368,6 +416,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tail_search_is_bounded),
+        cmocka_unit_test(termination_message_reads_only_the_end_of_a_log),
+        cmocka_unit_test(invalid_names_are_not_watched),
         cmocka_unit_test(unset_host_ports_are_not_compared),
         cmocka_unit_test(partial_records_are_joined),
         cmocka_unit_test(timestamps_prefix_only_complete_lines),
