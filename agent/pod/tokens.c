@@ -1,18 +1,23 @@
 /* Entries are keyed by POD-UID/LIFETIME/AUDIENCE. An entry that is dropped with a request in flight
  * lives until the response, which is discarded. Renewal times combine the lifetime that the server
- * granted with the local monotonic clock. */
+ * granted with the local monotonic clock.
+ *
+ * The requests of each namespace pass through a queue, because thousands can be due at once, and
+ * the node's other requests share their connections. */
 #include "agent/pod/tokens.h"
 
 #include "base/intmath.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/queue.h"
 #include "base/share.h"
 #include "lib/json/json.h"
 #include "lib/tls/seal.h"
 
 enum {
     TOKENS_MAX = 4096,
+    REQUESTS_MAX = 8, /* in flight, per namespace */
     KEY_MAX = 1024,
     BODY_MAX = 4096,
     ARENA_CHUNK = 16 << 10,
@@ -27,10 +32,16 @@ struct tokens {
     struct tokens_config config;
     struct tt_map *entries;       /* owned; key -> struct entry */
     struct tt_share_pool *shares; /* owned; one unit per entry in the map */
+    struct tt_map *queues;        /* owned; namespace -> struct queue, while it has requests */
+};
+struct queue {
+    struct tt_list waiting; /* of struct entry, oldest first */
+    size_t requests;        /* in flight, including those of dropped entries */
 };
 struct entry {
     struct tokens *tokens;  /* borrowed */
     struct tt_share *share; /* of its namespace; held while in the map */
+    struct tt_list link;    /* in its queue, or unlinked */
     char *namespace;        /* owned, as are the next four */
     char *name;
     char *uid;
@@ -52,6 +63,7 @@ struct tokens *tokens_new(const struct tokens_config *config)
     tokens->config = *config;
     tokens->entries = tt_map_new(TOKENS_MAX, NULL);
     tokens->shares = tt_share_pool_new(TOKENS_MAX);
+    tokens->queues = tt_map_new(TOKENS_MAX, tt_free);
     return tokens;
 }
 
@@ -90,12 +102,17 @@ static void store_token(struct entry *entry, struct tt_str response, struct tt_e
                     (renew_ms < RENEW_MS_MAX ? renew_ms : RENEW_MS_MAX);
 }
 
+static void send_waiting(struct tokens *tokens, struct tt_str ns);
+
 static void request_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct entry *entry = ctx;
     struct tokens *tokens = entry->tokens;
     struct tt_err failure;
     tt_err_init(&failure);
+    struct queue *queue = tt_map_get(tokens->queues, tt_str_c(entry->namespace));
+    queue->requests--;
+    send_waiting(tokens, tt_str_c(entry->namespace));
     entry->is_requesting = false;
     if (entry->is_dropped) {
         entry_free(entry);
@@ -151,7 +168,7 @@ static void write_body(const struct entry *entry, struct tt_buf *buf)
     tt_json_object_end(&w);
 }
 
-static void request_token(struct entry *entry)
+static void send_request(struct entry *entry)
 {
     const struct tokens_config *config = &entry->tokens->config;
     TT_AUTO_BUF struct tt_buf body;
@@ -173,6 +190,38 @@ static void request_token(struct entry *entry)
     entry->due_ms = tt_clock_ms(entry->tokens->config.clock) + RETRY_MS;
 }
 
+/* Starts the namespace's waiting requests up to its limit, and frees its queue if it is idle. */
+static void send_waiting(struct tokens *tokens, struct tt_str ns)
+{
+    struct queue *queue = tt_map_get(tokens->queues, ns);
+    while (queue->requests < REQUESTS_MAX && !tt_list_empty(&queue->waiting)) {
+        struct entry *entry =
+            TT_CONTAINER_OF(tt_list_pop_front(&queue->waiting), struct entry, link);
+        send_request(entry);
+        queue->requests += entry->is_requesting;
+    }
+    if (queue->requests == 0) {
+        (void)tt_map_remove(tokens->queues, ns); /* always present */
+    }
+}
+
+static void request_token(struct entry *entry)
+{
+    struct tokens *tokens = entry->tokens;
+    struct tt_str ns = tt_str_c(entry->namespace);
+    struct queue *queue = tt_map_get(tokens->queues, ns);
+    if (queue == NULL) {
+        queue = TT_NEW(struct queue);
+        tt_list_init(&queue->waiting);
+        if (tt_map_set(tokens->queues, ns, queue, NULL) != TT_OK) {
+            tt_free(queue);
+            return; /* the entry stays due */
+        }
+    }
+    tt_list_push_back(&queue->waiting, &entry->link);
+    send_waiting(tokens, ns);
+}
+
 /* ---- lookups ---- */
 
 static int add(struct tokens *tokens, struct tt_str key, const struct token_spec *spec,
@@ -188,6 +237,7 @@ static int add(struct tokens *tokens, struct tt_str key, const struct token_spec
     int r = tt_map_set(tokens->entries, key, entry, err);
     TT_ASSERT(r == TT_OK); /* the pool has the same limit */
     entry->share = share;
+    tt_list_init(&entry->link);
     entry->tokens = tokens;
     entry->namespace = tt_xstrdup(spec->pod->namespace);
     entry->name = tt_xstrdup(spec->pod->name);
@@ -244,7 +294,7 @@ void tokens_tick(struct tokens *tokens)
     uint64_t now_ms = tt_clock_ms(tokens->config.clock);
     while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
         struct entry *entry = value;
-        if (!entry->is_requesting && now_ms >= entry->due_ms) {
+        if (!entry->is_requesting && tt_list_empty(&entry->link) && now_ms >= entry->due_ms) {
             request_token(entry);
         }
     }
@@ -253,6 +303,7 @@ void tokens_tick(struct tokens *tokens)
 static void drop(struct entry *entry)
 {
     tt_share_release(entry->share);
+    tt_list_remove(&entry->link);
     if (entry->is_requesting) {
         entry->is_dropped = true;
     } else {
@@ -283,6 +334,7 @@ void tokens_free(struct tokens *tokens)
     }
     if (tokens != NULL) {
         tt_map_free(tokens->entries);
+        tt_map_free(tokens->queues);
         tt_share_pool_free(tokens->shares);
         tt_free(tokens);
     }

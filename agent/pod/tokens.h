@@ -1,8 +1,9 @@
 /* Manages the ServiceAccount tokens that this node's pods mount. Tokens are requested from the
  * servers, bound to the pod, kept only in memory and renewed after 80% of their lifetime.
  *
- * A token is requested when a volume first needs it and dropped with its pod. While the servers are
- * unreachable, the current token stays in use.
+ * A token is requested when a volume first needs it, and dropped when its pod ends. While the
+ * servers are unreachable, the current token stays in use. A namespace has at most 8 requests in
+ * flight.
  *
  * Ownership: owns the tokens; a result of `get` is valid until the next loop iteration.
  * Thread: the loop thread.
@@ -46,7 +47,7 @@ struct token_source tokens_source(struct tokens *tokens);
 /* Starts asynchronous requests for the ServiceAccount tokens that are due for renewal or for a
  * retry. Call about once a second. */
 void tokens_tick(struct tokens *tokens);
-/* Discards the ServiceAccount tokens of a pod. Call after the pod is deleted. */
+/* Discards the ServiceAccount tokens of a pod. Call after the pod has finished or is deleted. */
 void tokens_drop(struct tokens *tokens, struct tt_str pod_uid);
 /* Frees the token cache. Close the API client first. Accepts NULL. */
 void tokens_free(struct tokens *tokens);

@@ -210,6 +210,42 @@ static void namespace_cannot_take_all_tokens(void **state)
     pod_unref(other);
 }
 
+static void namespace_has_few_requests_in_flight(void **state)
+{
+    enum { REQUESTS_MAX = 8, TOKENS = 100 };
+    static const char json[] =
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"test\",\"uid\":\"u-2\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}";
+    struct fixture *f = *state;
+    const struct token_source source = tokens_source(f->tokens);
+    struct request pending[REQUESTS_MAX];
+    struct pod *other;
+    struct tt_str token;
+    assert_int_equal(pod_new(tt_str_c(json), &other, NULL), TT_OK);
+    for (int i = 0; i < TOKENS; i++) {
+        const struct token_spec spec = {other, TT_STR(""), 600 + i};
+        assert_int_equal(source.get(source.ctx, &spec, &token, NULL), TT_EBUSY);
+        if (i < REQUESTS_MAX) {
+            pending[i] = f->last;
+        }
+    }
+    tokens_tick(f->tokens);
+    assert_int_equal(f->sent, REQUESTS_MAX);
+    respond(f, "one"); /* starts the next request */
+    assert_int_equal(f->sent, REQUESTS_MAX + 1);
+    pending[REQUESTS_MAX - 1] = f->last;
+    assert_int_equal(get(f, &token), TT_EBUSY); /* another namespace does not wait */
+    respond(f, "two");
+    assert_int_equal(get(f, &token), TT_OK);
+    tokens_drop(f->tokens, TT_STR("u-2"));
+    for (int i = 0; i < REQUESTS_MAX; i++) {
+        f->last = pending[i];
+        respond(f, "orphaned");
+    }
+    assert_int_equal(f->sent, REQUESTS_MAX + 2);
+    pod_unref(other);
+}
+
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -220,6 +256,7 @@ int main(void)
         TEST(rejected_requests_back_off),
         TEST(namespace_cannot_take_all_tokens),
         TEST(token_is_dropped_with_its_pod),
+        TEST(namespace_has_few_requests_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
