@@ -224,7 +224,6 @@ static void pod_changed(void *ctx, enum tt_informer_change change,
         sync_pod_unlisted(agent->sync, object->uid);
     } else if (change == TT_INFORMER_DELETED) {
         pod_cache_drop(agent->options.root, object->uid);
-        tokens_drop(agent->tokens, object->uid);
         sync_pod_deleted(agent->sync, object->uid);
     } else {
         pod_cache_put(agent->options.root, object->uid, object->json);

@@ -141,8 +141,30 @@ static void inputs_changed(struct sync_pod *sp)
     clear_backoff(&sp->sandbox, SYNC_REASON_MOUNT);
 }
 
+static void drop_tokens(const struct sync_pod *sp)
+{
+    if (sp->sync->config.tokens != NULL) {
+        tokens_drop(sp->sync->config.tokens, tt_str_c(sp->uid));
+    }
+}
+
+/* Handles the pod's transition to finished, terminating or deleted. `pod` replaces sp->pod. */
+static void handle_ending(struct sync_pod *sp, const struct pod *pod)
+{
+    if (!sp->pod->is_finished && (pod == NULL || pod->is_finished)) {
+        drop_tokens(sp);
+    }
+    if (!sp->pod->is_deleting && pod != NULL && pod->is_deleting) {
+        sp->status_retry_ms = 0; /* a rejected status must not delay the deletion */
+        sp->backoff_ms = 0;
+    }
+}
+
 static void set_pod(struct sync_pod *sp, struct pod *pod)
 {
+    if (sp->pod != NULL) {
+        handle_ending(sp, pod);
+    }
     if (pod != NULL && sp->pod != NULL && !pod_has_same_metadata(sp->pod, pod)) {
         inputs_changed(sp);
     }
@@ -279,9 +301,7 @@ void sync_pod_unlisted(struct sync *sync, struct tt_str uid)
     sp->is_cached = true;
     sp->is_unlisted = true;
     sync->refs_stale = true;
-    if (sync->config.tokens != NULL) {
-        tokens_drop(sync->config.tokens, uid);
-    }
+    drop_tokens(sp);
 }
 
 void sync_pods_listed(struct sync *sync, bool (*is_listed)(void *ctx, const struct pod *pod),
@@ -556,7 +576,7 @@ static void before_plan(struct sync_pod *sp, struct plan_record *records)
             sync_admit(sp);
         }
         check_deadline(sp, sync_wall_ms(sp->sync));
-        if (sp->volumes_stale && !sp->pod->is_deleting) {
+        if (sp->volumes_stale && !sp->pod->is_deleting && !sp->pod->is_finished) {
             sync_refresh_volumes(sp);
         }
         sync_check_pod(sp);
@@ -646,6 +666,7 @@ static void sync_due_pods(struct sync *sync, bool all)
             continue;
         }
         if (is_cleaned_up(sync, sp)) {
+            drop_tokens(sp); /* a step may have requested one after the pod ended */
             (void)tt_map_remove(sync->pods, uid);
         } else if (sp->pod != NULL || sp->is_deleted || sync->is_complete) {
             plan_one(sync, sp);

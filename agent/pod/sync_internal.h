@@ -99,6 +99,7 @@ struct sync_pod {
     bool is_conditional;      /* the last one had a resourceVersion */
     bool deleting;            /* a DELETE is in flight */
     uint64_t status_retry_ms; /* monotonic */
+    uint64_t backoff_ms;      /* after the last request if it was rejected, otherwise 0 */
     uint64_t status_paid_ms;  /* monotonic; when the rate limit has its full burst again */
 };
 struct sync {
@@ -235,8 +236,7 @@ void sync_rotate_logs(struct sync *sync);
 /* Starts writing the pod's status to the API server if it changed. Does nothing during another
  * request for the pod or a delay, or for a finished pod with no sandbox or container. */
 void sync_report(struct sync_pod *sp);
-/* Starts deleting the Pod object from the API server, with no grace period and its UID as a
- * precondition. Does nothing during another request for the pod or a retry backoff. */
+/* Starts deleting the Pod object, unless it waits for a request, a backoff or its finalizers. */
 void sync_delete_object(struct sync_pod *sp);
 /* Marks the pod as permanently failed. sp->rejected_message must already be set. */
 void sync_reject(struct sync_pod *sp, const char *reason);

@@ -16,12 +16,25 @@
 enum {
     STATUS_MAX = 1 << 20,
     RETRY_MS = 1000,
+    BACKOFF_MS_MAX = 120000,
     CONFLICT_MS = 200,
     BYTES_PER_MS = 32, /* of the pod and its status, per pod */
     BURST_MS = (4 << 20) / BYTES_PER_MS,
     ARENA_CHUNK = 1 << 10,
     ARENA_MAX = 16 << 20
 };
+
+/* Delays the pod's next request. Consecutive rejections double the delay, because a tenant can have
+ * thousands of pods that an admission rule matches. */
+static void retry_later(struct sync_pod *sp, int status)
+{
+    bool is_rejected = status >= 400 && status < 500 && status != 401 && status != 429;
+    uint64_t backoff_ms = tt_u64_min(tt_u64_max(2 * sp->backoff_ms, RETRY_MS), BACKOFF_MS_MAX);
+    sp->backoff_ms = is_rejected ? backoff_ms : 0;
+    uint64_t delay_ms = tt_u64_max(sp->backoff_ms, RETRY_MS);
+    sp->status_retry_ms = sync_mono_ms(sp->sync) + delay_ms;
+    sync_requeue(sp, delay_ms);
+}
 
 static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
@@ -46,10 +59,10 @@ static void report_done(void *ctx, int status, struct tt_str response, const str
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
         tt_buf_reset(&sp->sent); /* forces a resend */
-        sp->status_retry_ms = sync_mono_ms(sync) + RETRY_MS;
-        sync_requeue(sp, RETRY_MS);
+        retry_later(sp, status);
         return;
     }
+    sp->backoff_ms = 0;
     sync_requeue(sp, 0);
 }
 
@@ -272,8 +285,14 @@ static void delete_done(void *ctx, int status, struct tt_str response, const str
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
     }
-    sp->status_retry_ms = sync_mono_ms(sync) + RETRY_MS;
-    sync_requeue(sp, RETRY_MS);
+    retry_later(sp, status);
+}
+
+/* Reports whether only finalizers keep the pod's object, so that deleting it has no effect. */
+static bool waits_for_finalizers(const struct pod *pod)
+{
+    return tt_json_get_i64(pod->root, "metadata.deletionGracePeriodSeconds", -1) == 0 &&
+           yyjson_arr_size(tt_json_get(pod->root, "metadata.finalizers")) > 0;
 }
 
 void sync_delete_object(struct sync_pod *sp)
@@ -282,7 +301,7 @@ void sync_delete_object(struct sync_pod *sp)
     struct tt_err err;
     tt_err_init(&err);
     if (sp->sync->config.client == NULL || sp->deleting || sp->sending ||
-        sync_mono_ms(sp->sync) < sp->status_retry_ms) {
+        sync_mono_ms(sp->sync) < sp->status_retry_ms || waits_for_finalizers(sp->pod)) {
         return;
     }
     int size = snprintf(body, sizeof body,

@@ -1,11 +1,13 @@
 /* Rotates container logs by size. The file is renamed to ATTEMPT.log.1, replacing the previous one,
- * and the runtime then opens a new file. Log followers detect the rotation themselves. */
+ * and the runtime then opens a new file. Log followers detect the rotation themselves. If the
+ * runtime fails to, it keeps writing to the renamed file, so the request is repeated. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "agent/pod/sync_internal.h"
 #include "agent/runtime/cri_config.h"
+#include "base/file.h"
 #include "base/log.h"
 
 enum { LOG_SIZE_MAX = 10 << 20, PATH_SIZE = VOLUMES_PATH_SIZE + CRI_LOG_PATH_SIZE + 8 };
@@ -16,7 +18,8 @@ struct rotation {
     struct sync *sync;    /* borrowed; counted in sync->requests */
     char id[RT_ID_SIZE];  /* container ID */
     char path[PATH_SIZE]; /* absolute path of the active log */
-    bool is_renamed;      /* set by the job; the log must be reopened */
+    bool is_renamed;      /* the log must be reopened */
+    bool is_retry;        /* an earlier rotation renamed it */
 };
 
 static void rotation_free(struct rotation *rotation)
@@ -35,6 +38,14 @@ static bool is_large(const char *path)
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size >= LOG_SIZE_MAX;
 }
 
+/* Reports whether the log was renamed, but not reopened. */
+static bool awaits_reopening(const char *path)
+{
+    char old[PATH_SIZE + 2];
+    (void)snprintf(old, sizeof old, "%s.1", path);
+    return !tt_path_exists(path) && tt_path_exists(old);
+}
+
 /* Renames the log. Runs off the loop, because replacing the old file frees all of its blocks. */
 static int rename_log(struct files_job *job, struct tt_err *err)
 {
@@ -50,10 +61,11 @@ static int rename_log(struct files_job *job, struct tt_err *err)
 
 static void reopened(struct rt_call *call, const struct tt_err *err)
 {
-    if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "sync", "failed to reopen a container log", TT_F_ERR(err));
+    struct rotation *rotation = call->ctx;
+    if (err != NULL && !rotation->is_retry) {
+        TT_LOG(TT_LOG_WARN, "sync", "failed to reopen a container log; will retry", TT_F_ERR(err));
     }
-    rotation_free(call->ctx);
+    rotation_free(rotation);
 }
 
 static void renamed(struct files_job *job, const struct tt_err *err)
@@ -84,10 +96,13 @@ static void rotate(struct sync *sync, const struct sync_pod *sp,
     }
     cri_log_path(container->name, container->attempt, log);
     (void)snprintf(path, sizeof path, "%s/%s", directory, log);
-    if (!is_large(path)) {
+    bool is_retry = awaits_reopening(path);
+    if (!is_retry && !is_large(path)) {
         return;
     }
     struct rotation *rotation = TT_NEW(struct rotation);
+    rotation->is_retry = is_retry;
+    rotation->is_renamed = is_retry;
     rotation->sync = sync;
     rotation->job = (struct files_job){.work = rename_log, .done = renamed, .ctx = rotation};
     (void)snprintf(rotation->job.pod, sizeof rotation->job.pod, "%s", sp->uid);

@@ -1,12 +1,15 @@
 /* Tests that the pods of one namespace cannot occupy what the sync loop shares among namespaces. */
 #include "tests/unit/agent/pod/sync_world.h"
 
+#include <fcntl.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "agent/pod/sync_internal.h"
 #include "agent/request.h"
+#include "agent/runtime/cri_config.h"
+#include "base/file.h"
 #include "base/log.h"
 
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
@@ -221,7 +224,7 @@ static void unparsable_pods_count_against_their_namespace(void **state)
 /* Stands in for the API client. */
 static struct server {
     struct request pending; /* only done and ctx stay valid */
-    unsigned writes;
+    unsigned writes, deletions;
     bool has_exit_code; /* the last status has one from the runtime */
 } server;
 
@@ -231,6 +234,7 @@ static int fake_send(struct tt_api_client *client, const struct request *request
     (void)client;
     (void)err;
     server.pending = *request;
+    server.deletions += strcmp(request->method, "DELETE") == 0;
     if (strcmp(request->method, "PATCH") == 0) {
         TT_AUTO_FREE char *body = tt_str_xdup(request->body);
         server.writes++;
@@ -295,6 +299,138 @@ static void status_writes_of_a_large_pod_are_rate_limited(void **state)
     sync_world_run(step_large);
 }
 
+/* Completes the pending request, if any, with `status`. */
+static void respond(int status, struct tt_str body)
+{
+    struct request request = server.pending;
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)TT_FAIL(&err, TT_EFORBIDDEN, "denied");
+    server.pending.done = NULL;
+    if (request.done != NULL) {
+        request.done(request.ctx, status, body, status >= 400 ? &err : NULL);
+    }
+}
+
+/* Syncs the pod "u" every simulated second, and ends the test after a minute. */
+static void run_deletion(struct test *test, const char *extra, int status)
+{
+    if (test->phase++ == 0) {
+        server = (struct server){0};
+        test->sync->config.client = (void *)&server;
+        test->sync->config.send = fake_send;
+        set_pod(test, "u", extra);
+    }
+    respond(server.deletions > 0 ? status : 200, TT_STR("{}"));
+    test->sim.ahead_ms += 1000;
+    test->sync->pass_due_ms = 0; /* its timer follows the real clock */
+    sync_requeue_all(test->sync);
+    if (server.writes > 0 && ++test->polls == 60) {
+        test->sync->config.client = NULL;
+        sync_world_end(test);
+    }
+}
+
+static void step_finalizer(struct test *test)
+{
+    run_deletion(test,
+                 ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\","
+                 "\"deletionGracePeriodSeconds\":0,\"finalizers\":[\"a/b\"]",
+                 200);
+}
+
+static void pod_that_waits_for_a_finalizer_is_not_deleted_again(void **state)
+{
+    (void)state;
+    sync_world_run(step_finalizer);
+    assert_int_equal(server.deletions, 0);
+}
+
+static void step_denied(struct test *test)
+{
+    run_deletion(test, DELETED ",\"finalizers\":[\"a/b\"]", 403);
+}
+
+static void denied_deletions_back_off(void **state)
+{
+    (void)state;
+    sync_world_run(step_denied);
+    assert_in_range(server.deletions, 1, 8);
+}
+
+static void token_changed(void *ctx, struct tt_str pod_uid)
+{
+    (void)ctx;
+    (void)pod_uid;
+}
+
+/* Requests a token for the pod `uid` unless it has one. Returns whether it had one. */
+static bool has_token(struct test *test, const char *uid)
+{
+    const struct sync_pod *sp = tt_map_get(test->sync->pods, tt_str_c(uid));
+    const struct token_source source = tokens_source(test->sync->config.tokens);
+    const struct token_spec spec = {sp->pod, TT_STR(""), 600};
+    struct tt_str token;
+    int r = source.get(source.ctx, &spec, &token, NULL);
+    respond(201, TT_STR("{\"spec\":{\"expirationSeconds\":600},\"status\":{\"token\":\"t\"}}"));
+    return r == TT_OK;
+}
+
+static void step_tokens(struct test *test)
+{
+    const struct tokens_config config = {
+        .send = fake_send, .clock = &test->sim.clock, .changed = token_changed};
+    server = (struct server){0};
+    test->sync->config.tokens = tokens_new(&config);
+    set_pod(test, "u", "");
+    assert_false(has_token(test, "u"));
+    set_pod(test, "u", DELETED_SLOWLY);
+    assert_true(has_token(test, "u"));
+    sync_pod_deleted(test->sync, TT_STR("u"));
+    set_pod(test, "u", "");
+    assert_false(has_token(test, "u"));
+    set_pod(test, "u", "},\"status\":{\"phase\":\"Succeeded\"");
+    assert_false(has_token(test, "u"));
+    tokens_free(TT_TAKE(test->sync->config.tokens));
+    sync_world_end(test);
+}
+
+static void tokens_are_dropped_when_their_pod_ends(void **state)
+{
+    (void)state;
+    sync_world_run(step_tokens);
+}
+
+static void step_reopen(struct test *test)
+{
+    char directory[VOLUMES_PATH_SIZE];
+    char log[CRI_LOG_PATH_SIZE];
+    if (test->phase == 0) {
+        set_pod(test, "u", "");
+        test->phase++;
+    } else if (test->phase == 1 && running(test, "u") != NULL) {
+        assert_int_equal(volumes_log_path(test->root, "d", "p-u", "u", directory, NULL), TT_OK);
+        assert_int_equal(tt_dir_create(directory, 0700, NULL), TT_OK);
+        cri_log_path("c", 0, log);
+        TT_AUTO_FREE char *parent = tt_xasprintf("%s/c", directory);
+        TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", directory, log);
+        assert_int_equal(tt_dir_create(parent, 0700, NULL), TT_OK);
+        assert_int_equal(close(creat(path, 0600)), 0);
+        assert_int_equal(truncate(path, 10 << 20), 0);
+        test->phase++;
+    } else if (test->phase == 2 && test->sim.reopens >= 2) {
+        sync_world_end(test);
+    } else if (test->phase == 2 && test->sync->requests == 0) {
+        sync_rotate_logs(test->sync);
+    }
+}
+
+static void log_is_reopened_until_the_runtime_creates_it(void **state)
+{
+    (void)state;
+    sync_world_run(step_reopen);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +441,10 @@ int main(void)
         cmocka_unit_test(volume_updates_do_not_queue_up),
         cmocka_unit_test(status_writes_of_a_large_pod_are_rate_limited),
         cmocka_unit_test(unparsable_pods_count_against_their_namespace),
+        cmocka_unit_test(pod_that_waits_for_a_finalizer_is_not_deleted_again),
+        cmocka_unit_test(denied_deletions_back_off),
+        cmocka_unit_test(tokens_are_dropped_when_their_pod_ends),
+        cmocka_unit_test(log_is_reopened_until_the_runtime_creates_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -198,6 +198,7 @@ static void sim_run(struct sim *sim, struct rt_call *call)
     case RT_COLLECT_IMAGE:
         break;
     }
+    sim->reopens += call->verb == RT_REOPEN_LOG;
     call->done(call, NULL);
 }
 

@@ -53,6 +53,7 @@ struct sim {
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
     unsigned removals;     /* removal calls received */
+    unsigned reopens;      /* calls to reopen a log, which have no effect */
     unsigned rejections;   /* removal calls still to reject */
     bool is_unavailable;   /* list calls fail */
     struct tt_clock clock; /* the agent's clock */
