@@ -209,7 +209,7 @@ enum { FLOOD = 40, NAMESPACE_SLOTS = 15 }; /* the node has 16 slots */
 
 static void flooded(struct test *test)
 {
-    char uid[16];
+    char uid[24];
     if (test->phase == 0) {
         send_pod(test, &later, sync_pod_changed);
         test->phase = 1;
