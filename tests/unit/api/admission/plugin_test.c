@@ -105,6 +105,7 @@ static const struct {
     {"Stack", NULL},
     {"StateMachine", NULL},
     /* Their plugins authorize no field that a manifest can restore. */
+    {"Activator", NULL},
     {"CredentialClaim", NULL},
     {"CredentialLease", NULL},
     {"Delivery", NULL},
