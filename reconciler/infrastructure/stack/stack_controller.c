@@ -18,6 +18,7 @@
 #include "model/kinds/policy/exception.h"
 #include "model/kinds/policy/plan_expression.h"
 #include "model/object/repair.h"
+#include "model/schema/format.h"
 #include "model/stack/expired.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/audit/record.h"
@@ -661,7 +662,10 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     TT_ASSERT(stack != NULL); /* fits in a fresh arena */
     *stack = (struct stack_pass){
         .pass = pass, .key = key, .caches = controller->caches, .rbac = &controller->rbac};
-    if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
+    /* Annotations and owner references can name anything. The pass of a missing Stack removes the
+     * rows with its prefix, and a name with a dot can be a prefix of another Stack's rows. */
+    if (!tt_object_key_split(key, &ref.ns, &ref.name) || format_dns1123_label(ref.ns) != NULL ||
+        format_dns1123_label(ref.name) != NULL) {
         return TT_OK;
     }
     tt_arena_hold_secret(scratch);

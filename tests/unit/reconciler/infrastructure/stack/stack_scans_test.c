@@ -1,4 +1,5 @@
-/* Tests that a pass does not repeat a scan for each of a Stack's many objects. */
+/* Tests that a pass does not repeat a scan for each of a Stack's many objects, and that it does not
+ * scan another Stack's inventory. */
 #include "reconciler/engine/deputy.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
@@ -51,6 +52,31 @@ static void protection_checks_share_one_scan_of_the_inventory(void **state)
                          i < COUNT ? TT_ECONFLICT : TT_OK);
     }
     assert_in_range(pass->scanned_size, COUNT * ROW_SIZE_MAX / 4, COUNT * ROW_SIZE_MAX);
+}
+
+/* The row of the instance is "default.shop.site[a.b]". */
+static void mark_with_a_dot_does_not_remove_the_rows_of_another_stack(void **state)
+{
+    struct world *world = *state;
+    const char *const marks[] = {"default/shop.site[a", "default.shop/site[a"};
+    const struct tt_object_ref ref = map_ref("site-a.b");
+    world_create(world, STACK, "Stack", "default",
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[{\"name\":\"site\","
+                 "\"forEach\":[\"a.b\"],\"protect\":true,"
+                 "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}]}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"other\"}}");
+    world_settle(world);
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"m%zu\",\"annotations\":{\"%s\":\"%s\"}}}", i,
+                         TT_STACK_ANNOTATION, marks[i]);
+        world_create(world, "v1", "ConfigMap", "other", json);
+        world_run(world);
+        struct tt_view view;
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+        assert_int_equal(tt_pass_check_protection(pass, &view, NULL), TT_ECONFLICT);
+    }
 }
 
 /* Creates a Stack of Services with the given spec, where each admission scans 4 MB. */
@@ -114,6 +140,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(renamed_resources_share_one_scan_of_the_inventory),
         TEST(protection_checks_share_one_scan_of_the_inventory),
+        TEST(mark_with_a_dot_does_not_remove_the_rows_of_another_stack),
         TEST(services_are_created_over_several_passes),
         TEST(rejected_services_are_admitted_over_several_passes),
     };
