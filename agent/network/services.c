@@ -278,7 +278,9 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
 bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode)
 {
     write_lock(services);
-    struct service *service = ensure_service(services, key);
+    /* Only a change frees an entry, so the default mode must not create one. */
+    struct service *service =
+        mode == SERVICES_HOLD_NONE ? tt_map_get(services->all, key) : ensure_service(services, key);
     write_unlock(services);
     if (service == NULL || service->mode == mode) {
         return false;

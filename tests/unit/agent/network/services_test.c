@@ -324,12 +324,27 @@ static void slices_without_a_service_do_not_displace_services(void **state)
     assert_true(services_find(f->services, TT_STR("shop"), TT_STR("db"), &found));
 }
 
+static void deleted_activator_leaves_no_entry(void **state)
+{
+    const struct tt_str key = TT_STR("shop/gone");
+    struct fixture *f = *state;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    assert_true(services_set_mode(f->services, key, SERVICES_HOLD_ALL));
+    assert_true(services_set_mode(f->services, key, SERVICES_HOLD_NONE));
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_false(services_set_mode(f->services, key, SERVICES_HOLD_NONE)); /* activators_settle */
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    ruleset_free(rules);
+    assert_null(tt_map_get(f->services->all, key));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
                                         tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
+        cmocka_unit_test_setup_teardown(deleted_activator_leaves_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slices_without_a_service_do_not_displace_services, set_up,
                                         tear_down),
         cmocka_unit_test(deferred_changes_delay_drains_and_held_connections),
