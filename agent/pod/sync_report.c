@@ -107,7 +107,9 @@ static bool send_status(struct sync_pod *sp, struct tt_str status)
     }
     sp->sending = true;
     sp->sync->requests++;
-    sp->status_paid_ms = tt_u64_max(sp->status_paid_ms, sync_mono_ms(sp->sync)) +
+    /* Writes that are exempt from the rate limit must not add up to a long delay of the next. */
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    sp->status_paid_ms = tt_u64_min(tt_u64_max(sp->status_paid_ms, now_ms), now_ms + BURST_MS) +
                          (sp->pod->size + status.len) / BYTES_PER_MS;
     remember(sp, status);
     return true;

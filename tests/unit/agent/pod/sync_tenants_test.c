@@ -284,9 +284,13 @@ static void step_large(struct test *test)
         set_large_pod(test, "", "2Mi"); /* quotas must see the growth immediately */
         test->phase++;
     } else if (test->phase == 3 && server.writes == 7) {
+        test->sim.ahead_ms += 33000; /* the delay after one write, although two were sent */
+        sync_pods_listed(test->sync, is_always_listed, NULL);
+        test->phase++;
+    } else if (test->phase == 4 && server.writes == 8) {
         set_large_pod(test, DELETED, "2Mi");
         test->phase++;
-    } else if (test->phase == 4 && request.done != NULL && strcmp(request.method, "DELETE") == 0) {
+    } else if (test->phase == 5 && server.deletions > 0) {
         assert_true(server.has_exit_code); /* reported before the container was removed */
         test->sync->config.client = NULL;
         sync_world_end(test);
@@ -296,6 +300,7 @@ static void step_large(struct test *test)
 static void status_writes_of_a_large_pod_are_rate_limited(void **state)
 {
     (void)state;
+    server = (struct server){0};
     sync_world_run(step_large);
 }
 
