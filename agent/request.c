@@ -51,6 +51,7 @@ int request_send(struct tt_api_client *client, const struct request *request, st
         .body = tt_buf_view(&pending->body),
         .content_type = request->content_type,
         .accept = request->accept,
+        .is_429_final = request->is_429_final,
         .timeout_ms = request->timeout_ms != 0 ? request->timeout_ms : TIMEOUT_MS,
         .done = call_done,
         .ctx = pending};

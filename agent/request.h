@@ -24,6 +24,7 @@ struct request {
     const char *content_type;               /* NULL = JSON */
     const char *accept;                     /* NULL = JSON */
     uint64_t timeout_ms;                    /* total over all attempts; 0 = 10 s */
+    bool is_429_final;                      /* no retry after a 429 */
     /* Called on completion. `status` is the HTTP status, or 0 if there was no response. */
     void (*done)(void *ctx, int status, struct tt_str response, const struct tt_err *err);
     void *ctx;

@@ -155,6 +155,7 @@ static void fetch_next(struct ingress *ingress)
                                         .resource = &secrets,
                                         .namespace = tt_json_get_str(host->spec, "namespace"),
                                         .name = tt_json_get_str(host->spec, "secretName"),
+                                        .is_429_final = true, /* other hosts are waiting */
                                         .done = secret_fetched,
                                         .ctx = ingress};
         if (request_send(ingress->client, &request, NULL) == TT_OK) {

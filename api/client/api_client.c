@@ -9,6 +9,7 @@
  * - The outcome is unknown: retry the same way, but only reads and writes with a request key.
  * - TLS failed: try the other endpoints, but no second round.
  * - 429 or 503: wait for Retry-After or the backoff, whichever is longer, unless is_once is set.
+ *   With is_429_final, only 503 is retried.
  *
  * Any other result, or the deadline, ends the call. One timer wakes all sleeping calls. */
 #include "api/client/api_client.h"
@@ -317,7 +318,8 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
     if (http->status == 401 && retry_with_new_credential(call)) {
         return;
     }
-    bool is_busy = !call->is_once && (http->status == 429 || http->status == 503);
+    bool is_busy =
+        !call->is_once && ((http->status == 429 && !call->is_429_final) || http->status == 503);
     bool has_time = now_of(client) + call->retry_after_ms < call->deadline_ms;
     if (is_busy && has_time && !call->is_cancelled && !client->is_closing) {
         if (http->status == 503) {

@@ -44,6 +44,7 @@ struct tt_api_call {
     size_t extra_header_count;                  /* at most 4 */
     const char *request_key; /* Tutti-Request-Id, which makes a write retryable; or NULL */
     bool is_once;            /* no retry after any response or a lost one */
+    bool is_429_final;       /* no retry after a 429 */
     uint64_t timeout_ms;     /* across all attempts; 0 = default; UINT64_MAX = none */
     /* Receives each chunk of a 2xx body, for streams (watch, logs). If NULL, the body is collected
      * in `response`. */

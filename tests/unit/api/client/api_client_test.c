@@ -252,6 +252,28 @@ static void single_attempt_call_is_not_retried(void **state)
     }
 }
 
+static bool unavailable_then_throttled(struct web *web, struct tt_http_exchange *ex)
+{
+    tt_http_respond_text(ex, web->requests == 1 ? 503 : 429, "text/plain", TT_STR("not now"));
+    return true;
+}
+
+static void final_429_is_not_retried(void **state)
+{
+    (void)state;
+    struct web web;
+    struct caller caller = {.call = {.is_429_final = true}};
+    web_up(&web, NULL);
+    web.route = unavailable_then_throttled;
+    uint16_t port = tt_http_server_port(web.server);
+    struct tt_api_client *client = client_of(&web, &port, 1);
+    run_call(&web, client, &caller, "GET", "/echo");
+    assert_int_equal(caller.status, 429);
+    assert_int_equal(web.requests, 2);
+    client_down(&web, client);
+    web_down(&web);
+}
+
 static bool match_any_peer(void *ctx, const struct tt_peer_identity *peer)
 {
     (void)ctx;
@@ -590,6 +612,7 @@ int main(void)
         cmocka_unit_test(status_becomes_the_error),
         cmocka_unit_test(busy_server_is_retried),
         cmocka_unit_test(single_attempt_call_is_not_retried),
+        cmocka_unit_test(final_429_is_not_retried),
         cmocka_unit_test(unknown_outcome_repeats_reads_and_keyed_writes_only),
         cmocka_unit_test(close_cancels_call_in_backoff),
         cmocka_unit_test(paths_are_built_and_encoded),
