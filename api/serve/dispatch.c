@@ -270,6 +270,10 @@ static int dispatch_confirmed(struct api_request *rq, struct tt_version *version
                               struct tt_err *err)
 {
     int r = api_authorize(rq, version, err);
+    rq->confirmed_revision = tt_version_revision(version);
+    if (r == TT_OK && rq->account == TT_CPU_EXEMPT && api_guard_needed(rq)) {
+        r = api_throttle_admit(rq, err); /* a denial on a stale version has exempted it */
+    }
     if (r == TT_OK && api_path_is_resource(&rq->path)) {
         r = check_resource(rq, err);
     }
@@ -307,9 +311,9 @@ static bool must_confirm(const struct api_request *rq, int code)
            (api_guard_needed(rq) || (rq->path.access == TT_ACCESS_ADMIN && rq->uses_rbac));
 }
 
-int api_serve(struct api_request *rq, struct tt_err *err)
+/* Continues a request for which prepare has returned `r`. */
+static int serve_prepared(struct api_request *rq, int r, struct tt_err *err)
 {
-    int r = prepare(rq, err);
     if (r == TT_ENOTFOUND && api_path_is_resource(&rq->path) && !rq->kind) {
         api_barrier(rq, dispatch_with_kinds);
         return TT_OK;
@@ -319,6 +323,11 @@ int api_serve(struct api_request *rq, struct tt_err *err)
         return TT_OK;
     }
     return r ? r : dispatch(rq, err);
+}
+
+int api_serve(struct api_request *rq, struct tt_err *err)
+{
+    return serve_prepared(rq, prepare(rq, err), err);
 }
 
 static int begin_admitted(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
@@ -338,7 +347,14 @@ static int begin_admitted(struct api_request *rq, struct tt_cpu_step *step, stru
     if (r == TT_OK) {
         r = api_throttle_hub_user(rq, step, err);
     }
-    return r ? r : api_serve(rq, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = prepare(rq, err);
+    if (r != TT_OK) {
+        api_throttle_rejected(rq, step);
+    }
+    return serve_prepared(rq, r, err);
 }
 
 static int begin(struct api_request *rq, struct tt_err *err)

@@ -88,6 +88,7 @@ struct api_request {
     bool waits_for_kinds;               /* waiting for that version's kinds instead */
     bool has_new_kinds;                 /* the registry snapshot was refreshed */
     uint64_t authorized_at;             /* index revision + 1 at the last decision; 0 if none */
+    uint64_t confirmed_revision;        /* of the decision after a read barrier; 0 if none */
     void *op;                           /* the handler's state, in the arena */
     const struct api_dialect *dialect;  /* of its listener (dialect.h); NULL for the native API */
     void *dialect_op;                   /* the dialect's state, in the arena */

@@ -386,7 +386,9 @@ static void add_guard(struct api_request *rq)
     } else if (rq->uses_rbac) {
         tt_list_push_back(&guards->by_rbac, &rq->guard);
     }
-    rq->guard_due = true; /* it may have been authorized on a stale version */
+    /* It may have been authorized on a stale version. For an agent, that matters only if guard.c
+     * has already scanned later changes. */
+    rq->guard_due = !api_guard_needed(rq) || rq->confirmed_revision < guards->revision;
 }
 
 void api_stream_begin(struct api_request *rq, const char *content_type,

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
 #include "lib/http/tenant.h"
@@ -99,7 +100,7 @@ static struct tt_str delivered_namespace(struct api_request *rq)
 static uint64_t node_account_of(struct api_request *rq)
 {
     struct api_path path;
-    if (rq->http->method != TT_HTTP_GET ||
+    if (rq->http->method != TT_HTTP_GET || rq->dialect || rq->http->impersonation != NULL ||
         api_path_parse(&rq->worker->api->routing, rq->arena, rq->http->method, rq->http->path,
                        &path, NULL) != TT_OK ||
         tt_strategy_of(path.group, path.resource)->agents != TT_AGENT_REFERENCED) {
@@ -123,6 +124,26 @@ int api_throttle_admit(struct api_request *rq, struct tt_err *err)
         rq->account = (rq->account ^ tt_cpu_account(ns)) | 1; /* never TT_CPU_EXEMPT */
     }
     return check(rq, 0, err);
+}
+
+/* Reports whether the search for a pod that references the requested object is slow. */
+static bool is_search_slow(const struct api_request *rq)
+{
+    const struct api_path *path = &rq->path;
+    struct tt_str name = path->name.len > 0 ? path->name : api_selectors_exact(rq, "metadata.name");
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    uint64_t began_ns = tt_clock_thread_ns();
+    (void)tt_auth_node_references(version, rq->subject.node, path->resource, path->ns, name);
+    return tt_clock_thread_ns() - began_ns >= (uint64_t)TT_CPU_SLOW_MS * 1000000;
+}
+
+void api_throttle_rejected(struct api_request *rq, struct tt_cpu_step *step)
+{
+    if (rq->subject.kind == TT_SUBJECT_AGENT && rq->account != TT_CPU_EXEMPT &&
+        !is_search_slow(rq)) {
+        rq->account = TT_CPU_EXEMPT;
+        step->account = TT_CPU_EXEMPT;
+    }
 }
 
 /* Runs `handle`, and charges an anonymous caller to the account `name`, which is NULL if the arena

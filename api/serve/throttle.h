@@ -15,6 +15,10 @@
  * Nodes share one for each namespace whose Secrets and ConfigMaps they read. Call it before
  * impersonation, which must not change who is charged. */
 int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Exempts a node's denied or invalid request, and its running *step, so that a node cannot exhaust
+ * the account of an unrelated namespace. The request stays charged if the namespace's pods made it
+ * slow, because a tenant can cause denials by deleting pods. Does nothing for other callers. */
+void api_throttle_rejected(struct api_request *rq, struct tt_cpu_step *step);
 /* Runs `handle` for a public route whose cost depends on the objects of the namespace `ns`. An
  * anonymous caller is charged to an account that all such requests for `ns` share. That is not the
  * account of the namespace's ServiceAccounts, because anyone can send these requests. */

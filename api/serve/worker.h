@@ -183,7 +183,7 @@ void api_pools_free(struct tt_api_worker *worker);
 bool api_guard_needed(const struct api_request *rq);
 
 /* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it
- * is new, the RBAC index has changed (users), or one of the node's pods was deleted (agents).
+ * is new or the RBAC index has changed (users), or if one of the node's pods was deleted (agents).
  * Checks may be deferred to a later tick. Once the checks for one account and namespace have used
  * 100 ms of CPU time, their remaining streams that are due are ended even if authorized. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);

@@ -266,44 +266,80 @@ class CpuShare(unittest.TestCase):
 
         wait_for("a closed watch", is_any_closed, step_s=0)
 
+    def add_node(self, name):
+        """Creates a Node, and returns a client with its agent's certificate."""
+        self.cluster.issue("agent", name)
+        self.cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": name}}, codes=(201,))
+        return self.enterContext(self.cluster.client(user=name))
+
+    def create_pod(self, name, args=(), **spec):
+        spec |= {"nodeName": "n1", "containers": [{"name": "c", "image": "i", "args": args}]}
+        pod = {"metadata": {"name": name}, "spec": spec}
+        self.cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
+
+    def watch_as_node(self, node, version=""):
+        """Starts a watch of the Secret "s", and returns its response."""
+        connection = self.enterContext(contextlib.closing(node.open()))
+        query = f"watch=1&fieldSelector=metadata.name%3Ds&resourceVersion={version}"
+        connection.request("GET", f"{NS}/secrets?{query}")
+        return self.enterContext(connection.getresponse())
+
     def test_nodes_are_charged_for_the_references_of_each_namespace(self):
         cluster, poll, numbers = self.cluster, select.poll(), itertools.count()
-        cluster.issue("agent", "n1")
-        cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
-        node, bob = (self.enterContext(cluster.client(user=user)) for user in ("n1", "bob"))
-
-        def create_pod(name, args=(), **spec):
-            spec |= {"nodeName": "n1", "containers": [{"name": "c", "image": "i", "args": args}]}
-            pod = {"metadata": {"name": name}, "spec": spec}
-            cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
-
-        create_pod("z", imagePullSecrets=[{"name": "s"}])
+        node, bob = self.add_node("n1"), self.enterContext(cluster.client(user="bob"))
+        self.create_pod("z", imagePullSecrets=[{"name": "s"}])
         for _ in range(100):
-            connection = self.enterContext(contextlib.closing(node.open()))
-            connection.request("GET", f"{NS}/secrets?watch=1&fieldSelector=metadata.name%3Ds")
-            response = self.enterContext(connection.getresponse())
+            response = self.watch_as_node(node)
             self.assertEqual(response.status, 200)
             poll.register(response.fileno(), select.POLLIN)
 
         def add_large_pod():  # the authorizer parses these before it finds the reference
-            create_pod(f"a{next(numbers)}", ["s"] * 190000)
+            self.create_pod(f"a{next(numbers)}", ["s"] * 190000)
 
         def is_any_closed():
             add_large_pod()
-            create_pod("b")
+            self.create_pod("b")
             cluster.call("DELETE", f"{NS}/pods/b?gracePeriodSeconds=0")
             return poll.poll(500)  # these watches receive nothing but their end
 
-        def is_throttled():
+        def is_throttled(name):
             self.assertEqual(bob.call("GET", f"{NS}/secrets").code, 200)
-            return node.call("GET", f"{NS}/secrets/s").code == 429
+            return node.call("GET", f"{NS}/secrets/{name}").code == 429
 
         wait_for("a closed watch", is_any_closed, step_s=0)
         for _ in range(16):
             add_large_pod()
-        wait_for("a 429", is_throttled, step_s=0)
+        wait_for("a 429", lambda: is_throttled("s"), step_s=0)
         self.assertEqual(node.call("GET", "/api/v1/namespaces/kube-system/secrets/s").code, 403)
         self.assertEqual(node.call("GET", f"{NS}/pods/z").code, 200)
+        wait_for("a denial", lambda: not is_throttled("args"))
+        wait_for("a 429 for slow denials", lambda: is_throttled("args"), step_s=0)
+
+    def test_new_watches_of_a_node_are_not_closed(self):
+        node = self.add_node("n1")
+        self.create_pod("z", imagePullSecrets=[{"name": "s"}])
+        for i in range(4):
+            self.create_pod(f"a{i}", ["s"] * 190000)
+        version = self.cluster.call("GET", f"{NS}/secrets")["metadata"]["resourceVersion"]
+        watches, began_s = [], self.cpu_s()
+        while len(watches) < 100 and self.cpu_s() - began_s < 2:
+            watches.append(self.watch_as_node(node, version))
+        self.cluster.call("POST", f"{NS}/secrets", {"metadata": {"name": "s"}}, codes=(201,))
+        for watch in watches:
+            self.assertIn(b'"ADDED"', watch.readline())
+
+    def test_node_cannot_exhaust_the_account_of_an_unrelated_namespace(self):
+        node, hostile = self.add_node("n1"), self.add_node("n2")
+        spec = {"routes": [{"path": "/default", "match": "Exact"}] * 20000}
+        for i in range(12):  # the authorizer parses these before it denies a request for a Secret
+            host = {"metadata": {"name": f"h{i}", "finalizers": ["test/keep"]}, "spec": spec}
+            self.cluster.call("POST", "/apis/network.tutti.dev/v1/virtualhosts", host, codes=(201,))
+        self.create_pod("z", imagePullSecrets=[{"name": "s"}])
+        began_s, count = self.cpu_s(), itertools.count()
+        while next(count) < 1000 and self.cpu_s() - began_s < 9:
+            self.assertEqual(hostile.call("GET", f"{NS}/secrets/s").code, 403)
+            self.assertEqual(node.call("GET", f"{NS}/pods/z").code, 200)
+        self.assertEqual(node.call("GET", f"{NS}/secrets/s").code, 404)
 
     def test_pod_reaches_more_budgets_than_are_enqueued_immediately(self):
         path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
