@@ -175,6 +175,7 @@ struct tt_arena {
     size_t chunk_size;          /* default chunk payload, in bytes */
     size_t size_max;            /* limit of used */
     size_t used;                /* bytes allocated, including padding */
+    size_t failure_count;       /* of allocations; kept by a reset */
     bool holds_secret;          /* until the next reset */
 };
 
@@ -262,10 +263,12 @@ void *tt_arena_alloc(struct tt_arena *arena, size_t size)
     size_t rounded;
     size_t total;
     if (!tt_size_add(size > 0 ? size : 1, ARENA_ALIGN - 1, &rounded)) {
+        arena->failure_count++;
         return NULL;
     }
     rounded &= ~(size_t)(ARENA_ALIGN - 1);
     if (!tt_size_add(arena->used, rounded, &total) || total > arena->size_max) {
+        arena->failure_count++;
         return NULL;
     }
     struct arena_chunk *chunk = arena->chunks;
@@ -321,4 +324,9 @@ char *tt_arena_printf(struct tt_arena *arena, const char *fmt, ...)
 size_t tt_arena_used(const struct tt_arena *arena)
 {
     return arena->used;
+}
+
+size_t tt_arena_failure_count(const struct tt_arena *arena)
+{
+    return arena->failure_count;
 }

@@ -83,6 +83,9 @@ TT_MUST_USE;
  * until then. */
 void tt_arena_hold_secret(struct tt_arena *arena);
 size_t tt_arena_used(const struct tt_arena *arena);
+/* Returns the number of allocations that have failed since the arena was created. Compare it before
+ * and after a call whose result does not distinguish a failed allocation from a missing value. */
+size_t tt_arena_failure_count(const struct tt_arena *arena);
 TT_DEFINE_AUTO(tt_arena)
 
 #endif

@@ -11,9 +11,21 @@ enum { PLUGIN_COUNT = sizeof plugins / sizeof plugins[0] };
  * faster. A kind therefore needs no cached list of its plugins. */
 #define UNROLLED _Pragma("GCC unroll 64")
 
+/* Returns the plugins' result `r`, or TT_ETOOLARGE if they admitted the request although the arena
+ * has had more than `failure_count` failed allocations. A client can fill the arena, and a plugin
+ * that could not copy or parse an object may have taken it for absent. */
+static int check_memory(const struct tt_admission *admission, size_t failure_count, int r,
+                        struct tt_err *err)
+{
+    return r == TT_OK && tt_arena_failure_count(admission->arena) != failure_count
+               ? TT_TOO_LARGE(err, "the request")
+               : r;
+}
+
 int admission_chain_create(struct tt_admission *admission, struct tt_object *object,
                            struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -22,12 +34,13 @@ int admission_chain_create(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_create(admission, object, err);
         }
     }
-    return r;
+    return check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_update(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object *old, struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -36,12 +49,13 @@ int admission_chain_update(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_update(admission, object, old, err);
         }
     }
-    return r;
+    return check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_status_update(struct tt_admission *admission, struct tt_object *object,
                                   const struct tt_object *old, struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -50,12 +64,13 @@ int admission_chain_status_update(struct tt_admission *admission, struct tt_obje
             r = plugins[i]->on_status_update(admission, object, old, err);
         }
     }
-    return r;
+    return check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_validate(const struct tt_admission *admission, const struct tt_object *object,
                              struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -64,12 +79,13 @@ int admission_chain_validate(const struct tt_admission *admission, const struct 
             r = plugins[i]->validate(admission, object, err);
         }
     }
-    return r;
+    return check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_delete(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_delete_options *options, struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -78,6 +94,7 @@ int admission_chain_delete(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_delete(admission, object, options, err);
         }
     }
+    r = check_memory(admission, failure_count, r, err);
     if (r != TT_OK) {
         return r;
     }
@@ -88,6 +105,7 @@ int admission_chain_delete(struct tt_admission *admission, struct tt_object *obj
 int admission_chain_check_unused(struct tt_admission *admission, const struct tt_object_ref *ref,
                                  struct tt_err *err)
 {
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
@@ -96,5 +114,5 @@ int admission_chain_check_unused(struct tt_admission *admission, const struct tt
             r = plugins[i]->check_unused(admission, ref, err);
         }
     }
-    return r;
+    return check_memory(admission, failure_count, r, err);
 }

@@ -3,7 +3,8 @@
  *
  * Ownership: borrows its arguments.
  * Thread: any.
- * Errors: returns the first error of a plugin and skips the remaining plugins. */
+ * Errors: returns the first error of a plugin and skips the remaining plugins. Returns
+ * TT_ETOOLARGE if an allocation in the admission's arena failed, even if no plugin reported it. */
 #ifndef API_ADMISSION_CHAIN_H
 #define API_ADMISSION_CHAIN_H
 

@@ -151,6 +151,9 @@ int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod, str
     if (can_ignore_budget(pod)) {
         return TT_OK;
     }
+    if (labels != NULL && search.labels == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
     int r = admission_each(admission, &budgets, visit_budget, &search, err);
     if (r == TT_OK && search.count > 1) {
         return TT_FAIL(err, TT_EINTERNAL,

@@ -28,6 +28,7 @@ static void arena_enforces_its_maximum(void **state)
     assert_null(tt_arena_alloc(arena, SIZE_MAX));
     assert_non_null(tt_arena_alloc(arena, 16));
     assert_int_equal(tt_arena_used(arena), 128);
+    assert_int_equal(tt_arena_failure_count(arena), 2);
 }
 
 static void reset_restores_full_capacity(void **state)
