@@ -131,9 +131,10 @@ static int view_in(const struct tt_pass *pass, struct tt_arena *arena, const str
         return TT_FAIL(err, TT_EINVALID, "%.*s is not an object", TT_STR_ARG(item->key));
     }
     struct tt_str text;
+    size_t failure_count = tt_arena_failure_count(arena);
     if (!tt_item_json(pass->seal, item, arena, &text)) {
         *ret_view = view; /* encrypted: only key and revision are visible */
-        return TT_OK;
+        return tt_arena_failure_count(arena) == failure_count ? TT_OK : too_large(err);
     }
     int r = tt_renames_read(arena, text, &doc, err);
     if (r != TT_OK) {

@@ -92,8 +92,13 @@ int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char 
         r = tt_pass_row(pass, TT_STR(TT_EFFECT_TABLE), id, &item, err);
     }
     struct tt_effect_row row = {.item = item};
+    size_t failure_count = tt_arena_failure_count(pass->arena);
     if (r == TT_OK && item != NULL && !tt_effect_read(pass->arena, item, &row)) {
         row = (struct tt_effect_row){.item = item};
+        /* The controller would repeat an effect that seems absent, or stop waiting for it. */
+        if (tt_arena_failure_count(pass->arena) != failure_count) {
+            r = TT_TOO_LARGE(err, "the pass");
+        }
     }
     *ret_row = row;
     return r;

@@ -4,6 +4,7 @@
 
 #include "api/admission/deputy.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/effects/effect.h"
 #include "store/audit.h"
 #include "tests/unit/store/store_support.h"
 
@@ -55,6 +56,64 @@ static void impossible_writes_fail(void **state)
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_ENOTFOUND);
     assert_int_equal(tt_pass_delete(pass, &view, -1, NULL), TT_ENOTFOUND);
     assert_int_equal(pass->write_count, 1);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
+/* Leaves room in the pass's arena for keys, but not for a document. */
+static void fill_arena(struct tt_pass *pass)
+{
+    assert_non_null(
+        tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX - tt_arena_used(pass->arena) - 192));
+}
+
+static int open_large(const struct tt_pass_seal *seal, const struct tt_item *item,
+                      struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
+{
+    (void)seal, (void)item, (void)ret_text;
+    return tt_arena_alloc(arena, 1024) == NULL ? TT_TOO_LARGE(err, "the object") : TT_ECORRUPT;
+}
+
+static void a_full_arena_does_not_make_an_encrypted_object_opaque(void **state)
+{
+    (void)state;
+    const struct tt_item item = {.key = TT_STR("o/core/secrets/default/a"),
+                                 .value = {.codec = TT_CODEC_SEALED}};
+    const struct tt_pass_seal seal = {.open = open_large};
+    struct world *world = start();
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    pass->seal = &seal;
+    assert_int_equal(tt_pass_view(pass, &item, &view, NULL), TT_OK);
+    assert_null(view.root);
+    fill_arena(pass);
+    assert_int_equal(tt_pass_view(pass, &item, &view, NULL), TT_ETOOLARGE);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
+static void a_full_arena_does_not_hide_an_effect(void **state)
+{
+    (void)state;
+    const struct tt_object_ref ref = world_ref("", "configmaps", "default", "a");
+    struct world *world = start();
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_effect_row row;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1024);
+    tt_buf_printf(&json, "{\"token\":\"%0512d\"}", 0);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    TT_AUTO_FREE char *id = tt_xasprintf("%.*s.run", TT_STR_ARG(tt_view_uid(&view)));
+    assert_int_equal(tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), tt_str_c(id), &json, NULL),
+                     TT_OK);
+    world_commit(world, pass);
+    pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_effect_get(pass, &view, "run", &row, NULL), TT_OK);
+    assert_int_equal(row.state, TT_EFFECT_OPEN);
+    fill_arena(pass);
+    assert_int_equal(tt_effect_get(pass, &view, "run", &row, NULL), TT_ETOOLARGE);
     tt_pass_free(pass);
     world_free(world);
 }
@@ -175,6 +234,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_generated_name_that_the_pass_has_used_is_drawn_again),
         cmocka_unit_test(impossible_writes_fail),
+        cmocka_unit_test(a_full_arena_does_not_make_an_encrypted_object_opaque),
+        cmocka_unit_test(a_full_arena_does_not_hide_an_effect),
         cmocka_unit_test(every_write_of_a_large_pass_is_attributed_to_its_user),
         cmocka_unit_test(secret_reads_are_attributed_to_every_user),
         cmocka_unit_test(a_pass_fails_if_the_store_would_ignore_a_record),
