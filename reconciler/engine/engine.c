@@ -34,12 +34,13 @@ enum {
     BACKOFF_MS_MIN = 20,
     BACKOFF_MS_MAX = 30000,
     RESYNC_AFTER_OVERFLOW_MS = 1000,
-    SCRATCH_MAX = 32 << 20, /* both sides of a change, parsed */
-    TIME_SLICE_MS = 5,      /* time slice of dispatch before it yields */
-    KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
-    REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
-    WAITING_KEYS_MAX = 48,  /* per controller, waiting for webhooks; divided among namespaces */
-    CPU_QUIET_FACTOR = 1,   /* covers the commit between two passes of another namespace */
+    /* Both sides of a change, parsed. Observers take a side that does not fit for absent. */
+    SCRATCH_MAX = 2 * TT_PASS_ARENA_MAX,
+    TIME_SLICE_MS = 5,     /* time slice of dispatch before it yields */
+    KINDS_WAIT_MS = 20,    /* requeue delay while kind definitions compile */
+    REVIEW_MS_MAX = 60000, /* deadline for all webhook calls of one key */
+    WAITING_KEYS_MAX = 48, /* per controller, waiting for webhooks; divided among namespaces */
+    CPU_QUIET_FACTOR = 1,  /* covers the commit between two passes of another namespace */
     /* A namespace waits while this many bytes of its appends to streams are in flight. An append
      * takes little CPU time here, but every later write waits for it in the log. */
     APPENDING_SIZE_MAX = 256 << 10,

@@ -14,6 +14,7 @@
 #include "base/loop.h"
 #include "base/map.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/observer.h"
 #include "reconciler/engine/quarantine.h"
 #include "store/direct.h"
 
@@ -79,6 +80,7 @@ struct fixture {
     struct tt_propose_op ops[128];
     size_t op_count;
     _Atomic size_t effects_observed; /* effects of uid "u" that were observed */
+    _Atomic size_t dense_observed;   /* changes of the object "a" that could be parsed */
 };
 
 static void ignore(struct tt_propose_op *op)
@@ -253,6 +255,51 @@ static void changes_are_followed(void **state)
     assert_true(wait_for_copy(f, "a", "1"));
     put(f, "a", "2");
     assert_true(wait_for_copy(f, "a", "2"));
+}
+
+/* Parses the previous state first, as most observers do. */
+static bool is_readable(const struct tt_change *change, const struct tt_object_ref *ref,
+                        struct tt_observer *observer)
+{
+    struct tt_view view;
+    (void)ref;
+    return (change->prev == NULL || tt_observe_view(observer, change->prev, &view)) &&
+           tt_observe_view(observer, change->item, &view);
+}
+
+/* Writes an object of nearly the maximum size. Single digits take the most memory to parse. */
+static void put_dense(struct fixture *f)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, TT_OBJECT_SIZE_MAX);
+    tt_buf_c(&json, "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"a\","
+                    "\"labels\":{\"want\":\"1\"}},\"data\":{\"have\":\"1\"},\"digits\":[0");
+    while (json.len < TT_OBJECT_SIZE_MAX - JSON_SIZE) {
+        tt_buf_c(&json, ",0");
+    }
+    tt_buf_c(&json, "]}");
+    put_json(f, "o/core/configmaps/default/a", json.ptr);
+}
+
+static void count_readable(struct tt_controller *self, const struct tt_change *change,
+                           const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    TT_CONTAINER_OF(self, struct fixture, controller)->dense_observed +=
+        tt_str_eq_c(ref->name, "a") && is_readable(change, ref, observer);
+}
+
+static void both_sides_of_a_change_of_a_dense_object_are_parsed(void **state)
+{
+    struct fixture *f = *state;
+    f->controller.observe = count_readable;
+    start(f);
+    put(f, "before", "1");
+    assert_true(wait_for_copy(f, "before", "1"));
+    put_dense(f);
+    put_dense(f);
+    put(f, "after", "1");
+    assert_true(wait_for_copy(f, "after", "1"));
+    assert_int_equal(f->dense_observed, 2);
 }
 
 static void changes_during_the_sync_interval_are_observed(void **state)
@@ -523,6 +570,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(quarantined_objects_wait_for_their_release, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_are_followed, setup, teardown),
+        cmocka_unit_test_setup_teardown(both_sides_of_a_change_of_a_dense_object_are_parsed, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(changes_during_the_sync_interval_are_observed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(change_after_unrelated_traffic_is_observed, setup,
