@@ -28,6 +28,7 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_policy.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
+#include "reconciler/infrastructure/stack/stack_scope.h"
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
@@ -37,6 +38,7 @@ enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500, CACHES_MAX = 16384 };
 struct stack_controller {
     struct tt_controller base;            /* the embedded engine controller */
     struct stack_caches *caches;          /* owned; stack_memory.h */
+    struct tt_map *scopes;                /* owned; stack_scope.h */
     struct stack_parsed parsed;           /* the parsed Stack that is being applied */
     size_t stack_count;                   /* Stacks in the cluster */
     struct tt_rbac *rbac;                 /* owned; for tt_pass_identity */
@@ -687,6 +689,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
         stack->world.mutate = mutate;
     }
     r = r == TT_OK ? reconcile_in_rounds(controller, stack, err) : r;
+    stack_scope_update(controller->scopes, stack);
     stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);
     if (r != TT_EBUSY || stack->view.item == NULL) {
         return r;
@@ -697,7 +700,8 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
 
 /* ---- watches ---- */
 
-static void observe_marked(struct tt_observer *observer, const struct tt_item *item)
+static void observe_marked(const struct stack_controller *self, struct tt_observer *observer,
+                           const struct tt_item *item)
 {
     static const struct tt_str annotations = {"annotations", 11}; /* most objects have none */
     struct tt_view view;
@@ -706,7 +710,8 @@ static void observe_marked(struct tt_observer *observer, const struct tt_item *i
         tt_observe_view(observer, item, &view)) {
         struct tt_str mark = tt_stack_mark(view.root), ns, name; /* clients can set any text */
         if (tt_object_key_split(mark, &ns, &name) && tt_object_name_is_possible(ns) &&
-            tt_object_name_is_possible(name)) {
+            tt_object_name_is_possible(name) &&
+            (tt_str_eq(ns, view.ref.ns) || stack_scope_includes(self->scopes, mark, view.ref.ns))) {
             tt_observe_add(observer, mark, 0);
         }
     }
@@ -721,8 +726,8 @@ static void stack_observe(struct tt_controller *self, const struct tt_change *ch
         controller->stack_count -= change->item == NULL;
     }
     if (controller->stack_count > 0) { /* a new Stack checks all its objects anyway */
-        observe_marked(observer, change->item);
-        observe_marked(observer, change->prev);
+        observe_marked(controller, observer, change->item);
+        observe_marked(controller, observer, change->prev);
     }
 }
 
@@ -731,6 +736,8 @@ static void stack_reset(struct tt_controller *controller)
 {
     struct stack_controller *self = (struct stack_controller *)controller;
     self->stack_count = 0;
+    tt_map_free(self->scopes);
+    self->scopes = stack_scopes_new();
     tt_rounds_clear(self->writes);
     tt_rounds_clear(self->deletions);
 }
@@ -739,6 +746,7 @@ static void stack_free(struct tt_controller *controller)
 {
     struct stack_controller *self = (struct stack_controller *)controller;
     stack_caches_free(self->caches);
+    tt_map_free(self->scopes);
     stack_parsed_drop(&self->parsed);
     tt_rbac_unref(self->rbac);
     tt_rounds_free(self->writes);
@@ -768,6 +776,7 @@ struct tt_controller *tt_stack_controller_new(void)
 {
     struct stack_controller *self = TT_NEW(struct stack_controller);
     self->caches = stack_caches_new(CACHES_MAX);
+    self->scopes = stack_scopes_new();
     self->writes = tt_rounds_new(0); /* a quota can have room again at any time */
     self->deletions = tt_rounds_new(TT_ROUND_BACKOFF_MS_MAX);
     tt_controller_init(&self->base, &declaration);

@@ -1,5 +1,5 @@
-/* Tests that a pass does not repeat a scan for each of a Stack's many objects, and that it does not
- * scan another Stack's inventory. */
+/* Tests that a pass does not repeat a scan for each of a Stack's many objects or scan another
+ * Stack's inventory, and that unrelated objects cause no passes. */
 #include "reconciler/engine/deputy.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
@@ -133,6 +133,34 @@ static void rejected_services_are_admitted_over_several_passes(void **state)
     }
 }
 
+static void only_namespaces_with_resources_enqueue_a_stack(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref map = world_ref("", "configmaps", "managed", "map");
+    const struct tt_object_ref class = world_ref("scheduling.k8s.io", "priorityclasses", "", "low");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"managed\"}}");
+    world_create(world, STACK, "Stack", "default",
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":["
+                 "{\"name\":\"low\",\"object\":{\"apiVersion\":\"scheduling.k8s.io/v1\","
+                 "\"kind\":\"PriorityClass\",\"value\":1}},"
+                 "{\"name\":\"map\",\"object\":{\"apiVersion\":\"v1\","
+                 "\"kind\":\"ConfigMap\",\"metadata\":{\"namespace\":\"managed\"}}}]}}");
+    world_settle(world);
+    world_create(world, "v1", "ConfigMap", "tenant",
+                 "{\"metadata\":{\"name\":\"a\","
+                 "\"annotations\":{\"infra.tutti.dev/stack\":\"default/shop\"}}}");
+    world_create(world, "v1", "ConfigMap", "tenant",
+                 "{\"metadata\":{\"name\":\"b\","
+                 "\"annotations\":{\"infra.tutti.dev/stack\":\"default/missing\"}}}");
+    assert_false(world_step(world, 0));
+    world_delete(world, map);
+    world_run(world);
+    assert_true(exists(world, map));
+    world_delete(world, class);
+    world_run(world);
+    assert_true(exists(world, class));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -141,6 +169,7 @@ int main(void)
         TEST(renamed_resources_share_one_scan_of_the_inventory),
         TEST(protection_checks_share_one_scan_of_the_inventory),
         TEST(mark_with_a_dot_does_not_remove_the_rows_of_another_stack),
+        TEST(only_namespaces_with_resources_enqueue_a_stack),
         TEST(services_are_created_over_several_passes),
         TEST(rejected_services_are_admitted_over_several_passes),
     };
