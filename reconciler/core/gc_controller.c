@@ -32,7 +32,7 @@
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
-enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
+enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000, FOREIGN_ORPHAN_MS = 10000 };
 /* An index entry takes ten times the memory of its reference. An object with more owners than this
  * is therefore indexed as a possible dependent of all objects in its namespace and of all
  * cluster-scoped ones. */
@@ -56,6 +56,7 @@ struct gc_pass {
     size_t left;                /* dependents that still block it */
     struct tt_round round;      /* reviews `object`, or its dependents if it is an owner */
     bool orphan;                /* otherwise foreground deletion */
+    bool skips_foreign;         /* ignores the dependents in other namespaces */
     int result;                 /* first error while visiting dependents */
     struct tt_err *err;         /* borrowed; describes `result` */
 };
@@ -250,6 +251,13 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
                     : collect(rec, dependent, err);
 }
 
+/* Reports whether the owner's deletion ignores the possible dependent with this key. */
+static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
+{
+    struct tt_object_ref ref;
+    return rec->skips_foreign && tt_key_parse(key, &ref) && !tt_str_eq(ref.ns, rec->object.ref.ns);
+}
+
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
 static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
 {
@@ -257,6 +265,9 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
     size_t i;
     size_t count;
     yyjson_val *reference;
+    if (is_skipped(rec, dependent->item->key)) {
+        return TT_OK;
+    }
     yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
                        reference)
     {
@@ -264,9 +275,6 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
             continue;
         }
         bool blocks = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
-        struct tt_str ns = rec->object.ref.ns;
-        /* An object outside the owner's namespace is never collected, so it must not block. */
-        blocks = blocks && (ns.len == 0 || tt_str_eq(ns, dependent->ref.ns));
         rec->left += rec->orphan || blocks ? 1 : 0;
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
@@ -284,7 +292,7 @@ static void visit_key(void *ctx, struct tt_str key)
     struct gc_pass *rec = ctx;
     const struct tt_item *item = tt_version_get(rec->pass->version, key);
     struct tt_view dependent;
-    if (rec->result != TT_OK || item == NULL) {
+    if (rec->result != TT_OK || item == NULL || is_skipped(rec, key)) {
         return;
     }
     rec->result = tt_pass_peek(rec->pass, item, &dependent, rec->err);
@@ -318,10 +326,23 @@ static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
     return r;
 }
 
+/* Reports whether the deletion of a namespaced owner ignores the objects outside its namespace,
+ * whose references are invalid. An orphan deletion removes these references, because the objects
+ * would otherwise be collected, but not for long, because their writers can keep adding more. */
+static bool skips_foreign(const struct gc_pass *rec)
+{
+    uint64_t deleted_ms = 0;
+    return rec->object.ref.ns.len > 0 &&
+           (!rec->orphan ||
+            !tt_time_parse(tt_view_str(&rec->object, "metadata.deletionTimestamp"), &deleted_ms) ||
+            rec->pass->now_ms >= deleted_ms + FOREIGN_ORPHAN_MS);
+}
+
 static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt_err *err)
 {
     rec->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
     rec->uid = tt_view_uid(&rec->object);
+    rec->skips_foreign = skips_foreign(rec);
     rec->round = tt_round_begin(rec->self->rounds, rec->pass, tt_str_hash(rec->uid));
     int r = visit_dependents(rec, err);
     if (r != TT_OK) {

@@ -1,0 +1,79 @@
+/* Tests the deletion of an owner to which objects in another namespace refer. */
+#include "tests/unit/reconciler/settle.h"
+
+#include "reconciler/core/core.h"
+
+#define OWNER "o/core/configmaps/shop/owner"
+
+static bool exists(struct world *world, const char *key)
+{
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    return tt_version_get(version, tt_str_c(key)) != NULL;
+}
+
+/* Creates the ConfigMap other/d<number>, which refers to the owner. */
+static void create_dependent(struct world *world, int number)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", "shop", "owner");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view owner;
+    assert_int_equal(tt_pass_get(pass, &ref, &owner, NULL), TT_OK);
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"d%d\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+                     "\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%.*s\","
+                     "\"blockOwnerDeletion\":true}]}}",
+                     number, TT_STR_ARG(tt_view_uid(&owner)));
+    world_create(world, "v1", "ConfigMap", "other", json);
+}
+
+/* Deletes the owner while it gains a new dependent every second. Returns the seconds that the
+ * deletion takes, at most 60. */
+static int time_deletion(struct world *world, enum tt_propagation propagation)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", "shop", "owner");
+    const struct tt_deletion_options options = {
+        .now_ms = world->now_ms, .grace_seconds = -1, .propagation = propagation};
+    struct tt_view view;
+    struct tt_object object;
+    enum tt_deletion deletion;
+    int seconds = 0;
+    world_add(world, tt_gc_controller_new(TT_GC_OWNERS_MAX));
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
+    assert_int_equal(tt_object_prepare_delete(&object, &options, &deletion, NULL), TT_OK);
+    assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), TT_OK);
+    world_commit(world, pass);
+    for (; seconds < 60 && exists(world, OWNER); seconds++) {
+        create_dependent(world, seconds);
+        world_run(world);
+        world->now_ms += 1000;
+    }
+    return seconds;
+}
+
+static void another_namespace_delays_an_orphan_deletion_briefly(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    assert_in_range(time_deletion(world, TT_PROPAGATE_ORPHAN), 1, 11);
+    assert_true(exists(world, "o/core/configmaps/other/d0"));
+    world_free(world);
+}
+
+static void another_namespace_does_not_delay_a_foreground_deletion(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    assert_int_equal(time_deletion(world, TT_PROPAGATE_FOREGROUND), 1);
+    world_free(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(another_namespace_delays_an_orphan_deletion_briefly),
+        cmocka_unit_test(another_namespace_does_not_delay_a_foreground_deletion)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
