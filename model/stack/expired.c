@@ -23,7 +23,8 @@ const struct tt_item *tt_expired_get(const struct tt_version *version,
 }
 
 int tt_expired_find_stack(struct tt_version *version, const struct tt_object_ref *ref,
-                          yyjson_val *object, struct tt_stack_id *ret_stack, struct tt_err *err)
+                          yyjson_val *object, uint64_t *scanned_size, struct tt_stack_id *ret_stack,
+                          struct tt_err *err)
 {
     struct tt_stack_id stack = {.name = tt_stack_mark(object)};
     *ret_stack = (struct tt_stack_id){TT_STR(""), TT_STR("")};
@@ -34,6 +35,7 @@ int tt_expired_find_stack(struct tt_version *version, const struct tt_object_ref
     struct tt_inventory inventory = {0};
     int r = tt_inventory_read(version, scratch, &stack, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
+        *scanned_size += inventory.items[i].item->value.bytes.len;
         if (tt_is_same_object(&inventory.items[i].ref, ref)) {
             *ret_stack = stack;
         }

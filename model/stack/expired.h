@@ -25,9 +25,9 @@ const struct tt_item *tt_expired_get(const struct tt_version *version,
                                      const struct tt_object_ref *ref);
 /* Sets *ret_stack to the Stack that manages `object`, whose identity is `ref`: the Stack that its
  * annotation names, provided that Stack's inventory lists `ref`. Otherwise the name is empty. The
- * result borrows from `object`. */
+ * result borrows from `object`. Adds the bytes of the inventory to *scanned_size. */
 int tt_expired_find_stack(struct tt_version *version, const struct tt_object_ref *ref,
-                          yyjson_val *object, struct tt_stack_id *ret_stack,
+                          yyjson_val *object, uint64_t *scanned_size, struct tt_stack_id *ret_stack,
                           struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -6,7 +6,8 @@
 int tt_pass_record_expiry(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
 {
     struct tt_stack_id stack;
-    int r = tt_expired_find_stack(pass->version, &view->ref, view->root, &stack, err);
+    int r = tt_expired_find_stack(pass->version, &view->ref, view->root, &pass->scanned_size,
+                                  &stack, err);
     if (r != TT_OK || stack.name.len == 0 || tt_view_is_deleting(view)) {
         return r;
     }

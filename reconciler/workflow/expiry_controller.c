@@ -24,12 +24,13 @@
 #include "reconciler/workflow/workflow.h"
 
 enum {
-    TAKEN_MAX = 64,          /* executions per pass */
-    TEXT_SIZE_MAX = 4 << 20, /* bytes of their objects; the last may exceed it */
-    ROWS_BESIDE = 5,         /* writes per execution besides its history */
-    STALE_MAX = 64 << 20,    /* bytes pinned by stale entries */
-    YOUNG_MS = 60 * 1000,    /* exempt from early eviction for this long */
-    RECHECK_MS = 30 * 1000,  /* interval of the limit check */
+    TAKEN_MAX = 64,               /* executions per pass */
+    TEXT_SIZE_MAX = 4 << 20,      /* bytes of their objects; the last may exceed it */
+    SCANNED_SIZE_MAX = 256 << 10, /* bytes of the inventories that their Stack annotations name */
+    ROWS_BESIDE = 5,              /* writes per execution besides its history */
+    STALE_MAX = 64 << 20,         /* bytes pinned by stale entries */
+    YOUNG_MS = 60 * 1000,         /* exempt from early eviction for this long */
+    RECHECK_MS = 30 * 1000,       /* interval of the limit check */
     NAMESPACES_MAX = 1 << 20,
     KEPT_MAX = 1000000,
     KEPT_MIN = 100,        /* per namespace, when the store is filling */
@@ -314,7 +315,7 @@ static int remove_many(struct ns_queue *queue, struct tt_pass *pass, struct surp
     size_t size = 0, postponed_from = queue->young.count;
     bool fits = true;
     int r = TT_OK;
-    while (r == TT_OK && fits && size < TEXT_SIZE_MAX &&
+    while (r == TT_OK && fits && size < TEXT_SIZE_MAX && pass->scanned_size < SCANNED_SIZE_MAX &&
            old->taken_count + queue->young.count - postponed_from < TAKEN_MAX &&
            take(old, earliest_ms, surplus.count > 0 || surplus.size > 0, &item)) {
         size += item->value.bytes.len;

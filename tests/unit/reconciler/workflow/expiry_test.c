@@ -219,11 +219,40 @@ static void brief_clock_step_deletes_nothing(void **state)
     assert_deleted(world);
 }
 
+static void a_pass_does_not_read_a_large_inventory_repeatedly(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 1 << 20);
+    tt_buf_printf(&row, "{\"needs\":[\"%0*d\"]}", 300000, 0);
+    run(world, quick, "\"stateMachine\":\"m\"");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(
+        tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), TT_STR("other.large.a"), &row, NULL), TT_OK);
+    world_commit(world, pass);
+    for (int i = 0; i < 3; i++) {
+        TT_AUTO_FREE char *text = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"e%d\",\"annotations\":{\"infra.tutti.dev/stack\":"
+            "\"other/large\"}},\"spec\":{\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60}}",
+            i);
+        world_create(world, GROUP "/v1", "Execution", "shop", text);
+    }
+    world_settle(world);
+    world->now_ms += 61000;
+    for (uint64_t left = 3; left > 0; left--) {
+        assert_true(world_step(world, 1));
+        assert_int_equal(rows(world, "histories"), left); /* "e" has no TTL */
+        world->now_ms++;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(brief_clock_step_deletes_nothing, setup, teardown),
         cmocka_unit_test(the_limit_follows_the_memory),
+        cmocka_unit_test_setup_teardown(a_pass_does_not_read_a_large_inventory_repeatedly, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(final_state_of_a_stack_counts_toward_the_share, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(expired_executions_are_deleted_in_one_commit, setup,
