@@ -206,6 +206,29 @@ class Stacks(DeputyTest):
                 self.edit(path, **patch)
                 self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
 
+    def test_server_keeps_its_finalizer(self):
+        """The second finalizer holds the Server. Its provider is not installed."""
+        self.grant("web", rule(INFRA, "serverproviders", "use"))
+        servers, hold = self.path(INFRA, "servers"), "example.com/hold"
+        web, own = f"{servers}/web", f"{INFRA}/server"
+        server = {"metadata": {"name": "web", "finalizers": [own, hold]},
+                  "spec": {"provider": "none"}}  # fmt: skip
+        self.call("POST", servers, server, "ann")
+        patch = {"metadata": {"finalizers": [hold]}}
+        self.assertIn(own, self.call("PATCH", web, patch, "ann")["metadata"]["finalizers"])
+        self.assertNotIn(own, self.call("PATCH", web, patch)["metadata"]["finalizers"])
+
+        # A Server whose provider may have run keeps its finalizer while the deletion fails.
+        def is_provisioned():
+            self.call("PATCH", f"{web}/status", {"status": {"provisioned": True}})
+            return own in self.call("GET", web)["metadata"]["finalizers"]
+
+        wait_for("the finalizer", is_provisioned)
+        self.call("DELETE", web, user="ann")
+        self.forbidden("permission to update serverproviders", "PATCH", web, patch, user="ann")
+        self.call("PATCH", web, {"metadata": {"finalizers": None}})
+        self.assertFalse(self.exists(web))
+
     def test_repair_covers_additional_locations(self):
         self.grant("web", rule(INFRA, "playbooks", "use"),
                    rule(INFRA, "serverproviders", "use", resourceNames=["none"]))  # fmt: skip
