@@ -598,11 +598,12 @@ static void index_nested(const struct execution_controller *self, const struct t
 {
     char text[TERM_SIZE];
     struct tt_str root = tt_view_str(view, "spec.outermost"), kind, owner, uid;
-    if (root.len == 0 ||
-        (tt_view_controller(view, &kind, &owner, &uid) && tt_str_eq(owner, root))) {
-        return; /* the root's own state limits the children that it waits for */
+    if (root.len == 0) {
+        return;
     }
-    if (exists && tt_view_str(view, "status.completionTime").len == 0) {
+    /* The root's own state limits the children that it waits for. Owners can change. */
+    bool is_awaited = tt_view_controller(view, &kind, &owner, &uid) && tt_str_eq(owner, root);
+    if (exists && !is_awaited && tt_view_str(view, "status.completionTime").len == 0) {
         tt_index_add(self->nested, term_of(text, view), view->ref.name);
     } else {
         tt_index_remove(self->nested, term_of(text, view), view->ref.name);

@@ -1,4 +1,5 @@
 /* Tests executions on a virtual clock. The test acts as the worker. */
+#include "lib/json/build.h"
 #include "model/object/condition.h"
 #include "tests/unit/reconciler/workflow/executions.h"
 
@@ -469,6 +470,14 @@ static void create_nested(struct world *world, int number)
     world_create(world, GROUP "/v1", "Execution", "shop", text);
 }
 
+static void give_to_root(struct tt_object *execution)
+{
+    yyjson_mut_val *owners = TT_JSON_BUILD(
+        execution->doc, "[{apiVersion: %, kind: %, name: %, uid: %, controller: true}]",
+        TT_IN(GROUP "/v1"), TT_IN("Execution"), TT_IN("e"), TT_IN("u"));
+    assert_true(tt_json_set(execution->doc, execution->root, "metadata.ownerReferences", owners));
+}
+
 static void executions_within_executions_are_counted(void **state)
 {
     enum { INNER = 10000, BATCH = 1000 };
@@ -491,6 +500,16 @@ static void executions_within_executions_are_counted(void **state)
     }
     run(world, endless, "\"stateMachine\":\"m\",\"depth\":1,\"outermost\":\"e\"");
     assert_status(world, "status.error", "\"StepFunctions.ExecutionLimitExceeded\"");
+    /* A change of the owner must remove the entries, which would otherwise outlive the objects. */
+    world_edit(world, world_ref(GROUP, "executions", "shop", "inner-0"), give_to_root);
+    world_edit(world, world_ref(GROUP, "executions", "shop", "inner-1"), give_to_root);
+    world_create(world, GROUP "/v1", "Execution", "shop",
+                 "{\"metadata\":{\"name\":\"f\"},\"spec\":{\"stateMachine\":\"m\",\"depth\":1,"
+                 "\"outermost\":\"e\"}}");
+    world_settle(world);
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    assert_true(tt_version_count_range(version, TT_STR("o/" GROUP "/executions/"),
+                                       TT_STR("o/" GROUP "/executions0")) > INNER + 2);
 }
 
 static const char waits_for_nested[] =
