@@ -9,6 +9,7 @@
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/observer.h"
 #include "reconciler/engine/ownership.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -125,7 +126,7 @@ static void observe_primary(struct tt_controller *controller, const struct tt_ch
 {
     const struct tt_primary_resource *primary = &controller->resource;
     bool enqueues = primary->predicate == NULL || primary->predicate(change, ref, observer);
-    if (!enqueues && controller->primary_keys == NULL) {
+    if (!enqueues && controller->primary_keys == NULL && change->item != NULL) {
         return;
     }
     TT_AUTO_BUF struct tt_buf key;
@@ -139,7 +140,10 @@ static void observe_primary(struct tt_controller *controller, const struct tt_ch
             update(controller->primary_keys, TT_STR(ALL_TERM), tt_buf_view(&key));
         }
     }
-    if (enqueues) {
+    /* A deletion ends the delay of a key regardless of the predicate. The keys of deleted objects,
+     * which no store share limits, would otherwise accumulate. */
+    if (enqueues ||
+        (change->item == NULL && tt_key_queue_has(observer->queue, tt_buf_view(&key)))) {
         tt_observe_add(observer, tt_buf_view(&key), 0);
     }
 }

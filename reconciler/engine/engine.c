@@ -29,7 +29,7 @@
 
 enum {
     RUNS_MAX = 16,      /* default limit of commits in flight per controller */
-    KEYS_MAX = 1 << 20, /* per controller */
+    KEYS_MAX = 1400000, /* per controller; one namespace can have three quarters */
     MAILBOX_MAX = 4096,
     BACKOFF_MS_MIN = 20,
     BACKOFF_MS_MAX = 30000,
@@ -725,7 +725,8 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
                                          .backoff_ms_min = BACKOFF_MS_MIN,
                                          .backoff_ms_max = BACKOFF_MS_MAX,
-                                         .wait_ms = namespace_wait_ms};
+                                         .wait_ms = namespace_wait_ms,
+                                         .has_shares = true};
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
         limits.ctx = &engine->lanes[i];

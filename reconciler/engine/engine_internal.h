@@ -62,6 +62,7 @@ struct tt_engine {
     struct tt_buf listed;       /* while listing: the first key not yet observed */
     bool is_paused;             /* after a restore; as of the last listing */
     bool resync_due;            /* a queue overflowed: list everything again */
+    uint64_t resync_after_ms;   /* earliest start of the next listing for resync_due */
 };
 
 static inline uint64_t now_ms(const struct tt_engine *engine)
@@ -82,8 +83,9 @@ void engine_resync(struct tt_engine *engine);
  * forever for one whose change was not observed. */
 void engine_list_step(struct tt_engine *engine);
 /* Observes the changes up to the newest version, then calls each controller's `poll`. Starts a
- * listing instead if a queue overflowed, the history was compacted, or a Quarantine or the pause
- * after a restore was created or deleted. Does nothing unless this server leads. */
+ * listing instead if a queue overflowed (not before resync_after_ms), the history was compacted, or
+ * a Quarantine or the pause after a restore was created or deleted. Does nothing unless this server
+ * leads. */
 void engine_follow(struct tt_engine *engine);
 /* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
  * when it is set or the host resumes. Most delays end at a wall time, and an early pass is

@@ -10,6 +10,9 @@ enum {
     LIST_STEP = 256,          /* rows listed before yielding: a few milliseconds */
     CLOCK_STEP_MS_MIN = 500,  /* smaller differences between the clocks are not steps */
     CLOCK_UNSTEADY_MS = 5000, /* further steps are expected for this long after one */
+    /* A listing delays all namespaces, and a namespace whose share of a queue is full overflows it
+     * again during the listing. */
+    OVERFLOW_LISTING_INTERVAL_MS = 5 * 60 * 1000,
 };
 
 /* Offers an open effect to the effect dispatcher, or enqueues the key that requested a finished
@@ -174,7 +177,8 @@ void engine_follow(struct tt_engine *engine)
     if (engine->term == 0) {
         return;
     }
-    if (engine->resync_due && !engine->is_listing) {
+    if (engine->resync_due && !engine->is_listing && now_ms(engine) >= engine->resync_after_ms) {
+        engine->resync_after_ms = now_ms(engine) + OVERFLOW_LISTING_INTERVAL_MS;
         engine_resync(engine);
         return;
     }

@@ -17,6 +17,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
+#include "base/share.h"
 #include "model/object/keys.h"
 
 enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
@@ -33,6 +34,7 @@ struct entry {
     struct tt_list in_flow; /* while KEY_READY */
     struct tt_list link;    /* in `ready` or `active`, unless KEY_DELAYED */
     struct tt_str key;      /* the map's own copy */
+    struct tt_share *share; /* its unit of `shares`; NULL if the queue has none */
     uint64_t due_ms;        /* when it is or was due; while KEY_ACTIVE: when it was taken */
     size_t heap_slot;       /* index in `heap`, while KEY_DELAYED */
     uint32_t failures;      /* consecutive */
@@ -45,6 +47,7 @@ struct entry {
 struct tt_key_queue {
     struct tt_key_queue_limits limits; /* immutable */
     struct tt_map *entries;            /* key to entry; owns the entries */
+    struct tt_share_pool *shares;      /* owned; entries by namespace; NULL unless has_shares */
     struct tt_list ready;              /* KEY_READY entries, oldest first */
     struct tt_map *flows;              /* namespace to flow; owns the flows */
     struct tt_list turns;              /* the flows; the first is served next */
@@ -58,13 +61,21 @@ struct tt_key_queue {
     size_t active_count; /* taken and not done; they survive a clear */
 };
 
+static void entry_free(void *value)
+{
+    struct entry *entry = value;
+    tt_share_release(entry->share);
+    tt_free(entry);
+}
+
 struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
 {
     TT_ASSERT(limits->key_count_max > 0);
     TT_ASSERT(limits->backoff_ms_min > 0 && limits->backoff_ms_min <= limits->backoff_ms_max);
     struct tt_key_queue *queue = TT_NEW(struct tt_key_queue);
     queue->limits = *limits;
-    queue->entries = tt_map_new(limits->key_count_max, tt_free);
+    queue->entries = tt_map_new(limits->key_count_max, entry_free);
+    queue->shares = limits->has_shares ? tt_share_pool_new(limits->key_count_max) : NULL;
     tt_list_init(&queue->ready);
     queue->flows = tt_map_new(limits->key_count_max, tt_free);
     tt_list_init(&queue->turns);
@@ -79,6 +90,7 @@ void tt_key_queue_free(struct tt_key_queue *queue)
         return;
     }
     tt_map_free(queue->entries);
+    tt_share_pool_free(queue->shares);
     tt_map_free(queue->flows);
     tt_free(queue->heap);
     TT_ASSERT(pthread_mutex_destroy(&queue->lock) == 0);
@@ -226,14 +238,16 @@ static void make_ready(struct tt_key_queue *queue, struct entry *entry)
     queue->ready_count++;
 }
 
-/* Creates an entry whose state is not yet set. Returns NULL if the queue is full. */
+/* Creates an entry whose state is not yet set. Returns NULL if there is no room for it. */
 static struct entry *entry_new(struct tt_key_queue *queue, struct tt_str key)
 {
     struct entry *entry = TT_NEW(struct entry);
     tt_list_init(&entry->link);
     tt_list_init(&entry->in_flow);
-    if (tt_map_set(queue->entries, key, entry, NULL) != TT_OK) {
-        tt_free(entry);
+    entry->share = queue->shares != NULL ? tt_share_take(queue->shares, flow_name(key)) : NULL;
+    if ((queue->shares != NULL && entry->share == NULL) ||
+        tt_map_set(queue->entries, key, entry, NULL) != TT_OK) {
+        entry_free(entry);
         return NULL;
     }
     entry->key = tt_map_key(queue->entries, key);
@@ -269,6 +283,11 @@ bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t
         unlock(queue);
     }
     return true;
+}
+
+bool tt_key_queue_has(const struct tt_key_queue *queue, struct tt_str key)
+{
+    return tt_map_get(queue->entries, key) != NULL;
 }
 
 void tt_key_queue_advance(struct tt_key_queue *queue, uint64_t by_ms, uint64_t now_ms)

@@ -6,7 +6,8 @@
  *
  * Ownership: keys are copied.
  * Thread: one (the engine's loop), except for tt_key_queue_stats. The caller passes the time.
- * Errors: a full queue rejects the key; the caller must then list everything again. */
+ * Errors: a queue that is full, or full for the key's namespace, rejects the key; the caller must
+ * then list everything again. */
 #ifndef RECONCILER_ENGINE_KEY_QUEUE_H
 #define RECONCILER_ENGINE_KEY_QUEUE_H
 
@@ -20,6 +21,7 @@ struct tt_key_queue_limits {
     /* Returns how long the namespace of the ready `key` must wait for a turn, or 0. May be NULL. */
     uint64_t (*wait_ms)(void *ctx, struct tt_str key, uint64_t now_ms);
     void *ctx;
+    bool has_shares; /* divides key_count_max among namespaces (base/share.h) */
 };
 enum tt_key_outcome {
     TT_KEY_DONE,     /* resets the failure count */
@@ -37,6 +39,8 @@ bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t no
  * already due earlier or is backing off. An active key is queued again only after
  * tt_key_queue_done. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
+/* Reports whether the key is ready, delayed or active. */
+bool tt_key_queue_has(const struct tt_key_queue *queue, struct tt_str key);
 /* Makes every delayed key due `by_ms` earlier, but not before now_ms. */
 void tt_key_queue_advance(struct tt_key_queue *queue, uint64_t by_ms, uint64_t now_ms);
 /* Returns the namespace in an object's store key, else the text before the first slash, else "". */

@@ -10,7 +10,7 @@
 #include "base/map.h"
 
 enum {
-    ENTRIES_MAX = 1 << 20, /* as many as a controller's queue holds */
+    ENTRIES_MAX = 1400000, /* as many as a controller's queue holds */
     /* Objects per pass that match a webhook. Their calls run concurrently (api/admission/async.c),
      * so a webhook that hangs delays the pass by only one timeout. */
     WEBHOOK_OBJECTS_MAX = 16,

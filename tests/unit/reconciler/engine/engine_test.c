@@ -81,6 +81,9 @@ struct fixture {
     size_t op_count;
     _Atomic size_t effects_observed; /* effects of uid "u" that were observed */
     _Atomic size_t dense_observed;   /* changes of the object "a" that could be parsed */
+    size_t flood_count;              /* keys that `flood` has added */
+    atomic_bool has_overflowed;      /* because of `flood` */
+    _Atomic size_t listing_count;
 };
 
 static void ignore(struct tt_propose_op *op)
@@ -300,6 +303,43 @@ static void both_sides_of_a_change_of_a_dense_object_are_parsed(void **state)
     put(f, "after", "1");
     assert_true(wait_for_copy(f, "after", "1"));
     assert_int_equal(f->dense_observed, 2);
+}
+
+/* Adds delayed keys of the namespace "tenant" until the queue rejects one. */
+static void flood(struct tt_controller *self, const struct tt_change *change,
+                  const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct fixture *f = TT_CONTAINER_OF(self, struct fixture, controller);
+    char key[32];
+    (void)change;
+    while (tt_str_eq_c(ref->name, "flood") && !observer->overflow) {
+        (void)snprintf(key, sizeof key, "tenant/%zu", f->flood_count++);
+        tt_observe_add(observer, tt_str_c(key), 3600 * 1000);
+    }
+    atomic_store(&f->has_overflowed, f->flood_count > 0);
+}
+
+static void count_listing(struct tt_controller *self)
+{
+    atomic_fetch_add(&TT_CONTAINER_OF(self, struct fixture, controller)->listing_count, 1);
+}
+
+static void overflow_of_one_namespace_does_not_stall_others(void **state)
+{
+    static const char *const names[] = {"a", "b", "c", "d"};
+    struct fixture *f = *state;
+    f->controller.observe = flood;
+    f->controller.reset = count_listing;
+    put(f, "flood", "1");
+    start(f);
+    while (!atomic_load(&f->has_overflowed)) {
+        (void)sched_yield();
+    }
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        put(f, names[i], "1");
+        assert_true(wait_for_copy(f, names[i], "1"));
+    }
+    assert_int_equal(atomic_load(&f->listing_count), 2); /* the first, and one for the overflow */
 }
 
 static void changes_during_the_sync_interval_are_observed(void **state)
@@ -571,6 +611,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_are_followed, setup, teardown),
         cmocka_unit_test_setup_teardown(both_sides_of_a_change_of_a_dense_object_are_parsed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(overflow_of_one_namespace_does_not_stall_others, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_during_the_sync_interval_are_observed, setup,
                                         teardown),
