@@ -23,6 +23,8 @@
 
 #include <stdio.h>
 
+#include "base/log.h"
+#include "base/map.h"
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/condition.h"
@@ -42,6 +44,8 @@ struct gc_controller {
     struct tt_controller base; /* first member */
     size_t owners_max;         /* limit of `owners` */
     struct tt_index *owners;   /* owned; owner uid to dependent keys */
+    struct tt_map *unindexed;  /* owned; set of the dependents for which `owners` had no room */
+    bool has_logged_overflow;
     struct uids *uids;         /* owned; all objects */
     struct uids *with_effects; /* owned; objects that have or had effects */
     struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
@@ -75,6 +79,40 @@ static struct tt_str scope_term(struct tt_str ns, char out[SCOPE_TERM_SIZE])
     ns = tt_str_head(ns, SCOPE_TERM_SIZE - 2);
     (void)snprintf(out, SCOPE_TERM_SIZE, "%c%.*s", 0, TT_STR_ARG(ns));
     return tt_str(out, ns.len + 1);
+}
+
+/* Adds a dependent to the index of owners, or removes it. A dependent for which the index has no
+ * room is added to self->unindexed. */
+static void index_references(struct gc_controller *self, const struct tt_view *view, bool add)
+{
+    yyjson_val *references = tt_json_get(view->root, "metadata.ownerReferences");
+    struct tt_str terms[INDEXED_OWNERS_MAX], key = view->item->key;
+    char text[2][SCOPE_TERM_SIZE];
+    size_t count = yyjson_arr_size(references);
+    if (count > INDEXED_OWNERS_MAX) {
+        count = 2;
+        terms[0] = scope_term(view->ref.ns, text[0]);
+        terms[1] = scope_term(TT_STR(""), text[1]);
+    } else {
+        for (size_t i = 0; i < count; i++) {
+            terms[i] = tt_json_str_of(yyjson_obj_get(yyjson_arr_get(references, i), "uid"));
+        }
+    }
+    (void)tt_map_remove(self->unindexed, key); /* usually absent */
+    for (size_t i = 0; i < count; i++) {
+        tt_index_remove(self->owners, terms[i], key);
+        if (add && tt_index_has_room(self->owners, terms[i])) {
+            tt_index_add(self->owners, terms[i], key);
+        } else if (add) {
+            TT_IGNORE(tt_map_set(self->unindexed, key, self, NULL)); /* no store has more objects */
+        }
+    }
+    if (tt_map_count(self->unindexed) > 0 && !self->has_logged_overflow) {
+        self->has_logged_overflow = true;
+        TT_LOG(TT_LOG_WARN, "reconciler",
+               "index of owners is full, so garbage collection is slower; delete unneeded objects",
+               TT_F_STR("name", key), TT_F_U64("max", self->owners_max));
+    }
 }
 
 /* Warns that an unresolvable reference prevents the object from being collected. */
@@ -304,7 +342,7 @@ static void visit_key(void *ctx, struct tt_str key)
 /* Visits the dependents of rec->object, using the index or, if that is incomplete, a full scan. */
 static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
 {
-    if (tt_index_is_complete(rec->self->owners)) {
+    if (tt_map_count(rec->self->unindexed) == 0) {
         char term[SCOPE_TERM_SIZE];
         rec->err = err;
         tt_index_each(rec->self->owners, rec->uid, visit_key, rec);
@@ -392,8 +430,10 @@ static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *
         }
         return TT_OK;
     }
-    if (!tt_index_is_complete(rec->self->owners) &&
-        tt_json_get(rec->object.root, "metadata.ownerReferences") != NULL) {
+    if (tt_map_get(rec->self->unindexed, key) != NULL) {
+        index_references(rec->self, &rec->object, true); /* there may be room by now */
+    }
+    if (tt_map_get(rec->self->unindexed, key) != NULL) {
         /* The deletion of an owner may not enqueue this object. */
         tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
     }
@@ -413,24 +453,6 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
 }
 
 /* Observing: maintains the owner index and enqueues the affected objects. */
-
-static void index_references(struct gc_controller *self, const struct tt_view *view, bool add)
-{
-    void (*apply)(struct tt_index *, struct tt_str, struct tt_str) =
-        add ? tt_index_add : tt_index_remove;
-    yyjson_val *references = tt_json_get(view->root, "metadata.ownerReferences"), *reference;
-    size_t i, count;
-    if (yyjson_arr_size(references) > INDEXED_OWNERS_MAX) {
-        char term[SCOPE_TERM_SIZE];
-        apply(self->owners, scope_term(view->ref.ns, term), view->item->key);
-        apply(self->owners, scope_term(TT_STR(""), term), view->item->key);
-        return;
-    }
-    yyjson_arr_foreach(references, i, count, reference)
-    {
-        apply(self->owners, tt_json_str_of(yyjson_obj_get(reference, "uid")), view->item->key);
-    }
-}
 
 static void enqueue_dependent(void *ctx, struct tt_str key)
 {
@@ -465,7 +487,7 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
     static const struct tt_str names[] = {{"ownerReferences", 15}, {"finalizers", 10}};
     /* Test the text before parsing: this runs for every change, and most objects have neither
      * owners nor finalizers. The previous state is no longer in the CPU cache. */
-    bool had = !tt_index_empty(self->owners) &&
+    bool had = (!tt_index_empty(self->owners) || tt_map_count(self->unindexed) > 0) &&
                (tt_observe_metadata(observer, change->prev, names, 1) & OWNERS) != 0;
     unsigned has = tt_observe_metadata(observer, change->item, names, 2);
     /* A status update changes neither the references nor whether the object can be collected. */
@@ -508,7 +530,9 @@ static void reset_gc(struct tt_controller *base)
     tt_index_free(self->owners);
     uids_free(self->uids);
     uids_free(self->with_effects);
+    tt_map_free(self->unindexed);
     self->owners = tt_index_new("owners", self->owners_max);
+    self->unindexed = tt_map_new(UIDS_MAX, NULL);
     tt_rounds_clear(self->rounds);
     self->uids = uids_new(UIDS_MAX);
     self->with_effects = uids_new(UIDS_MAX);
@@ -520,6 +544,7 @@ static void free_gc(struct tt_controller *base)
     tt_index_free(self->owners);
     uids_free(self->uids);
     uids_free(self->with_effects);
+    tt_map_free(self->unindexed);
     tt_rbac_unref(self->rbac);
     tt_rounds_free(self->rounds);
     tt_free(self);

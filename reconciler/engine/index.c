@@ -76,6 +76,12 @@ void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key)
     }
 }
 
+bool tt_index_has_room(const struct tt_index *index, struct tt_str term)
+{
+    const struct tt_map *keys = tt_map_get(index->by_term, term);
+    return tt_map_count(keys != NULL ? keys : index->by_term) < index->count_max;
+}
+
 void tt_index_remove(struct tt_index *index, struct tt_str term, struct tt_str key)
 {
     struct tt_map *keys = tt_map_get(index->by_term, term);

@@ -22,6 +22,8 @@ bool tt_index_is_complete(const struct tt_index *index);
 /* Adds `key` to the set of keys indexed under `term`. Does nothing if it is already in the set or
  * `term` is empty. At the size limit, drops the key and marks the index as incomplete. */
 void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key);
+/* Reports whether tt_index_add can add another key under `term`. */
+bool tt_index_has_room(const struct tt_index *index, struct tt_str term);
 /* Removes `key` from the set of keys indexed under `term`, if it is in the set. */
 void tt_index_remove(struct tt_index *index, struct tt_str term, struct tt_str key);
 /* Returns the number of keys indexed under `term`. */

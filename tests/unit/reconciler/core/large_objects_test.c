@@ -1,4 +1,4 @@
-/* Tests that large objects and objects with many owners do not exhaust the core controllers. */
+/* Tests that large objects, many owners and deleted objects do not exhaust the core controllers. */
 #include "reconciler/core/core.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -164,6 +164,54 @@ static void a_dependent_with_many_owners_is_orphaned(void **state)
     world_free(world);
 }
 
+static void create_dependent(struct world *world, const char *ns, const char *name)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", ns, "owner");
+    struct tt_view owner;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &owner, NULL), TT_OK);
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+                     "\"kind\":\"ConfigMap\",\"name\":\"owner\",\"uid\":\"%.*s\"}]}}",
+                     name, TT_STR_ARG(tt_view_uid(&owner)));
+    world_create(world, "v1", "ConfigMap", ns, json);
+    world_settle(world);
+}
+
+static void a_full_index_of_owners_recovers(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_gc_controller_new(1));
+    world_create(world, "v1", "ConfigMap", "tenant", "{\"metadata\":{\"name\":\"owner\"}}");
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
+    create_dependent(world, "tenant", "child");
+    create_dependent(world, "shop", "child"); /* the index has no room for it */
+    world_delete(world, world_ref("", "configmaps", "tenant", "child"));
+    world->now_ms += 61000;
+    world_settle(world);
+    assert_int_equal(tt_key_queue_next_due_ms(world->queues[0], world->now_ms), UINT64_MAX);
+    world_delete(world, world_ref("", "configmaps", "shop", "owner"));
+    world_run(world);
+    assert_false(exists(world, world_ref("", "configmaps", "shop", "child")));
+    world_free(world);
+}
+
+static void a_deleted_event_leaves_the_queue(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_event_controller_new());
+    world_create(world, "v1", "Event", "shop",
+                 "{\"metadata\":{\"name\":\"e\"},\"involvedObject\":{\"namespace\":\"shop\"}}");
+    world_run(world);
+    assert_int_not_equal(tt_key_queue_next_due_ms(world->queues[0], world->now_ms), UINT64_MAX);
+    world_delete(world, world_ref("", "events", "shop", "e"));
+    world_run(world);
+    assert_int_equal(tt_key_queue_next_due_ms(world->queues[0], world->now_ms), UINT64_MAX);
+    world_free(world);
+}
+
 static void a_controller_cannot_create_a_pod_without_room_for_its_status(void **state)
 {
     struct world *world = world_new();
@@ -196,6 +244,8 @@ int main(void)
         cmocka_unit_test(a_controller_cannot_create_a_pod_without_room_for_its_status),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
+        cmocka_unit_test(a_full_index_of_owners_recovers),
+        cmocka_unit_test(a_deleted_event_leaves_the_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
