@@ -181,23 +181,39 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     return any;
 }
 
-/* Raises *amount to what the containers still hold according to their node. A decrease can stay
- * unapplied for long: in a postStart hook, during termination, or while the memory is in use. */
+/* Returns the greater of a container's amounts in its spec and in its status. */
+static struct tt_quantity held_amount(yyjson_val *container, yyjson_val *status, const char *list,
+                                      struct tt_str name)
+{
+    struct tt_quantity desired, actual;
+    if (!read_amount(container, list, name, &desired)) {
+        desired = (struct tt_quantity){.nano = 0};
+    }
+    yyjson_val *amounts = yyjson_obj_get(yyjson_obj_get(status, "resources"), list);
+    bool is_larger =
+        read_quantity(amounts, name, &actual) && tt_quantity_cmp(&actual, &desired) > 0;
+    return is_larger ? actual : desired;
+}
+
+/* Raises *amount to what the containers can hold during a resize. A decrease can stay unapplied for
+ * long: in a postStart hook, during termination, or while the memory is in use. Another container
+ * can grow meanwhile, so each counts with its larger size. The agent reports the statuses in the
+ * order of the spec. */
 static void raise_to_actual(yyjson_val *pod, const char *list, struct tt_str name,
                             struct tt_quantity *amount)
 {
+    static const char *const specs[] = {"spec.containers", "spec.initContainers"};
     static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
-    struct tt_quantity one, sum = {.nano = 0};
+    struct tt_quantity sum = {.nano = 0};
     yyjson_val *status;
     size_t i, n;
     for (size_t k = 0; k < 2; k++) {
-        yyjson_arr_iter inits = yyjson_arr_iter_with(tt_json_get(pod, "spec.initContainers"));
+        yyjson_arr_iter containers = yyjson_arr_iter_with(tt_json_get(pod, specs[k]));
         yyjson_arr_foreach(tt_json_get(pod, lists[k]), i, n, status)
         {
-            bool is_resizable = k == 0 || tt_pod_is_sidecar(yyjson_arr_iter_next(&inits));
-            if (is_resizable &&
-                read_quantity(yyjson_obj_get(yyjson_obj_get(status, "resources"), list), name,
-                              &one)) {
+            yyjson_val *container = yyjson_arr_iter_next(&containers);
+            if (k == 0 || tt_pod_is_sidecar(container)) {
+                struct tt_quantity one = held_amount(container, status, list, name);
                 tt_quota_add(&sum, &one);
             }
         }

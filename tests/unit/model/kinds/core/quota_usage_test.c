@@ -1,0 +1,39 @@
+/* Tests the quota usage of a pod during an in-place resize. */
+#include "tests/unit/model/fixture.h"
+
+#include "model/kinds/core/quota_usage.h"
+
+#define CONTAINER(cpu) "{\"resources\":{\"limits\":{\"cpu\":\"" #cpu "\"}}}"
+#define POD(spec_a, spec_b, status_a, status_b)                                                    \
+    "{\"spec\":{\"containers\":[" CONTAINER(spec_a) "," CONTAINER(                                 \
+        spec_b) "]},"                                                                              \
+                "\"status\":{\"containerStatuses\":[" CONTAINER(status_a) "," CONTAINER(           \
+                    status_b) "]}}"
+
+static uint64_t cores_of(struct fixture *f, const char *pod)
+{
+    yyjson_doc *doc = NULL;
+    struct tt_quantity amount = {.nano = 0};
+    assert_int_equal(tt_json_read(f->arena, tt_str_c(pod), &doc, &f->err), TT_OK);
+    const struct tt_quota_object object = {
+        .group = TT_STR(""), .resource = TT_STR("pods"), .root = yyjson_doc_get_root(doc)};
+    tt_quota_amount(TT_STR("limits.cpu"), &object, &amount);
+    return (uint64_t)(amount.nano / TT_QUANTITY_ONE);
+}
+
+static void each_container_counts_with_its_larger_size(void **state)
+{
+    assert_int_equal(cores_of(*state, POD(8, 1, 8, 1)), 9);
+    assert_int_equal(cores_of(*state, POD(1, 1, 8, 1)), 9);
+    assert_int_equal(cores_of(*state, POD(1, 8, 8, 1)), 16);
+    assert_int_equal(cores_of(*state, POD(1, 8, 1, 8)), 9);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_container_counts_with_its_larger_size, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
