@@ -34,7 +34,8 @@
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
-enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000, FOREIGN_ORPHAN_MS = 10000 };
+enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
+enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see skips_foreign */
 /* An index entry takes ten times the memory of its reference. An object with more owners than this
  * is therefore indexed as a possible dependent of all objects in its namespace and of all
  * cluster-scoped ones. */

@@ -26,9 +26,8 @@ static void create_dependent(struct world *world, int number)
     world_create(world, "v1", "ConfigMap", "other", json);
 }
 
-/* Deletes the owner while it gains a new dependent every second. Returns the seconds that the
- * deletion takes, at most 60. */
-static int time_deletion(struct world *world, enum tt_propagation propagation)
+/* Creates the owner and requests its deletion. */
+static void delete_owner(struct world *world, enum tt_propagation propagation)
 {
     const struct tt_object_ref ref = world_ref("", "configmaps", "shop", "owner");
     const struct tt_deletion_options options = {
@@ -36,7 +35,6 @@ static int time_deletion(struct world *world, enum tt_propagation propagation)
     struct tt_view view;
     struct tt_object object;
     enum tt_deletion deletion;
-    int seconds = 0;
     world_add(world, tt_gc_controller_new(TT_GC_OWNERS_MAX));
     world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
     struct tt_pass *pass = world_pass(world);
@@ -45,19 +43,44 @@ static int time_deletion(struct world *world, enum tt_propagation propagation)
     assert_int_equal(tt_object_prepare_delete(&object, &options, &deletion, NULL), TT_OK);
     assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), TT_OK);
     world_commit(world, pass);
-    for (; seconds < 60 && exists(world, OWNER); seconds++) {
-        create_dependent(world, seconds);
+}
+
+/* Deletes the owner while it gains a new dependent every minute. Returns the minutes that the
+ * deletion takes, at most 60. */
+static int time_deletion(struct world *world, enum tt_propagation propagation)
+{
+    int minutes = 0;
+    delete_owner(world, propagation);
+    for (; minutes < 60 && exists(world, OWNER); minutes++) {
+        create_dependent(world, minutes);
+        world_run(world);
+        world->now_ms += 60000;
+    }
+    return minutes;
+}
+
+/* The first pass can be late because of a leader change. */
+static void late_orphan_deletion_keeps_a_dependent_in_another_namespace(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    delete_owner(world, TT_PROPAGATE_ORPHAN);
+    create_dependent(world, 0);
+    world->now_ms += 120000;
+    for (int i = 0; i < 3; i++) {
         world_run(world);
         world->now_ms += 1000;
     }
-    return seconds;
+    assert_false(exists(world, OWNER));
+    assert_true(exists(world, "o/core/configmaps/other/d0"));
+    world_free(world);
 }
 
 static void another_namespace_delays_an_orphan_deletion_briefly(void **state)
 {
     struct world *world = world_new();
     (void)state;
-    assert_in_range(time_deletion(world, TT_PROPAGATE_ORPHAN), 1, 11);
+    assert_in_range(time_deletion(world, TT_PROPAGATE_ORPHAN), 1, 6);
     assert_true(exists(world, "o/core/configmaps/other/d0"));
     world_free(world);
 }
@@ -73,6 +96,7 @@ static void another_namespace_does_not_delay_a_foreground_deletion(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(late_orphan_deletion_keeps_a_dependent_in_another_namespace),
         cmocka_unit_test(another_namespace_delays_an_orphan_deletion_briefly),
         cmocka_unit_test(another_namespace_does_not_delay_a_foreground_deletion)};
     return cmocka_run_group_tests(tests, NULL, NULL);
