@@ -422,6 +422,14 @@ static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *
     if (r != TT_OK || rec->object.root == NULL) {
         return r;
     }
+    if (tt_map_get(rec->self->unindexed, key) != NULL) {
+        index_references(rec->self, &rec->object, true); /* there may be room by now */
+    }
+    if (tt_map_get(rec->self->unindexed, key) != NULL) {
+        /* The deletion of an owner may not enqueue this object. One that is being deleted is
+         * retried too, because all owners scan for their dependents until it is indexed. */
+        tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
+    }
     if (tt_view_is_deleting(&rec->object)) {
         if (tt_view_has_finalizer(&rec->object, TT_FINALIZER_ORPHAN)) {
             return reconcile_owner(rec, TT_FINALIZER_ORPHAN, err);
@@ -430,13 +438,6 @@ static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *
             return reconcile_owner(rec, TT_FINALIZER_FOREGROUND, err);
         }
         return TT_OK;
-    }
-    if (tt_map_get(rec->self->unindexed, key) != NULL) {
-        index_references(rec->self, &rec->object, true); /* there may be room by now */
-    }
-    if (tt_map_get(rec->self->unindexed, key) != NULL) {
-        /* The deletion of an owner may not enqueue this object. */
-        tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
     }
     rec->round = tt_round_begin(rec->self->rounds, pass, item->mod_revision);
     return reconcile_dependent(rec, &rec->object, err);

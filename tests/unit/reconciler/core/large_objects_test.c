@@ -197,6 +197,34 @@ static void a_full_index_of_owners_recovers(void **state)
     world_free(world);
 }
 
+static void add_finalizer(struct tt_object *object)
+{
+    yyjson_mut_val *finalizers = yyjson_mut_arr(object->doc);
+    assert_true(yyjson_mut_arr_add_str(object->doc, finalizers, "example.com/hold"));
+    assert_true(tt_json_set(object->doc, object->root, "metadata.finalizers", finalizers));
+}
+
+static void a_terminating_dependent_is_indexed_when_there_is_room(void **state)
+{
+    const struct tt_object_ref held = world_ref("", "configmaps", "tenant", "held");
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_gc_controller_new(1));
+    world_create(world, "v1", "ConfigMap", "tenant", "{\"metadata\":{\"name\":\"owner\"}}");
+    create_dependent(world, "tenant", "child");
+    create_dependent(world, "tenant", "held"); /* the index has no room for it */
+    world_edit(world, held, add_finalizer);
+    world_delete(world, held);
+    world_run(world);
+    assert_true(exists(world, held));
+    assert_int_not_equal(tt_key_queue_next_due_ms(world->queues[0], world->now_ms), UINT64_MAX);
+    world_delete(world, world_ref("", "configmaps", "tenant", "child"));
+    world->now_ms += 61000;
+    world_run(world);
+    assert_int_equal(tt_key_queue_next_due_ms(world->queues[0], world->now_ms), UINT64_MAX);
+    world_free(world);
+}
+
 static void a_deleted_event_leaves_the_queue(void **state)
 {
     struct world *world = world_new();
@@ -245,6 +273,7 @@ int main(void)
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
         cmocka_unit_test(a_full_index_of_owners_recovers),
+        cmocka_unit_test(a_terminating_dependent_is_indexed_when_there_is_room),
         cmocka_unit_test(a_deleted_event_leaves_the_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
