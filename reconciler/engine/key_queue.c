@@ -21,6 +21,10 @@
 #include "model/object/keys.h"
 
 enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
+/* Shares are counted in bytes. An entry is charged for its key and for ENTRY_OVERHEAD, its part of
+ * the map and the heap included. A key shorter than CHARGED_KEY_SIZE_MIN is charged for that size,
+ * so the shares also divide key_count_max. */
+enum { ENTRY_OVERHEAD = 192, CHARGED_KEY_SIZE_MIN = 128 };
 
 enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
@@ -31,23 +35,23 @@ struct flow {
 };
 
 struct entry {
-    struct tt_list in_flow; /* while KEY_READY */
-    struct tt_list link;    /* in `ready` or `active`, unless KEY_DELAYED */
-    struct tt_str key;      /* the map's own copy */
-    struct tt_share *share; /* its unit of `shares`; NULL if the queue has none */
-    uint64_t due_ms;        /* when it is or was due; while KEY_ACTIVE: when it was taken */
-    size_t heap_slot;       /* index in `heap`, while KEY_DELAYED */
-    uint32_t failures;      /* consecutive */
-    enum key_state state;   /* never idle: idle entries are freed */
-    bool again;             /* added while active */
-    bool backing_off;       /* delayed because it failed */
-    uint64_t again_ms;      /* when `again` is due; 0: immediately */
+    struct tt_list in_flow;      /* while KEY_READY */
+    struct tt_list link;         /* in `ready` or `active`, unless KEY_DELAYED */
+    struct tt_str key;           /* the map's own copy */
+    struct tt_share_claim claim; /* its bytes of `shares`, if the queue has them */
+    uint64_t due_ms;             /* when it is or was due; while KEY_ACTIVE: when it was taken */
+    size_t heap_slot;            /* index in `heap`, while KEY_DELAYED */
+    uint32_t failures;           /* consecutive */
+    enum key_state state;        /* never idle: idle entries are freed */
+    bool again;                  /* added while active */
+    bool backing_off;            /* delayed because it failed */
+    uint64_t again_ms;           /* when `again` is due; 0: immediately */
 };
 
 struct tt_key_queue {
     struct tt_key_queue_limits limits; /* immutable */
     struct tt_map *entries;            /* key to entry; owns the entries */
-    struct tt_share_pool *shares;      /* owned; entries by namespace; NULL unless has_shares */
+    struct tt_share_pool *shares;      /* owned; bytes by namespace; NULL unless has_shares */
     struct tt_list ready;              /* KEY_READY entries, oldest first */
     struct tt_map *flows;              /* namespace to flow; owns the flows */
     struct tt_list turns;              /* the flows; the first is served next */
@@ -61,10 +65,15 @@ struct tt_key_queue {
     size_t active_count; /* taken and not done; they survive a clear */
 };
 
+static size_t charged_size(size_t key_size)
+{
+    return ENTRY_OVERHEAD + (key_size > CHARGED_KEY_SIZE_MIN ? key_size : CHARGED_KEY_SIZE_MIN);
+}
+
 static void entry_free(void *value)
 {
     struct entry *entry = value;
-    tt_share_release(entry->share);
+    tt_share_unclaim(&entry->claim);
     tt_free(entry);
 }
 
@@ -75,7 +84,8 @@ struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
     struct tt_key_queue *queue = TT_NEW(struct tt_key_queue);
     queue->limits = *limits;
     queue->entries = tt_map_new(limits->key_count_max, entry_free);
-    queue->shares = limits->has_shares ? tt_share_pool_new(limits->key_count_max) : NULL;
+    queue->shares =
+        limits->has_shares ? tt_share_pool_new(limits->key_count_max * charged_size(0)) : NULL;
     tt_list_init(&queue->ready);
     queue->flows = tt_map_new(limits->key_count_max, tt_free);
     tt_list_init(&queue->turns);
@@ -244,8 +254,8 @@ static struct entry *entry_new(struct tt_key_queue *queue, struct tt_str key)
     struct entry *entry = TT_NEW(struct entry);
     tt_list_init(&entry->link);
     tt_list_init(&entry->in_flow);
-    entry->share = queue->shares != NULL ? tt_share_take(queue->shares, flow_name(key)) : NULL;
-    if ((queue->shares != NULL && entry->share == NULL) ||
+    if ((queue->shares != NULL &&
+         !tt_share_claim(queue->shares, flow_name(key), charged_size(key.len), &entry->claim)) ||
         tt_map_set(queue->entries, key, entry, NULL) != TT_OK) {
         entry_free(entry);
         return NULL;

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 
-enum { KEYS_MAX = 1 << 20 }; /* as many as a controller's queue holds */
+enum { KEYS_MAX = 1 << 20 }; /* about one namespace's share of a controller's queue */
 
 struct tt_waitlist {
     struct tt_share_pool *slots; /* owned; by namespace */

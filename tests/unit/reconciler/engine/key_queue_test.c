@@ -238,9 +238,34 @@ static void a_waiting_namespace_keeps_its_order_and_blocks_no_other(void **state
     tt_key_queue_free(queue);
 }
 
+/* Adds keys of the given namespace and name size until one is rejected. Returns their number. */
+static int fill_share(struct tt_key_queue *queue, const char *ns, int name_size)
+{
+    char key[1024];
+    for (int count = 0;; count++) {
+        (void)snprintf(key, sizeof key, "%s/%0*d", ns, name_size, count);
+        if (!tt_key_queue_add(queue, tt_str_c(key), 1)) {
+            return count;
+        }
+    }
+}
+
+static void long_keys_fill_a_share_sooner(void **state)
+{
+    struct tt_key_queue *queue = tt_key_queue_new(&(struct tt_key_queue_limits){
+        .key_count_max = 400, .backoff_ms_min = 1, .backoff_ms_max = 1, .has_shares = true});
+    (void)state;
+    assert_int_equal(fill_share(queue, "a", 446), 150);
+    assert_int_equal(fill_share(queue, "b", 4), 75);
+    tt_key_queue_clear(queue);
+    assert_int_equal(fill_share(queue, "a", 126), 300);
+    tt_key_queue_free(queue);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_keys_fill_a_share_sooner),
         cmocka_unit_test(a_waiting_namespace_keeps_its_order_and_blocks_no_other),
         cmocka_unit_test_setup_teardown(a_clock_step_brings_delayed_keys_forward, setup, teardown),
         cmocka_unit_test_setup_teardown(namespaces_take_turns, setup, teardown),
