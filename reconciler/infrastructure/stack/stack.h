@@ -82,6 +82,10 @@ struct stack_pass {
     bool has_read_placements;
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
     struct tt_inventory_index rows;    /* its own inventory, by object */
+    /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */
+    bool *has_failed_read;
+    bool has_read_root;    /* stack_root_is_planning has cached its result */
+    bool is_root_planning; /* that result */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */

@@ -499,7 +499,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
 
 /* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
  * delete those objects. */
-static void keep_latest_retention(struct stack_pass *stack)
+static int keep_latest_retention(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_issues issues;
     struct tt_graph last = {0};
@@ -508,8 +508,10 @@ static void keep_latest_retention(struct stack_pass *stack)
                                            .ns = stack->id.ns,
                                            .spec = yyjson_obj_get(stack->view.root, "spec")};
     tt_issues_init(&issues, stack->pass->arena);
+    size_t failure_count = tt_arena_failure_count(source.arena);
     if (tt_graph_read(&source, &issues, &last, NULL) != TT_OK) {
-        return; /* an invalid spec was never applied */
+        bool is_full = tt_arena_failure_count(source.arena) != failure_count;
+        return is_full ? TT_TOO_LARGE(err, "the stack") : TT_OK; /* invalid, so never applied */
     }
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         struct tt_stack_resource *resource = &stack->graph.resources[i];
@@ -517,6 +519,7 @@ static void keep_latest_retention(struct stack_pass *stack)
         resource->is_protected |= latest != NULL && latest->is_protected;
         resource->is_retained |= latest != NULL && latest->is_retained;
     }
+    return TT_OK;
 }
 
 /* Keeps `protect` and `Retain` from the inventory during a rollback, for objects that the newest
@@ -554,9 +557,7 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
                                            .spec = stack->spec};
     bool is_read = stack->graph.resource_count > 0; /* by an earlier pass */
     r = r == TT_OK && !is_read ? tt_graph_read(&source, &issues, &stack->graph, &cause) : r;
-    if (r == TT_OK && stack->failure.len > 0) {
-        keep_latest_retention(stack);
-    }
+    r = r == TT_OK && stack->failure.len > 0 ? keep_latest_retention(stack, &cause) : r;
     r = r == TT_OK ? tt_inventory_bind(stack->pass->version, stack->pass->arena, &stack->id,
                                        &stack->graph, &cause)
                    : r;
@@ -646,6 +647,7 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     stack->writes = tt_round_begin(controller->writes, stack->pass, inputs);
     stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
     int r = reconcile_view(stack, err);
+    r = *stack->has_failed_read ? TT_TOO_LARGE(err, "the stack") : r;
     if (r == TT_OK) {
         tt_round_end(controller->writes, stack->pass, &stack->writes);
         tt_round_end(controller->deletions, stack->pass, &stack->deletions);
@@ -675,6 +677,8 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     stack->id = (struct tt_stack_id){ref.ns, ref.name};
     stack->rows = (struct tt_inventory_index){
         .stack = stack->id, .arena = pass->arena, .scanned_size = &pass->scanned_size};
+    bool has_failed_read = false;
+    stack->has_failed_read = &has_failed_read;
     size_t read_size = 0;
     stack->world = (struct tt_stack_world){.version = pass->version,
                                            .read_size = &read_size,

@@ -10,6 +10,13 @@ bool stack_is_stack(const struct tt_object_ref *ref)
     return tt_str_eq_c(ref->group, TT_STACK_GROUP) && tt_str_eq_c(ref->resource, TT_STACK_PLURAL);
 }
 
+/* Reports whether a read has succeeded. Records a full arena, which does not mean absence. */
+static bool check_read(const struct stack_pass *stack, int r)
+{
+    *stack->has_failed_read |= r == TT_ETOOLARGE;
+    return r == TT_OK;
+}
+
 bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nested,
                       struct tt_view *ret_parent)
 {
@@ -17,7 +24,8 @@ bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nest
                                 .resource = TT_STR(TT_STACK_PLURAL),
                                 .name = tt_stack_mark(nested->root)};
     return ref.name.len > 0 && tt_str_cut(&ref.name, '/', &ref.ns) && ref.name.len > 0 &&
-           tt_pass_get(stack->pass, &ref, ret_parent, NULL) == TT_OK && ret_parent->root != NULL;
+           check_read(stack, tt_pass_get(stack->pass, &ref, ret_parent, NULL)) &&
+           ret_parent->root != NULL;
 }
 
 /* Checks one manifest. The document's depth bounds the recursion. */
@@ -70,7 +78,7 @@ static const struct tt_item *find_row(const struct stack_pass *stack, const stru
     tt_settled_id(id, key);
     int r =
         tt_pass_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(key), &row, NULL);
-    return r == TT_OK ? row : NULL;
+    return check_read(stack, r) ? row : NULL;
 }
 
 yyjson_val *stack_replacements_row(const struct stack_pass *stack, const struct tt_stack_id *id)
@@ -78,7 +86,8 @@ yyjson_val *stack_replacements_row(const struct stack_pass *stack, const struct 
     TT_AUTO_BUF struct tt_buf key;
     const struct tt_item *row = find_row(stack, id, &key);
     yyjson_doc *doc = NULL;
-    return row != NULL && tt_json_read(stack->pass->arena, row->value.bytes, &doc, NULL) == TT_OK
+    return row != NULL &&
+                   check_read(stack, tt_json_read(stack->pass->arena, row->value.bytes, &doc, NULL))
                ? yyjson_doc_get_root(doc)
                : NULL;
 }
@@ -126,12 +135,17 @@ static yyjson_val *root_row(const struct stack_pass *stack, struct tt_view *ret_
     return depth > 0 ? stack_replacements_row(stack, &id) : NULL;
 }
 
-bool stack_root_is_planning(const struct stack_pass *stack)
+bool stack_root_is_planning(struct stack_pass *stack)
 {
-    struct tt_view root;
-    yyjson_val *row = root_row(stack, &root);
-    return row != NULL &&
-           tt_json_get_i64(row, "generation", 0) != tt_view_i64(&root, "metadata.generation", 0);
+    /* Parsing the outer Stacks again for each resource would fill the arena. */
+    if (!stack->has_read_root) {
+        struct tt_view root;
+        yyjson_val *row = root_row(stack, &root);
+        stack->has_read_root = true;
+        stack->is_root_planning = row != NULL && tt_json_get_i64(row, "generation", 0) !=
+                                                     tt_view_i64(&root, "metadata.generation", 0);
+    }
+    return stack->is_root_planning;
 }
 
 bool stack_is_from_root(const struct stack_pass *stack, yyjson_val *row)

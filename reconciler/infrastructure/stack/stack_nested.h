@@ -8,7 +8,8 @@
  *
  * Ownership: allocated in the pass's arena.
  * Thread: the reconciling thread.
- * Errors: see pass.h. */
+ * Errors: see pass.h. A function without an error result sets *stack->has_failed_read if a parent
+ * Stack or a row does not fit in the pass's arena. */
 #ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_NESTED_H
 #define RECONCILER_INFRASTRUCTURE_STACK_STACK_NESTED_H
 
@@ -35,7 +36,7 @@ int stack_put_replacements(struct stack_pass *stack, const struct tt_stack_id *i
 bool stack_has_planning_parent(const struct stack_pass *stack);
 /* Reports whether this Stack is nested and the root has yet to plan its newest spec. Returns false
  * if the root has no row in STACK_REPLACEMENTS_TABLE. */
-bool stack_root_is_planning(const struct stack_pass *stack);
+bool stack_root_is_planning(struct stack_pass *stack);
 /* Reports whether the nested Stack `ref`, or one below it, still has an object that the root must
  * delete before its replacement is created. Pass 0 for `depth`, which bounds the recursion. Returns
  * false if the inventory is unreadable. */

@@ -1,6 +1,9 @@
 /* Tests what happens to nested Stacks when the outer Stack changes or rolls back. */
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
+#include "model/stack/settled.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
+
 #define INNER_OF(more)                                                                             \
     "{\"name\":\"inner\",\"object\":{\"apiVersion\":\"" STACK "\",\"kind\":\"Stack\",\"spec\":{"   \
     "\"resources\":[" LINK("own", "1") more "]}}}"
@@ -189,6 +192,71 @@ static void account_deletion_enqueues_only_its_namespace(void **state)
     assert_int_equal(passes_after_account_deletion(world, "default"), 1);
 }
 
+/* Reconciles `key` with increasing amounts of memory, and commits nothing. Asserts that each pass
+ * either fails or has had no failed allocation, and that the last one succeeds. */
+static void assert_full_arena_fails(struct world *world, struct tt_str key)
+{
+    int r = TT_OK;
+    for (size_t room = 8 << 10; room <= 2 << 20; room += room / 4) {
+        struct tt_err err;
+        tt_err_init(&err);
+        struct tt_pass *pass = world_pass_for(world, 0, key);
+        assert_non_null(
+            tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX - tt_arena_used(pass->arena) - room));
+        r = tt_controller_reconcile(world->controllers[0], pass, key, &err);
+        size_t failure_count = tt_arena_failure_count(pass->arena);
+        tt_pass_free(pass);
+        if (r == TT_OK && failure_count > 0) {
+            fail_msg("a pass with %zu bytes ignored a failed allocation", room);
+        }
+    }
+    assert_int_equal(r, TT_OK);
+}
+
+static void full_arena_does_not_resume_a_held_stack(void **state)
+{
+    static const int row_sizes[] = {1, 200000};
+    struct world *world = *state;
+    TT_AUTO_FREE char *spec = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[%s," LINK("big", "%0*d") "]}}",
+        INNER_OF(""), 50000, 0);
+    world_create(world, STACK, "Stack", "default", spec);
+    world_settle(world);
+    for (size_t i = 0; i < 2; i++) { /* first the parent is larger, then the row */
+        TT_AUTO_BUF struct tt_buf id;
+        TT_AUTO_BUF struct tt_buf row;
+        tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+        tt_buf_init(&row, 1 << 20);
+        tt_settled_id(&(struct tt_stack_id){TT_STR("default"), TT_STR("inner")}, &id);
+        tt_buf_printf(&row, "{\"held\":\"%0*d\"}", row_sizes[i], 0);
+        struct tt_pass *pass = world_pass(world);
+        assert_int_equal(
+            tt_pass_put_row(pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&id), &row, NULL),
+            TT_OK);
+        world_commit(world, pass);
+        assert_full_arena_fails(world, TT_STR("default/inner"));
+    }
+}
+
+static void full_arena_does_not_hide_the_newest_spec_from_a_rollback(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf spec;
+    bring_up(world);
+    tt_buf_init(&spec, 1 << 20);
+    tt_buf_c(&spec, "{\"spec\":{\"failurePolicy\":\"Rollback\",\"resources\":[" CONFIG "," NEVER
+                    ",{\"name\":\"many\",\"dependsOn\":[\"never\"],\"forEach\":[\"k\"");
+    for (int i = 0; i < 500; i++) {
+        tt_buf_printf(&spec, ",\"k%d\"", i);
+    }
+    tt_buf_c(&spec, "],\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}]}}");
+    update_spec(world, spec.ptr);
+    world->now_ms += 700000;
+    world_settle(world);
+    assert_true(text_at(world, stack_ref(), "status.failure")[0] != '\0');
+    assert_full_arena_fails(world, TT_STR("default/shop"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +272,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(account_deletion_enqueues_only_its_namespace, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(full_arena_does_not_resume_a_held_stack, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_arena_does_not_hide_the_newest_spec_from_a_rollback,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
