@@ -68,7 +68,7 @@ containerd_pid() {
     local dir=$1 pid
     pid=$(cat "$dir/containerd.pid" 2>/dev/null) || return 1
     [ -n "$pid" ] || return 1
-    { tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null | grep -qF -- "$dir/config.toml" || return 1
+    [[ $(process_arguments "$pid") == *"$dir/config.toml"* ]] || return 1
     printf '%s\n' "$pid"
 }
 

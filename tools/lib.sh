@@ -43,6 +43,21 @@ root_spawn() {
     done
 }
 
+# Prints the arguments of a process, one per line, or nothing if it has exited. The kernel reports
+# no arguments during execve, so this waits for them, up to 5 s, unless the process is a zombie.
+process_arguments() {
+    local pid=$1 arguments tries
+    for ((tries = 0; tries < 500; tries++)); do
+        arguments=$({ tr '\0' '\n' <"/proc/$pid/cmdline"; } 2>/dev/null) || return 0
+        if [ -n "$arguments" ]; then
+            printf '%s\n' "$arguments"
+            return 0
+        fi
+        grep -qs '^State:.[RSD]' "/proc/$pid/status" || return 0
+        sleep 0.01
+    done
+}
+
 # Sends a signal to a process that may belong to root.
 signal() {
     kill "-$1" "$2" 2>/dev/null || as_root kill "-$1" "$2" 2>/dev/null

@@ -108,7 +108,7 @@ TEXT
     local deadline=$((SECONDS + 30))
     until as_root nsenter --net="$dir/router/netns" ip link show uplink | grep -q LOWER_UP; do
         [ -n "$(network_uplink_pid "$dir")" ] && [ "$SECONDS" -lt "$deadline" ] ||
-            die "slirp4netns did not start: see $dir/router/log"
+            die "slirp4netns did not start: see $dir/router/log: $(tail -n 3 "$dir/router/log")"
         sleep 0.02
     done
 }
@@ -163,7 +163,8 @@ network_start() {
 network_uplink_pid() {
     local pid
     pid=$(cat "$1/router/pid" 2>/dev/null) || return 0
-    ! grep -qszxF -- "$1/router/netns" "/proc/$pid/cmdline" || echo "$pid"
+    [ -n "$pid" ] || return 0
+    ! grep -qxF -- "$1/router/netns" <<<"$(process_arguments "$pid")" || echo "$pid"
 }
 
 network_stop() {
