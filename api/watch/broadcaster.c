@@ -36,13 +36,13 @@ enum {
 enum watch_state { STATE_NEW, STATE_LISTING, STATE_CATCHING, STATE_LIVE, STATE_DEAD };
 
 struct bucket {
-    struct tt_list watches; /* linked by in_bucket */
-    size_t count;           /* including dead watches; freed at 0 */
+    struct tt_list watches; /* by in_bucket; only live ones, as no account pays for skipping one */
+    size_t count;           /* of watches in any state; freed at 0 */
     struct tt_str scope;    /* map key; stored after the struct */
     struct tt_str keys;     /* key prefix: scope without the node name */
 };
 struct tt_watch {
-    struct tt_list in_bucket;           /* in bucket->watches */
+    struct tt_list in_bucket;           /* in bucket->watches; unlinked until it is live */
     struct tt_list in_all;              /* in the `all` or `dead` list */
     struct watch_member member;         /* runnable while listing or catching, unless blocked */
     struct tt_broadcaster *broadcaster; /* owner */
@@ -308,6 +308,13 @@ static int seek_after(const struct tt_version *version, uint64_t revision,
 
 /* ---- live ---- */
 
+static void fall_behind(struct tt_watch *watch, uint64_t sent)
+{
+    watch->state = STATE_CATCHING;
+    watch->sent = sent;
+    tt_list_remove(&watch->in_bucket);
+}
+
 static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
 {
     struct bucket *bucket = tt_map_get(broadcaster->buckets, scope);
@@ -327,8 +334,7 @@ static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
             watch->sent = revision;
             continue;
         }
-        watch->state = STATE_CATCHING;
-        watch->sent = revision - 1;
+        fall_behind(watch, revision - 1);
         if (is_admitted) {
             block(watch);
         } else {
@@ -390,8 +396,7 @@ static void all_catch_up(struct tt_broadcaster *broadcaster)
          node = node->next) {
         struct tt_watch *watch = TT_CONTAINER_OF(node, struct tt_watch, in_all);
         if (watch->state == STATE_LIVE) {
-            watch->state = STATE_CATCHING;
-            watch->sent = watch->sent > broadcaster->revision ? watch->sent : broadcaster->revision;
+            fall_behind(watch, tt_u64_max(watch->sent, broadcaster->revision));
             make_runnable(watch);
         }
     }
@@ -436,6 +441,7 @@ static void expire(struct tt_watch *watch, uint64_t compacted)
 static void go_live(struct tt_watch *watch)
 {
     watch->state = STATE_LIVE;
+    tt_list_push_back(&watch->bucket->watches, &watch->in_bucket);
     tt_list_remove(&watch->member.in_work);
 }
 
@@ -607,7 +613,6 @@ static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_er
         broadcaster->node_buckets += end >= 0 ? 1 : 0;
     }
     bucket->count++;
-    tt_list_push_back(&bucket->watches, &watch->in_bucket);
     watch->bucket = bucket;
     return TT_OK;
 }
