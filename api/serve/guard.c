@@ -21,16 +21,8 @@ enum {
     PAUSE_FACTOR = 9,    /* the checks take a tenth of the thread */
     PAUSE_MS_MAX = 2000, /* bounds the delay of a revocation */
     BUDGETS_MAX = 1 << 16,
+    PLACEMENTS_MAX = 1 << 20,
 };
-
-static void mark(struct api_guards *guards, struct tt_str ns, struct tt_str node_name)
-{
-    for (struct tt_list *node = guards->requests.next; node != &guards->requests;
-         node = node->next) {
-        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
-        rq->guard_due |= tt_str_eq(rq->path.ns, ns) && tt_str_eq(rq->subject.node, node_name);
-    }
-}
 
 static void mark_all(struct tt_list *requests)
 {
@@ -39,6 +31,27 @@ static void mark_all(struct tt_list *requests)
     }
 }
 
+/* Returns the key of a namespace on a node, in `buf`. A truncated key only causes more checks. */
+static struct tt_str placement_key(struct tt_buf *buf, struct tt_str ns, struct tt_str node)
+{
+    tt_buf_reset(buf);
+    tt_buf_str(buf, ns);
+    tt_buf_char(buf, '/');
+    tt_buf_str(buf, node);
+    return tt_buf_view(buf);
+}
+
+/* Marks the streams whose namespace and node are in `deleted`. */
+static void mark(struct tt_list *requests, const struct tt_map *deleted, struct tt_buf *buf)
+{
+    for (struct tt_list *node = requests->next; node != requests; node = node->next) {
+        struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, guard);
+        rq->guard_due |=
+            tt_map_get(deleted, placement_key(buf, rq->path.ns, rq->subject.node)) != NULL;
+    }
+}
+
+/* Visits the streams once for all deleted pods, because a tenant controls the number of both. */
 static void scan_deleted_pods(struct api_guards *guards, struct tt_version *version)
 {
     struct tt_history_cursor cursor;
@@ -48,14 +61,25 @@ static void scan_deleted_pods(struct api_guards *guards, struct tt_version *vers
         mark_all(&guards->requests);
         return;
     }
-    while (tt_history_next(version, &cursor, &change)) {
+    struct tt_map *deleted = tt_map_new(PLACEMENTS_MAX, NULL);
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_OBJECT_KEY_SIZE_MAX);
+    int r = TT_OK;
+    while (r == TT_OK && tt_history_next(version, &cursor, &change)) {
         struct tt_object_ref ref;
         if (change.item == NULL && change.prev != NULL &&
             tt_str_starts(change.prev->key, TT_STR("o/core/pods/")) &&
             change.prev->value.codec == TT_CODEC_JSON && tt_key_parse(change.prev->key, &ref)) {
-            mark(guards, ref.ns, tt_pod_node(change.prev, change.prev->value.bytes, NULL));
+            struct tt_str node = tt_pod_node(change.prev, change.prev->value.bytes, NULL);
+            r = tt_map_set(deleted, placement_key(&buf, ref.ns, node), guards, NULL);
         }
     }
+    if (r != TT_OK) {
+        mark_all(&guards->requests);
+    } else if (tt_map_count(deleted) > 0) {
+        mark(&guards->requests, deleted, &buf);
+    }
+    tt_map_free(deleted);
 }
 
 /* Authorizes a stream again. `spent` holds nanoseconds by account and namespace. The first
