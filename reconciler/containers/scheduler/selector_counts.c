@@ -11,6 +11,7 @@ enum {
     COHORTS_MAX = 1 << 22, /* at most one per pod */
     COUNTERS_MAX = 1 << 15,
     COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
+    LINKS_PER_NS = 1 << 20,             /* 8 MiB of matchers */
     TEXT_SIZE_PER_COST = 512,
     SCRATCH_SIZE_MAX = 16 << 20,
 };
@@ -28,6 +29,7 @@ struct ns_counts {
     struct tt_list cohorts;         /* struct cohort by link */
     struct counter_list counters;   /* those whose only_ns it is */
     size_t quota_used;              /* cost of the selector counts charged to it */
+    size_t link_count;              /* matches between its cohorts and `counters` */
 };
 struct selector_counts {
     struct tt_map *spaces;    /* owned; name to struct ns_counts */
@@ -177,6 +179,11 @@ static void count_cohort(struct selector_count *counter, const struct cohort *co
 
 static void link(struct selector_count *counter, struct cohort *cohort)
 {
+    if (counter->only_ns != NULL && cohort->space->link_count >= LINKS_PER_NS) {
+        counter->is_incomplete = true;
+        return;
+    }
+    cohort->space->link_count += counter->only_ns != NULL;
     add(&cohort->matchers, counter);
     cohort->anti_affinity_count += counter->topology_key.len > 0;
     count_cohort(counter, cohort, 1);
@@ -185,6 +192,7 @@ static void link(struct selector_count *counter, struct cohort *cohort)
 static void unlink(struct selector_count *counter, struct cohort *cohort)
 {
     if (drop(&cohort->matchers, counter)) {
+        cohort->space->link_count -= counter->only_ns != NULL;
         cohort->anti_affinity_count -= counter->topology_key.len > 0;
         count_cohort(counter, cohort, -1);
     }
@@ -386,6 +394,9 @@ void counted_pod_remove(struct counted_pod *counted)
     tt_list_remove(&counted->link);
     counted->cohort = NULL;
     if (tt_list_empty(&cohort->pods)) {
+        while (cohort->matchers.count > 0) {
+            unlink(cohort->matchers.items[0], cohort);
+        }
         tt_list_remove(&cohort->link);
         (void)tt_map_remove(space->counts->cohorts, cohort->key); /* always present */
     }
@@ -426,14 +437,14 @@ static void read_scopes(struct selector_count *counter, struct selector_counts *
             .in = in,
             .by = yyjson_is_null(by) ? NULL : read_selector(counter->arena, by),
             .of = read_selector(counter->arena, yyjson_obj_get(scope, "of"))};
+        if (counter->only_ns == NULL && read.by == NULL && yyjson_arr_size(in) == 1) {
+            counter->only_ns = space_of(counts, tt_json_str_of(yyjson_arr_get_first(in)));
+        }
         if (counter->scopes == NULL || read.of == NULL) {
             counter->scope_count = 0;
             return;
         }
         counter->scopes[counter->scope_count++] = read;
-        if (counter->only_ns == NULL && read.by == NULL && yyjson_arr_size(in) == 1) {
-            counter->only_ns = space_of(counts, tt_json_str_of(yyjson_arr_get_first(in)));
-        }
     }
 }
 
@@ -488,7 +499,8 @@ bool counted_pod_hold(struct counted_pod *counted, struct tt_str text)
 const struct selector_count *selector_counts_find(const struct selector_counts *counts,
                                                   struct tt_str text)
 {
-    return tt_map_get(counts->counters, text);
+    const struct selector_count *counter = tt_map_get(counts->counters, text);
+    return counter != NULL && !counter->is_incomplete ? counter : NULL;
 }
 
 bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort)

@@ -7,7 +7,8 @@
  * A selector matches all pods of a cohort or none, so it is evaluated once per cohort; most pods
  * only check an empty list. A selector count lives as long as a pod holds it. The number of counts
  * is limited, and one namespace can use an eighth of them, so eight hostile namespaces can exhaust
- * them. Pods that need a further count then wait; their terms are never ignored.
+ * them. Pods that need a further count then wait. The matches between the counts and the cohorts of
+ * one namespace are limited too, because their number grows with the product of the two.
  *
  * Ownership: copies what it keeps; each counted_pod belongs to its pod.
  * Thread: one.
@@ -43,6 +44,7 @@ struct selector_count {
     struct node_tally *slots; /* owned; indexed by node slot */
     size_t slot_count;        /* later slots have no pods */
     uint64_t changes;         /* number of updates so far */
+    bool is_incomplete;       /* it missed a cohort at the namespace's limit of matches */
 };
 struct counter_list {
     struct selector_count **items; /* owned array; borrowed items */
@@ -103,7 +105,7 @@ size_t selector_count_cost(struct tt_str text);
 size_t counted_pod_quota_left(const struct counted_pod *counted);
 
 /* Returns the per-node counts of the pods that match the selector described by `text` (see
- * counted_pod_hold), or NULL if no pod uses that selector. */
+ * counted_pod_hold), or NULL if no pod uses that selector or the count is incomplete. */
 const struct selector_count *selector_counts_find(const struct selector_counts *counts,
                                                   struct tt_str text);
 bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort);

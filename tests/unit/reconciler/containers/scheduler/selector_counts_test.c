@@ -203,11 +203,65 @@ static void selector_counts_are_limited_per_namespace(void **state)
     tt_arena_free(scene.arena);
 }
 
+static void add_numbered(struct scene *scene, struct counted_pod *pod, size_t number)
+{
+    char json[64];
+    (void)snprintf(json, sizeof json, "{\"metadata\":{\"labels\":{\"n\":\"%zu\"}}}", number);
+    const struct tt_view view = {.ref.ns = TT_STR("a"), .root = parse(scene, json)};
+    counted_pod_add(pod, scene->counts, &view);
+}
+
+static void matches_are_limited_per_namespace(void **state)
+{
+    enum { COUNTERS = 2048, COHORTS = (1 << 20) / COUNTERS };
+    struct scene scene = {.arena = tt_arena_new(4096, 16 << 20), .counts = selector_counts_new()};
+    struct counted_pod *pods = tt_xcalloc(COHORTS + 1, sizeof *pods);
+    char text[128];
+    (void)state;
+    add_numbered(&scene, &pods[0], 0);
+    for (size_t i = 0; i < COUNTERS; i++) {
+        (void)snprintf(text, sizeof text,
+                       "{\"key\":\"k%zu\",\"all\":[{\"in\":[\"a\"],\"by\":null,\"of\":{}}]}", i);
+        assert_true(counted_pod_hold(&pods[0], tt_str_c(text)));
+    }
+    for (size_t i = 1; i < COHORTS; i++) {
+        add_numbered(&scene, &pods[i], i);
+    }
+    counted_pod_remove(&pods[1]); /* returns its matches */
+    add_numbered(&scene, &pods[1], 1);
+    assert_non_null(selector_counts_find(scene.counts, tt_str_c(text)));
+    add_numbered(&scene, &pods[COHORTS], COHORTS);
+    assert_int_equal(pods[COHORTS].cohort->matchers.count, 0);
+    assert_null(selector_counts_find(scene.counts, tt_str_c(text)));
+    for (size_t i = COHORTS + 1; i-- > 0;) {
+        counted_pod_remove(&pods[i]);
+    }
+    tt_free(pods);
+    selector_counts_free(scene.counts);
+    tt_arena_free(scene.arena);
+}
+
+static void invalid_selector_stays_in_its_namespace(void **state)
+{
+    struct scene scene = {.arena = tt_arena_new(4096, 1 << 20), .counts = selector_counts_new()};
+    struct counted_pod pod = {.cohort = NULL};
+    (void)state;
+    add_numbered(&scene, &pod, 0);
+    assert_true(counted_pod_hold(&pod, TT_STR("{\"key\":\"\",\"all\":[{\"in\":[\"a\"],\"by\":null,"
+                                              "\"of\":{\"matchLabels\":{\"\":\"\"}}}]}")));
+    assert_non_null(pod.holds.items[0]->only_ns);
+    counted_pod_remove(&pod);
+    selector_counts_free(scene.counts);
+    tt_arena_free(scene.arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counts_match_a_full_recount),
         cmocka_unit_test(selector_counts_are_limited_per_namespace),
+        cmocka_unit_test(matches_are_limited_per_namespace),
+        cmocka_unit_test(invalid_selector_stays_in_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
