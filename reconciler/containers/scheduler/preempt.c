@@ -42,14 +42,14 @@ static size_t list_candidates(const struct node_info *node, const struct demand 
     size_t count = 0, capacity = 0;
     struct pod_info **pods = NULL;
     *ret_used = (struct resources){.cpu_milli = 0};
-    resources_add(ret_used, &node->requested);
+    resources_add_relevant(ret_used, &node->requested, 1, demand->requests);
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         if (pod->priority >= demand->self->priority || pod->is_daemon ||
             (demand->topology != NULL && topology_needs(demand->topology, &pod->counted))) {
             continue;
         }
-        resources_subtract(ret_used, &pod->requests);
+        resources_add_relevant(ret_used, &pod->requests, -1, demand->requests);
         if (pod->is_deleting) {
             continue;
         }
@@ -62,7 +62,7 @@ static size_t list_candidates(const struct node_info *node, const struct demand 
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != demand->self && pod->priority >= demand->self->priority) {
-            resources_add(ret_used, &pod->requests);
+            resources_add_relevant(ret_used, &pod->requests, 1, demand->requests);
         }
     }
     *ret_pods = pods;
@@ -103,13 +103,13 @@ static bool try_node(struct node_info *node, const struct demand *demand,
         qsort(pods, count, sizeof(struct pod_info *), by_priority);
     }
     for (size_t i = 0; helps && i < count; i++) {
-        resources_add(&used, &pods[i]->requests);
+        resources_add_relevant(&used, &pods[i]->requests, 1, demand->requests);
         bool is_own = tt_str_eq(pods[i]->ns, demand->self->ns);
         if (slots - is_own > 0 && fits(node, &used, demand)) {
             slots -= is_own;
             continue; /* reprieved */
         }
-        resources_subtract(&used, &pods[i]->requests);
+        resources_add_relevant(&used, &pods[i]->requests, -1, demand->requests);
         helps = ret_choice->victim_count < PREEMPT_VICTIMS_MAX;
         if (helps) {
             ret_choice->victims[ret_choice->victim_count++] = pods[i];

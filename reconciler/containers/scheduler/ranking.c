@@ -43,11 +43,11 @@ static void sum_reserved(const struct ranking *ranking, const struct node_info *
                          struct resources *ret_taken)
 {
     *ret_taken = (struct resources){.cpu_milli = 0};
-    resources_add(ret_taken, &node->requested);
+    resources_add_relevant(ret_taken, &node->requested, 1, &ranking->requests);
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != ranking->self && pod->priority >= ranking->priority) {
-            resources_add(ret_taken, &pod->requests);
+            resources_add_relevant(ret_taken, &pod->requests, 1, &ranking->requests);
         }
     }
 }

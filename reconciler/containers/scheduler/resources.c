@@ -237,6 +237,45 @@ void resources_subtract(struct resources *sum, const struct resources *part)
     add_counts(&sum->ports, part->ports, -1);
 }
 
+static void add_count(struct tt_map **sum, const struct tt_map *part, int sign, struct tt_str name)
+{
+    set_count(sum, name, count_of(*sum, name) + sign * count_of(part, name));
+}
+
+static void add_relevant_counts(struct tt_map **sum, const struct tt_map *part, int sign,
+                                const struct tt_map *requested)
+{
+    struct tt_str name;
+    void *value;
+    if (part == NULL || requested == NULL) {
+        return;
+    }
+    if (tt_map_count(part) <= tt_map_count(requested)) {
+        add_counts(sum, part, sign);
+        return;
+    }
+    for (size_t i = 0; tt_map_next(requested, &i, &name, &value);) {
+        add_count(sum, part, sign, name);
+        if (tt_str_ends(name, TT_STR(" " ANY_PORT))) { /* is_taken also reads EVERYWHERE */
+            char key[PORT_KEY_SIZE];
+            (void)snprintf(key, sizeof key, "%.*s" EVERYWHERE, TT_STR_ARG(name));
+            if (count_of(requested, tt_str_c(key)) == 0) {
+                add_count(sum, part, sign, tt_str_c(key));
+            }
+        }
+    }
+}
+
+void resources_add_relevant(struct resources *sum, const struct resources *part, int sign,
+                            const struct resources *requests)
+{
+    sum->cpu_milli += sign * part->cpu_milli;
+    sum->memory += sign * part->memory;
+    sum->pods += sign * part->pods;
+    add_relevant_counts(&sum->extras, part->extras, sign, requests->extras);
+    add_relevant_counts(&sum->ports, part->ports, sign, requests->ports);
+}
+
 /* Reports whether an extended resource is insufficient, and returns the alphabetically first
  * one. */
 static bool lacks_extra(const struct resources *all, const struct resources *used,

@@ -35,6 +35,11 @@ void resources_fini(struct resources *res);
 void resources_add(struct resources *sum, const struct resources *part);
 /* Subtracts the amounts in `part` from `sum`, to which they must have been added before. */
 void resources_subtract(struct resources *sum, const struct resources *part);
+/* Adds (sign 1) or subtracts (sign -1) those amounts in `part` that resources_check reads for
+ * `requests`, and leaves the other extended resources and ports in `sum` unspecified. The cost
+ * depends on the smaller of `part` and `requests`, so other pods cannot make an attempt slow. */
+void resources_add_relevant(struct resources *sum, const struct resources *part, int sign,
+                            const struct resources *requests);
 
 enum resources_fit {
     RESOURCES_FIT,

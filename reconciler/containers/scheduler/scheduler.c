@@ -90,16 +90,14 @@ struct schedule_pass {
     struct budget *budgets;        /* in the pass's arena */
     size_t budget_count;
     size_t budget_capacity;
-    struct tt_str budget_ns; /* the namespace whose budgets are being read */
-    size_t budget_ns_start;  /* arena bytes in use before its first budget */
-    bool has_budgets;        /* `budgets` was read in this pass */
-    size_t work;             /* node evaluations in this pass */
-    struct tt_str ns;        /* of the first pod; "": none yet */
-    bool is_mixed;           /* the pass has pods of several namespaces */
-    bool is_isolated;        /* it has a conflicted pod, so it must not become mixed */
+    size_t budget_ns_start; /* arena bytes in use before the namespace that is being read */
+    size_t work;            /* node evaluations in this pass */
+    struct tt_str ns;       /* of the first pod; "": none yet */
+    bool is_mixed;          /* the pass has pods of several namespaces */
+    bool is_isolated;       /* it has a conflicted pod, so it must not become mixed */
 };
 
-/* A PodDisruptionBudget. */
+/* A PodDisruptionBudget or, without a selector, the mark that those of `ns` have been read. */
 struct budget {
     struct tt_str ns;
     const struct tt_label_selector *selector;
@@ -247,26 +245,14 @@ static int bind(const struct schedule_pass *rec, const struct tt_view *pod,
 
 /* ---- preemption ---- */
 
-/* Reads a budget unless those of its namespace, or of all, take too much of the arena. Preemption
- * respects budgets only where it can, so ignoring one is better than failing for every pod. */
-static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
+static bool add_budget(struct schedule_pass *rec, struct budget budget)
 {
-    enum { BUDGETS_MIN = 32, NAMESPACE_SIZE_MAX = 4 << 20 };
-    struct schedule_pass *rec = ctx;
-    struct tt_arena *arena = rec->pass->arena;
-    size_t used = tt_arena_used(arena);
-    if (!tt_str_eq(view->ref.ns, rec->budget_ns)) {
-        rec->budget_ns = view->ref.ns;
-        rec->budget_ns_start = used;
-    }
-    if (used - rec->budget_ns_start > NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2) {
-        return TT_OK;
-    }
+    enum { BUDGETS_MIN = 32 };
     if (rec->budget_count == rec->budget_capacity) {
         size_t count = 2 * rec->budget_count + BUDGETS_MIN;
-        struct budget *budgets = tt_arena_alloc(arena, count * sizeof *budgets);
+        struct budget *budgets = tt_arena_alloc(rec->pass->arena, count * sizeof *budgets);
         if (budgets == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "there are too many PodDisruptionBudgets");
+            return false;
         }
         if (rec->budget_count > 0) {
             memcpy(budgets, rec->budgets, rec->budget_count * sizeof *budgets);
@@ -274,16 +260,56 @@ static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *
         rec->budgets = budgets;
         rec->budget_capacity = count;
     }
-    struct budget *budget = &rec->budgets[rec->budget_count];
+    rec->budgets[rec->budget_count++] = budget;
+    return true;
+}
+
+/* Reads a budget. Ends the scan with TT_ETOOLARGE once those of its namespace, or of all, take too
+ * much of the arena. */
+static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    enum { NAMESPACE_SIZE_MAX = 4 << 20 };
+    struct schedule_pass *rec = ctx;
+    struct tt_arena *arena = rec->pass->arena;
+    size_t used = tt_arena_used(arena);
+    if (used - rec->budget_ns_start > NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2) {
+        return TT_ETOOLARGE;
+    }
     struct tt_view kept; /* the selector borrows from its document */
     int r = tt_pass_view(rec->pass, view->item, &kept, err);
-    if (r == TT_OK) {
-        *budget = (struct budget){.ns = kept.ref.ns,
-                                  .allowed = tt_view_i64(&kept, "status.disruptionsAllowed", 0)};
-        rec->budget_count += tt_label_selector_ifrom(arena, tt_json_get(kept.root, "spec.selector"),
-                                                     &budget->selector, NULL) == TT_OK;
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    struct budget budget = {.ns = kept.ref.ns,
+                            .allowed = tt_view_i64(&kept, "status.disruptionsAllowed", 0)};
+    yyjson_val *selector = tt_json_get(kept.root, "spec.selector");
+    if (tt_label_selector_ifrom(arena, selector, &budget.selector, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    return add_budget(rec, budget) ? TT_OK : TT_ETOOLARGE;
+}
+
+/* Returns the index of the mark of `ns`, which its budgets follow, or budget_count if there is no
+ * room. Reads the budgets only on demand, because the preemptor's namespace pays for the scan. */
+static size_t find_budgets(struct schedule_pass *rec, struct tt_str ns)
+{
+    const struct tt_object_ref budgets = {
+        .group = TT_STR("policy"), .resource = TT_STR("poddisruptionbudgets"), .ns = ns};
+    size_t at = 0;
+    while (at < rec->budget_count &&
+           (rec->budgets[at].selector != NULL || !tt_str_eq(rec->budgets[at].ns, ns))) {
+        at++;
+    }
+    if (at < rec->budget_count || !add_budget(rec, (struct budget){.ns = ns})) {
+        return at;
+    }
+    rec->budget_ns_start = tt_arena_used(rec->pass->arena);
+    /* Preemption respects budgets only where it can, so ignoring some is better than failing. */
+    if (tt_pass_each(rec->pass, &budgets, collect_budget, rec, NULL) != TT_OK) {
+        TT_LOG(TT_LOG_DEBUG, "scheduler", "ignoring further PodDisruptionBudgets",
+               TT_F_STR("namespace", ns));
+    }
+    return at;
 }
 
 static void begin_choice(void *ctx)
@@ -298,18 +324,18 @@ static void begin_choice(void *ctx)
 static bool violates_budget(void *ctx, const struct pod_info *pod)
 {
     struct schedule_pass *rec = ctx;
-    const struct tt_item *item =
-        rec->budget_count > 0 ? tt_version_get(rec->pass->version, pod->key) : NULL;
+    size_t first = find_budgets(rec, pod->ns) + 1;
+    bool has_budgets = first < rec->budget_count && rec->budgets[first].selector != NULL;
+    const struct tt_item *item = has_budgets ? tt_version_get(rec->pass->version, pod->key) : NULL;
     struct tt_view view;
     bool is_exceeded = false;
     if (item == NULL || tt_pass_peek(rec->pass, item, &view, NULL) != TT_OK) {
         return false;
     }
     rec->work += POD_WORK;
-    for (size_t i = 0; i < rec->budget_count; i++) {
+    for (size_t i = first; i < rec->budget_count && rec->budgets[i].selector != NULL; i++) {
         struct budget *budget = &rec->budgets[i];
-        if (tt_str_eq(budget->ns, view.ref.ns) &&
-            tt_label_selector_imatch(budget->selector, tt_json_get(view.root, "metadata.labels"))) {
+        if (tt_label_selector_imatch(budget->selector, tt_json_get(view.root, "metadata.labels"))) {
             is_exceeded |= ++budget->taken > budget->allowed;
         }
     }
@@ -410,24 +436,14 @@ static int evict_victims(struct schedule_pass *rec, const struct preemption *cho
  * deleted. */
 static int preempt(struct schedule_pass *rec, const struct demand *demand, struct tt_err *err)
 {
-    const struct tt_object_ref budgets = {.group = TT_STR("policy"),
-                                          .resource = TT_STR("poddisruptionbudgets")};
     const struct preempt_guard guard = {begin_choice, violates_budget, rec};
     struct preemption choice = {.node = NULL};
-    int r = TT_OK;
     if (preempt_is_pending(rec->self)) {
         return mark_unschedulable(rec, &rec->pod, err);
     }
     sched_cache_nominate(rec->self, NULL);
     if (tt_str_eq_c(tt_view_str(&rec->pod, "spec.preemptionPolicy"), "Never")) {
         return mark_unschedulable(rec, &rec->pod, err);
-    }
-    if (!rec->has_budgets) {
-        r = tt_pass_each(rec->pass, &budgets, collect_budget, rec, err);
-        rec->has_budgets = r == TT_OK;
-    }
-    if (r != TT_OK) {
-        return r;
     }
     preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
     limit_victims(rec, &choice);

@@ -3,7 +3,9 @@
 
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/scheduler/cache.h"
+#include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/scheduler.h"
+#include "tests/unit/reconciler/large.h"
 
 enum { NS_PER_MS = 1000000, LAP_NS = 900000 };
 
@@ -173,6 +175,91 @@ static void conflicts_of_one_namespace_do_not_block_others(void **state)
     world_free(world);
 }
 
+/* Runs one pass, and returns the size of the objects that it scanned. */
+static uint64_t scan_once(struct world *world)
+{
+    world_observe(world);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("0"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    uint64_t size = pass->scanned_size;
+    world_commit(world, pass);
+    return size;
+}
+
+static void budgets_are_read_only_for_victims(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_node(world, "n0", "");
+    large_create(world, "policy/v1", "PodDisruptionBudget",
+                 world_ref("policy", "poddisruptionbudgets", "a", ""),
+                 "},\"spec\":{\"minAvailable\":1,\"selector\":{}}}");
+    world_create(world, "v1", "Pod", "a",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"nodeName\":\"n0\",\"containers\":[{"
+                 "\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"1\"}}}]}}");
+    add_pod(world, "plain", "\"cpu\":\"1\"", "");
+    assert_int_equal(scan_once(world), 0);
+    assert_true(world_has_event(world, "Pod/plain Warning FailedScheduling"));
+    world_create(world, "scheduling.k8s.io/v1", "PriorityClass", "",
+                 "{\"metadata\":{\"name\":\"high\"},\"value\":1}");
+    add_pod(world, "high", "\"cpu\":\"1\"", "\"priorityClassName\":\"high\",");
+    assert_in_range(scan_once(world), 1, 4 << 20); /* of 16 MB */
+    assert_true(world_has_event(world, "Pod/p Normal Preempted"));
+    world_free(world);
+}
+
+static void put_count(struct tt_map **counts, const char *name)
+{
+    tt_i128 *count = TT_NEW(tt_i128);
+    *count = 1;
+    *counts = *counts != NULL ? *counts : tt_map_new(1 << 20, tt_free);
+    assert_int_equal(tt_map_set(*counts, tt_str_c(name), count, NULL), TT_OK);
+}
+
+/* Attempts must take less time than a single copy of the node's resource names. */
+static void resource_names_of_others_do_not_slow_an_attempt(void **state)
+{
+    struct node_info node = {.is_ready = true, .allocatable.pods = 110}, *nodes[] = {&node};
+    const struct sched_cache cache = {.nodes = nodes, .node_count = 1};
+    struct pod_info self = {.requests.pods = 1}, nominee = {.priority = 0};
+    const struct tt_view pod = {.root = NULL};
+    const struct demand demand = {.pod = &pod, .requests = &self.requests, .self = &self};
+    struct rankings *rankings = rankings_new();
+    (void)state;
+    tt_list_init(&node.pods);
+    tt_list_init(&node.nominees);
+    tt_list_push_back(&node.nominees, &nominee.nomination);
+    put_count(&node.allocatable.extras, "example.com/gpu");
+    put_count(&self.requests.extras, "example.com/gpu");
+    put_count(&self.requests.ports, "TCP 80 ");
+    put_count(&self.requests.ports, "TCP 80 10.0.0.1");
+    put_count(&node.requested.ports, "TCP 80 ");
+    put_count(&node.requested.ports, "TCP 80 0.0.0.0");
+    put_count(&node.requested.ports, "TCP 81 ");
+    uint64_t began_ns = tt_clock_thread_ns();
+    for (int i = 0; i < 200000; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "example.com/%d", i);
+        put_count(&node.requested.extras, name);
+    }
+    uint64_t copy_ns = tt_clock_thread_ns() - began_ns;
+    began_ns = tt_clock_thread_ns();
+    for (int i = 0; i < 5; i++) {
+        const struct ranking *ranking;
+        struct preemption choice;
+        size_t work = 0;
+        assert_null(rankings_choose(rankings, &cache, &demand, &ranking, &work));
+        assert_int_equal(ranking->rejections[PORT_TAKEN], 1);
+        preempt_choose(&cache, &demand, NULL, &choice, &work);
+    }
+    assert_in_range(tt_clock_thread_ns() - began_ns, 0, copy_ns);
+    rankings_free(rankings);
+    resources_fini(&node.allocatable);
+    resources_fini(&node.requested);
+    resources_fini(&self.requests);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +269,8 @@ int main(void)
         cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(empty_selector_value_needs_the_label),
+        cmocka_unit_test(budgets_are_read_only_for_victims),
+        cmocka_unit_test(resource_names_of_others_do_not_slow_an_attempt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
