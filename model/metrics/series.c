@@ -1,20 +1,23 @@
 /* Keeps the latest series of each MetricSource. A batch is one allocation, which the next batch of
- * its source replaces or a sweep frees. A batch that exceeds a limit leaves its source unknown. */
+ * its source replaces or a sweep frees, once no reader references it. A batch that exceeds a limit
+ * leaves its source unknown. */
 #include <math.h>
 
 #include "model/metrics/store_internal.h"
 
-enum { SOURCES_MAX = 1000, SERIES_TEXT_MAX = 1024 };
+enum { SOURCES_MAX = 1000 };
 
 struct source {
     uint64_t expires_ms; /* monotonic */
+    size_t refs;         /* protected by the store's mutex; the other members never change */
     size_t count;
     struct tt_series series[]; /* followed by their text */
 };
 
 static bool is_usable(const struct tt_series *series)
 {
-    return isfinite(series->value) && series->name.len + series->labels.len <= SERIES_TEXT_MAX;
+    return isfinite(series->value) &&
+           series->name.len + series->labels.len <= TT_METRICS_SERIES_SIZE_MAX;
 }
 
 static struct tt_str copy_text(char **at, struct tt_str text)
@@ -37,6 +40,7 @@ static struct source *source_new(const struct tt_series_batch *batch, uint64_t n
     }
     struct source *source = tt_xcalloc(1, size + text_size);
     char *text = (char *)source + size;
+    source->refs = 1;
     source->expires_ms = now_ms + batch->ttl_ms;
     for (size_t i = 0; i < batch->count; i++) {
         if (is_usable(&batch->series[i])) {
@@ -47,6 +51,14 @@ static struct source *source_new(const struct tt_series_batch *batch, uint64_t n
         }
     }
     return source;
+}
+
+static void source_unref(void *value)
+{
+    struct source *source = value;
+    if (--source->refs == 0) {
+        tt_free(source);
+    }
 }
 
 static void remove_source(struct tt_metric_store *store, struct metrics_namespace *space,
@@ -66,7 +78,7 @@ static int replace_source(struct tt_metric_store *store, const struct tt_series_
         return TT_FAIL(err, TT_EBUSY, "the metric store holds too many namespaces");
     }
     if (space->sources == NULL) {
-        space->sources = tt_map_new(SOURCES_MAX, tt_free);
+        space->sources = tt_map_new(SOURCES_MAX, source_unref);
     }
     remove_source(store, space, batch->source);
     if (batch->count > TT_METRICS_SERIES_MAX - space->series_count) {
@@ -92,10 +104,9 @@ int tt_metric_store_put_series(struct tt_metric_store *store, const struct tt_se
     return r;
 }
 
-size_t tt_metric_store_each_series(struct tt_metric_store *store, struct tt_str ns,
-                                   struct tt_str name,
-                                   void (*each)(void *ctx, const struct tt_series *series),
-                                   void *ctx)
+/* References the unexpired sources of a namespace, and returns their number. */
+static size_t ref_sources(struct tt_metric_store *store, struct tt_str ns,
+                          struct source *ret_sources[SOURCES_MAX])
 {
     pthread_mutex_lock(&store->mutex);
     const struct metrics_namespace *space = tt_map_get(store->namespaces, ns);
@@ -105,13 +116,35 @@ size_t tt_metric_store_each_series(struct tt_metric_store *store, struct tt_str 
     struct tt_str key;
     void *value;
     for (size_t at = 0; sources != NULL && tt_map_next(sources, &at, &key, &value);) {
-        const struct source *source = value;
-        for (size_t i = 0; now_ms < source->expires_ms && i < source->count; i++) {
-            if (tt_str_eq(source->series[i].name, name)) {
-                each(ctx, &source->series[i]);
+        struct source *source = value;
+        if (now_ms < source->expires_ms) {
+            source->refs++;
+            ret_sources[count++] = source;
+        }
+    }
+    pthread_mutex_unlock(&store->mutex);
+    return count;
+}
+
+size_t tt_metric_store_each_series(struct tt_metric_store *store, struct tt_str ns,
+                                   struct tt_str name,
+                                   void (*each)(void *ctx, const struct tt_series *series),
+                                   void *ctx)
+{
+    /* `each` runs without the mutex, because API workers need it to store the samples of nodes. */
+    struct source *sources[SOURCES_MAX];
+    size_t source_count = ref_sources(store, ns, sources), count = 0;
+    for (size_t k = 0; k < source_count; k++) {
+        for (size_t i = 0; i < sources[k]->count; i++) {
+            if (tt_str_eq(sources[k]->series[i].name, name)) {
+                each(ctx, &sources[k]->series[i]);
                 count++;
             }
         }
+    }
+    pthread_mutex_lock(&store->mutex);
+    for (size_t k = 0; k < source_count; k++) {
+        source_unref(sources[k]);
     }
     pthread_mutex_unlock(&store->mutex);
     return count;

@@ -4,7 +4,8 @@
  * empty. A missing or stale sample is unknown, never zero: the getters then return false.
  *
  * Ownership: the server owns the store; arguments and results are copied.
- * Thread: any; one mutex protects the store. Callbacks run under it and must not call the store.
+ * Thread: any; one mutex protects the store. Callbacks other than that of
+ * tt_metric_store_each_series run under it and must not call the store.
  * Errors: TT_EBUSY when a limit is reached. */
 #ifndef MODEL_METRICS_STORE_H
 #define MODEL_METRICS_STORE_H
@@ -18,7 +19,8 @@ enum {
     TT_METRICS_STEP_MS = 30000,
     TT_METRICS_CONTAINERS_MAX = 32, /* per pod; a pod with more is unknown */
     TT_METRICS_NAME_SIZE = 64,
-    TT_METRICS_SERIES_MAX = 20000, /* per namespace */
+    TT_METRICS_SERIES_MAX = 20000,     /* per namespace */
+    TT_METRICS_SERIES_SIZE_MAX = 1024, /* of the name and labels of a series */
 };
 
 struct tt_resource_usage {
@@ -109,9 +111,9 @@ struct tt_series_batch {
     uint32_t ttl_ms; /* the series are unknown after this time */
 };
 /* Replaces all series of the batch's source. Silently drops a series whose value is not finite or
- * whose name and labels exceed 1024 bytes. Returns TT_EBUSY if the namespace would exceed
- * TT_METRICS_SERIES_MAX series or 1000 sources; the source's previous series are removed even
- * then. */
+ * whose name and labels exceed TT_METRICS_SERIES_SIZE_MAX. Returns TT_EBUSY if the namespace would
+ * exceed TT_METRICS_SERIES_MAX series or 1000 sources; the source's previous series are removed
+ * even then. */
 int tt_metric_store_put_series(struct tt_metric_store *store, const struct tt_series_batch *batch,
                                struct tt_err *err) TT_MUST_USE;
 /* Calls `each` for every unexpired series of the namespace that has this name, and returns their

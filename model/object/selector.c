@@ -384,8 +384,10 @@ static bool match_long(const struct tt_label_selector *selector, yyjson_val *lab
     yyjson_obj_foreach(labels, i, n, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
+        /* A series can repeat a label. Only the first counts, so each term is visited once. */
         for (size_t at = lower_bound(selector, name);
-             at < selector->count && tt_str_eq(selector->items[at].key, name); at++) {
+             at < selector->count && found[at] == NULL && tt_str_eq(selector->items[at].key, name);
+             at++) {
             found[at] = value;
         }
     }

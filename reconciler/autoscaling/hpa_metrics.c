@@ -17,6 +17,12 @@ enum { FRESH_MS = 2000 }; /* how late a sample may be, beyond two of its windows
  * at least AVERAGE_MS. */
 enum { SMOOTHED_WINDOW_S = 60, AVERAGE_MS = 15000 };
 enum { NOISE_BAND = 5 }; /* times the noise; about three standard deviations of random load */
+/* What all metrics of an autoscaler may read together. Each metric parses its series again. */
+enum { READ_SERIES_MAX = 100000, READ_LABELS_SIZE_MAX = 16 << 20 };
+
+struct series_cost {
+    size_t count, labels_size;
+};
 
 struct reading {
     struct hpa_pass *run;
@@ -31,6 +37,7 @@ struct reading {
     struct tt_map *by_pod;                    /* pod name to sample */
     struct tt_arena *scratch;
     struct hpa_sample total;
+    struct series_cost *cost; /* of this and the earlier metrics */
 };
 
 static struct hpa_proposal unknown(const char *problem)
@@ -203,13 +210,21 @@ static struct hpa_proposal read_resource(struct reading *reading)
 
 /* ---- application metrics ---- */
 
+static bool exceeds_limit(const struct series_cost *cost)
+{
+    return cost->count > READ_SERIES_MAX || cost->labels_size > READ_LABELS_SIZE_MAX;
+}
+
 /* Adds a series to the sample of its pod, or to the total. An absurd series makes it negative. */
 static void add_series(void *ctx, const struct tt_series *series)
 {
     struct reading *reading = ctx;
     yyjson_doc *doc = NULL;
+    reading->cost->count++;
+    reading->cost->labels_size += series->labels.len;
     tt_arena_reset(reading->scratch);
-    if (tt_json_read(reading->scratch, series->labels, &doc, NULL) != TT_OK) {
+    if (exceeds_limit(reading->cost) ||
+        tt_json_read(reading->scratch, series->labels, &doc, NULL) != TT_OK) {
         return;
     }
     yyjson_val *labels = yyjson_doc_get_root(doc);
@@ -242,10 +257,18 @@ static bool read_series(struct reading *reading)
     TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, 1 << 20);
     reading->scratch = scratch;
     return tt_metric_store_each_series(run->store, run->view.ref.ns, reading->name, add_series,
-                                       reading) > 0;
+                                       reading) > 0 &&
+           !exceeds_limit(reading->cost);
 }
 
-static const char no_series[] = "no MetricSource in the namespace has a current value for it";
+/* Returns the proposal for an application metric that has no value. */
+static struct hpa_proposal no_series(const struct reading *reading)
+{
+    return unknown(exceeds_limit(reading->cost)
+                       ? "the autoscaler's metrics read too many series; use fewer metrics or "
+                         "aggregate the series"
+                       : "no MetricSource in the namespace has a current value for it");
+}
 
 static struct hpa_proposal read_pods(struct reading *reading)
 {
@@ -268,7 +291,7 @@ static struct hpa_proposal read_pods(struct reading *reading)
     }
     return ok ? hpa_propose_per_replica(&reading->target, reading->run->counts.current,
                                         reading->samples, memory->replica_count)
-              : unknown(no_series);
+              : no_series(reading);
 }
 
 static struct hpa_proposal read_external(struct reading *reading)
@@ -276,7 +299,7 @@ static struct hpa_proposal read_external(struct reading *reading)
     reading->total.state = HPA_SAMPLE_MISSING;
     return read_series(reading) && reading->total.state == HPA_SAMPLE_KNOWN
                ? hpa_propose_total(&reading->target, &reading->run->counts, reading->total.value)
-               : unknown(no_series);
+               : no_series(reading);
 }
 
 /* Reads the series whose label, named like the object's kind in lower case, names the object. */
@@ -399,11 +422,12 @@ int hpa_measure(struct hpa_pass *run, struct hpa_measurement *ret_measurement, s
         tt_arena_alloc(run->pass->arena, (run->memory->replica_count + 1) * sizeof *samples);
     *ret_measurement =
         (struct hpa_measurement){.replicas = -1, .statuses = yyjson_mut_arr(run->object.doc)};
+    struct series_cost cost = {0};
     yyjson_val *metric;
     size_t i, count;
     yyjson_arr_foreach(run->metrics, i, count, metric)
     {
-        struct reading reading = {.run = run, .index = i, .samples = samples};
+        struct reading reading = {.run = run, .index = i, .samples = samples, .cost = &cost};
         if (samples == NULL || !measure(&reading, metric, ret_measurement)) {
             return TT_TOO_LARGE(err, "the autoscaler's metrics");
         }

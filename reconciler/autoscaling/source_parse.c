@@ -12,6 +12,11 @@ enum { LABELS_SIZE_MAX = 2048, NUMBER_SIZE = 64, JSON_ARENA_MAX = 32 << 20 };
 
 int series_add(struct series_list *list, struct tt_str labels, double value, struct tt_err *err)
 {
+    /* The metric store would drop the series, and the total would be too low. */
+    if (list->name.len + labels.len > TT_METRICS_SERIES_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the name and labels of a series exceed %d bytes",
+                       TT_METRICS_SERIES_SIZE_MAX);
+    }
     if (list->items == NULL) {
         list->items = tt_arena_alloc(list->arena, SOURCE_SERIES_MAX * sizeof *list->items);
     }

@@ -20,7 +20,8 @@ struct series_list {
     size_t count;
 };
 /* Appends a series, copying `labels`. A value that is not finite is stored as -1, an invalid value.
- * Returns TT_ETOOLARGE beyond SOURCE_SERIES_MAX series or if the arena is full. */
+ * Returns TT_ETOOLARGE beyond SOURCE_SERIES_MAX series, for a series that the metric store would
+ * drop for its size, or if the arena is full. */
 int series_add(struct series_list *list, struct tt_str labels, double value,
                struct tt_err *err) TT_MUST_USE;
 /* Appends the samples named exactly `family` in the text format, or a body that is just a number.

@@ -437,7 +437,7 @@ class AutoscalerTest(unittest.TestCase):
                 "a collection", lambda: self.call("GET", f"{path}/{name}")["status"].get(
                     "conditions")))
 
-        self.exporter.bodies["/big"] = "".join(f'm{{a="{i:02000}"}} 1\n' for i in range(1000))
+        self.exporter.bodies["/big"] = "".join(f'm{{a="{i:01000}"}} 1\n' for i in range(2000))
         self.create("/api/v1/namespaces", {"metadata": {"name": "greedy"}})
         self.assertTrue(any(collect("greedy", True) for _ in range(100)))
         self.assertFalse(collect("greedy", False))

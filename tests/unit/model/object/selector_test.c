@@ -48,6 +48,13 @@ static void label_selectors_match(void **state)
     assert_false(labels_match(f, "tier notin (z,y,x,w,v,front)", labels));
 }
 
+static void the_first_of_repeated_labels_counts(void **state)
+{
+    const char *labels = "{\"a\":\"1\",\"a\":\"2\"}";
+    assert_true(labels_match(*state, "a=1", labels));
+    assert_true(labels_match(*state, "a=1,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a", labels));
+}
+
 static void bad_label_selectors_are_rejected(void **state)
 {
     static const char *const bad[] = {"=",          "a=b,",    "a in b", "a in (b", "a b",
@@ -163,7 +170,7 @@ int main(void)
         T(label_selectors_match),          T(bad_label_selectors_are_rejected),
         T(selectors_of_objects_match),     T(field_selectors_match),
         T(a_single_name_is_recognised),    T(unknown_fields_and_bad_syntax_are_rejected),
-        T(requirement_extends_a_selector),
+        T(requirement_extends_a_selector), T(the_first_of_repeated_labels_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,10 @@
-/* Tests the limits on what the HorizontalPodAutoscaler controller keeps in memory. */
+/* Tests the limits on what the HorizontalPodAutoscaler controller keeps in memory and reads. */
 #include <stdio.h>
 
 #include "lib/json/build.h"
 #include "model/object/autoscaled.h"
 #include "reconciler/autoscaling/autoscaling.h"
+#include "reconciler/autoscaling/source_parse.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { CACHE_SIZE_MAX = 16 << 10, POD_COUNT = 10, AUTOSCALER_COUNT = 40 };
@@ -118,10 +119,70 @@ static void annotations_of_one_namespace_do_not_hide_the_targets_of_others(void 
     world_free(world);
 }
 
+static void use_most_metrics(struct tt_object *object)
+{
+    yyjson_mut_val *metrics = yyjson_mut_arr(object->doc);
+    for (int i = 0; i < 32; i++) {
+        assert_true(yyjson_mut_arr_append(
+            metrics,
+            TT_JSON_BUILD(object->doc,
+                          "{type: %, external: {metric: {name: %}, target: {type: %, value: %}}}",
+                          TT_IN("External"), TT_IN("m"), TT_IN("Value"), TT_IN("1"))));
+    }
+    assert_true(tt_json_set(object->doc, object->root, "spec.metrics", metrics));
+    assert_true(tt_json_set(object->doc, object->root, "spec.minReplicas",
+                            yyjson_mut_sint(object->doc, 1)));
+}
+
+/* Reports whether an autoscaler may read `count` idle series with each of its 32 metrics. */
+static bool may_read(size_t count, int label_size)
+{
+    struct world *world = world_new();
+    const struct tt_domain_env env = {.metrics = tt_metric_store_new(&world->clock)};
+    TT_AUTO_FREE char *labels = tt_xasprintf("{\"a\":\"%*s\"}", label_size, "");
+    TT_AUTO_FREE struct tt_series *series = tt_xcalloc(count, sizeof *series);
+    for (size_t i = 0; i < count; i++) {
+        series[i] = (struct tt_series){TT_STR("m"), tt_str_c(labels), 0};
+    }
+    const struct tt_series_batch batch = {TT_STR("greedy"), TT_STR("s"), series, count, 60000};
+    assert_int_equal(tt_metric_store_put_series(env.metrics, &batch, NULL), TT_OK);
+    world_add(world, tt_hpa_controller_new(&env));
+    add_autoscaler(world, "greedy", 0);
+    world_edit(world, world_ref("autoscaling", "horizontalpodautoscalers", "greedy", "h0"),
+               use_most_metrics);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("greedy/h0"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), TT_OK);
+    world_commit(world, pass);
+    bool is_limited = world_has_event(world, "read too many series");
+    world_free(world);
+    tt_metric_store_free(env.metrics);
+    return !is_limited;
+}
+
+static void the_metrics_of_an_autoscaler_share_a_limit_on_series(void **state)
+{
+    (void)state;
+    assert_true(may_read(500, 1000));
+    assert_false(may_read(600, 1000));
+    assert_false(may_read(3200, 1));
+}
+
+static void a_series_that_the_store_would_drop_fails_its_collection(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 1 << 20);
+    struct series_list list = {.arena = arena, .name = TT_STR("m")};
+    TT_AUTO_FREE char *body = tt_xasprintf("m 1\nm{a=\"%1024s\"} 9\n", "");
+    (void)state;
+    assert_int_equal(series_parse_text(&list, tt_str_c(body), list.name, TT_STR(""), NULL),
+                     TT_ETOOLARGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_caches_only_its_share_and_still_scales),
-        cmocka_unit_test(annotations_of_one_namespace_do_not_hide_the_targets_of_others)};
+        cmocka_unit_test(annotations_of_one_namespace_do_not_hide_the_targets_of_others),
+        cmocka_unit_test(the_metrics_of_an_autoscaler_share_a_limit_on_series),
+        cmocka_unit_test(a_series_that_the_store_would_drop_fails_its_collection)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "model/metrics/store_internal.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/pass_usage.h"
 #include "store/usage.h"
@@ -127,6 +128,28 @@ static void series_expire_and_drop_absurd_values(void **state)
     assert_int_equal(tt_metric_store_each_series(f->store, web.ns, name, add_value, &sum), 0);
 }
 
+static void remove_series(void *ctx, const struct tt_series *series)
+{
+    struct tt_metric_store *store = ctx;
+    const struct tt_series_batch none = {.ns = web.ns, .source = TT_STR("source")};
+    assert_int_equal(pthread_mutex_trylock(&store->mutex), 0);
+    pthread_mutex_unlock(&store->mutex);
+    assert_int_equal(tt_metric_store_put_series(store, &none, NULL), 0);
+    assert_true(tt_str_eq_c(series->labels, "a"));
+}
+
+static void a_reader_of_series_does_not_block_writers(void **state)
+{
+    struct tt_metric_store *store = ((struct fixture *)*state)->store;
+    const struct tt_series series = {TT_STR("queue"), TT_STR("a"), 3};
+    const struct tt_series_batch batch = {web.ns, TT_STR("source"), &series, 1, 1000};
+    assert_int_equal(tt_metric_store_put_series(store, &batch, NULL), 0);
+    assert_int_equal(tt_metric_store_each_series(store, web.ns, series.name, remove_series, store),
+                     1);
+    assert_int_equal(tt_metric_store_each_series(store, web.ns, series.name, remove_series, store),
+                     0);
+}
+
 static void an_hour_is_summarized_once_and_expires(void **state)
 {
     struct fixture *f = *state;
@@ -248,6 +271,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(samples_are_averaged_and_become_unknown),
         TEST(series_expire_and_drop_absurd_values),
+        TEST(a_reader_of_series_does_not_block_writers),
         TEST(history_is_limited_to_a_fraction_of_the_share),
         TEST(ambiguous_owners_do_not_stop_the_history_of_other_namespaces),
         TEST(a_namespace_cannot_take_all_accumulators),
