@@ -176,6 +176,29 @@ static void add_object(struct plan *plan, yyjson_val *object)
     }
 }
 
+/* Lists the members of an autoscaled pool that the backup does not record as having joined. */
+static void add_joining_members(struct plan *plan, yyjson_val *pool)
+{
+    yyjson_val *member;
+    size_t i, n;
+    if (tt_json_get(pool, "spec.nodeAutoscaling") == NULL) {
+        return;
+    }
+    yyjson_arr_foreach(tt_json_get(pool, "status.members"), i, n, member)
+    {
+        struct tt_str step = tt_json_get_str(member, "step");
+        if (!yyjson_is_true(yyjson_obj_get(member, "served")) && !tt_str_eq_c(step, "Leaving") &&
+            !tt_str_eq_c(step, "Stopping") && !tt_str_eq_c(step, "Stopped")) {
+            TT_AUTO_FREE char *label =
+                tt_xasprintf("server/%.*s", TT_STR_ARG(tt_json_get_str(member, "name")));
+            add_row(plan->tables[OTHERS], tt_json_get_str(pool, "metadata.namespace"),
+                    tt_str_c(label),
+                    TT_STR("had not joined at the backup; the node autoscaler deletes it unless it "
+                           "joins"));
+        }
+    }
+}
+
 static void add_node(struct plan *plan, yyjson_val *node)
 {
     yyjson_val *orphans = tt_condition_with_status(node, TT_NODE_ORPHANS_PRESENT, "True");
@@ -199,6 +222,9 @@ static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
             add_node(plan, object);
         } else {
             add_object(plan, object);
+        }
+        if (is_kind(plan->resource, "infra.tutti.dev", "ServerPool")) {
+            add_joining_members(plan, object);
         }
     }
     return TT_OK;

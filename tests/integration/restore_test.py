@@ -203,6 +203,9 @@ class Restore(unittest.TestCase):
         create(cluster, pools, "nodes",
                {"replicas": 0, "server": {"provider": "absent"}, "healthCheck": {"agent": True},
                 "nodeAutoscaling": {"maxReplicas": 1}})  # fmt: skip
+        members = [{"name": "late", "step": "Installing"},
+                   {"name": "early", "step": "Serving", "served": True}]  # fmt: skip
+        cluster.call("PATCH", f"{pools}/nodes/status", {"status": {"members": members}}, MERGE)
         pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}
         create(cluster, f"{core}/pods", "waiting", pod)
         create(cluster, f"{batch}/cronjobs", "bill",
@@ -235,6 +238,8 @@ class Restore(unittest.TestCase):
             self.assertRegex(plan, r"cronjob\S*/bill +starts the latest Job")
         with self.subTest("node autoscaler"):
             self.assertNotIn("nodeAutoscaling", status(f"{pools}/nodes"))
+            self.assertRegex(plan, r"default +server/late +had not joined")
+            self.assertNotIn("server/early", plan)
 
         cluster.ctl("cluster", "resume", "--yes")
         wait_for("the volume is deleted",

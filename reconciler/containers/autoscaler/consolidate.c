@@ -183,13 +183,19 @@ static int mark_member(void *ctx, const struct tt_view *volume, struct tt_err *e
 }
 
 /* Reports whether the candidate's node stores a volume, which outlives the pods that use it. The
- * agent reports data that has no object, and the objects cover static and very new volumes. */
+ * agent reports data that has no object, and the objects cover static and very new volumes. A Node
+ * counts even if the pool's namespace does not own it, because a restore can lose the owner. */
 static bool has_volume(const struct node_pool *pool, struct candidate *candidate)
 {
-    const struct node_info *node = candidate->member->node;
+    struct tt_str name = candidate->member->name;
+    const struct node_info *node =
+        name.len > 0 ? tt_map_get(pool->scaler->cache->nodes_by_name, name) : NULL;
     struct member_volumes *volumes = &candidate->volumes;
-    if (node == NULL || tt_view_condition_true(&node->view, TT_NODE_VOLUMES_PRESENT, NULL)) {
-        return node != NULL;
+    if (node == NULL || node->arena == NULL) {
+        return false;
+    }
+    if (tt_view_condition_true(&node->view, TT_NODE_VOLUMES_PRESENT, NULL)) {
+        return true;
     }
     if (volumes->pool == NULL) {
         const struct tt_object_ref all = {.resource = TT_STR("persistentvolumes")};
@@ -264,7 +270,7 @@ static bool is_underused(const struct node_pool *pool, const struct pool_node *m
     const struct node_info *node = member->node;
     tt_i128 cpu_milli = 0, memory = 0;
     if (node == NULL) {
-        return pool_node_is_overdue(pool, member);
+        return pool_node_has_failed_to_join(pool, member);
     }
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);

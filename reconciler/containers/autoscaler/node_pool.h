@@ -54,6 +54,9 @@ bool pool_node_is_retired(const struct pool_node *member);
 /* Reports whether no pod should wait for the member to join: it is not retired, has never served,
  * and is stuck or has been in its step for more than 15 minutes. */
 bool pool_node_is_overdue(const struct node_pool *pool, const struct pool_node *member);
+/* Reports whether the member is overdue and may be removed for it. The time limit restarts when a
+ * restored cluster resumes, because the member may have joined after the backup. */
+bool pool_node_has_failed_to_join(const struct node_pool *pool, const struct pool_node *member);
 /* Reports whether the member has a Node with TT_NODE_SERVER_ANNOTATION, which drain_reconcile sets
  * together with the pool's labels. */
 bool pool_node_is_adopted(const struct pool_node *member);

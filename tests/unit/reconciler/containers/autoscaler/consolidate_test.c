@@ -1,8 +1,10 @@
-/* Tests that the node autoscaler keeps a node that stores volumes, even if it runs no pod. */
+/* Tests that the node autoscaler keeps a node that stores volumes, even if it runs no pod, and a
+ * member that may have joined after the backup of a restored cluster. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
+#include "store/pause.h"
 
 #define INFRA "infra.tutti.dev"
 #define POOL  world_ref(INFRA, "serverpools", "kube-system", "p")
@@ -51,13 +53,18 @@ static void add_volume(struct world *world, const char *node, const char *claim)
     world_create(world, "v1", "PersistentVolume", "", json);
 }
 
+static void reconcile_key(struct world *world, const char *key)
+{
+    world_observe(world);
+    struct tt_pass *pass = world_pass_for(world, 0, tt_str_c(key));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    world_commit(world, pass);
+}
+
 static void reconcile_pool(struct world *world, int pass_count)
 {
     for (int i = 0; i < pass_count; i++) {
-        world_observe(world);
-        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("kube-system/p"));
-        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
-        world_commit(world, pass);
+        reconcile_key(world, "kube-system/p");
     }
 }
 
@@ -112,6 +119,64 @@ static void data_without_an_object_keeps_its_node(void **state)
     assert_kept(*state);
 }
 
+static void list_joining_member(struct tt_object *pool)
+{
+    yyjson_mut_val *status = TT_JSON_BUILD(
+        pool->doc, "{members: [{name: %, step: %, since: %}], nodeAutoscaling: {replicas: %}}",
+        TT_IN("late"), TT_IN("Installing"), TT_IN("2020-01-01T00:00:00Z"), TT_IN((int64_t)1));
+    assert_true(tt_json_set(pool->doc, pool->root, "status", status));
+}
+
+/* Creates the pool shop/p as an old backup has it, with a member that is still being installed. */
+static void add_restored_pool(struct world *world)
+{
+    world_create(world, INFRA "/v1", "ServerPool", "shop",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"replicas\":0,\"server\":{"
+                 "\"provider\":\"cloud\"},\"healthCheck\":{\"agent\":true},\"nodeAutoscaling\":{"
+                 "\"maxReplicas\":1,\"consolidateAfterSeconds\":0}}}");
+    world_edit(world, world_ref(INFRA, "serverpools", "shop", "p"), list_joining_member);
+}
+
+static bool removes_late_member(struct world *world)
+{
+    for (int i = 0; i < 4; i++) {
+        reconcile_key(world, "shop/p");
+    }
+    return world_has_event(world, "by removing late");
+}
+
+static void a_node_without_an_owner_keeps_a_member_with_volumes(void **state)
+{
+    add_restored_pool(*state);
+    add_node(*state, "late", "");
+    world_edit(*state, world_ref("", "nodes", "", "late"), report_volume_data);
+    assert_false(removes_late_member(*state));
+    world_delete(*state, world_ref("", "nodes", "", "late"));
+    assert_true(removes_late_member(*state));
+}
+
+static void the_time_to_join_restarts_at_a_resume(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *now = tt_xasprintf("%llu", (unsigned long long)world->now_ms);
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = TT_STR(TT_RESUMED_KEY),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(now)}};
+    struct tt_bytes *command = NULL;
+    struct tt_apply_result result;
+    assert_int_equal(tt_txn_encode(&(struct tt_txn){.ops = &op, .op_count = 1}, &command, NULL), 0);
+    assert_int_equal(tt_store_apply(world->store, ++world->index,
+                                    tt_str((const char *)command->ptr, command->size), &result,
+                                    NULL),
+                     0);
+    tt_bytes_unref(command);
+    add_restored_pool(world);
+    world->now_ms += 14 * 60000;
+    assert_false(removes_late_member(world));
+    world->now_ms += 2 * 60000;
+    assert_true(removes_late_member(world));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -119,6 +184,8 @@ int main(void)
     const struct CMUnitTest tests[] = {TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
                                        TEST(a_claimed_volume_keeps_its_node),
                                        TEST(a_new_volume_cancels_a_drain),
-                                       TEST(data_without_an_object_keeps_its_node)};
+                                       TEST(data_without_an_object_keeps_its_node),
+                                       TEST(a_node_without_an_owner_keeps_a_member_with_volumes),
+                                       TEST(the_time_to_join_restarts_at_a_resume)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
