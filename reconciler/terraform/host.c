@@ -18,6 +18,7 @@
 
 enum {
     SESSIONS_MAX = 32,
+    RETIRED_MAX = 2, /* with the same fingerprint */
     DESCRIPTIONS_MAX = 32,
     SCHEMA_SIZE_MAX = 64 << 20,
     ARENA_CHUNK = 16 << 10,
@@ -37,6 +38,7 @@ struct tf_host {
     struct tt_process_runner *runner; /* owned */
     struct tt_map *sessions;          /* owned: fingerprint → joinable session */
     struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
+    struct tt_list retired;           /* sessions whose process runs until their members leave */
     struct tt_timer tick;             /* until close */
     size_t refs;                      /* one per session, plus one for the timer */
 };
@@ -49,6 +51,7 @@ struct tf_session {
     struct tt_secret *settings;    /* owned; freed once ready */
     struct tf_plugin *plugin;      /* NULL in state EXITED */
     struct tt_list waiting;        /* members waiting for `ready` */
+    struct tt_list link;           /* in host->retired, or empty */
     char *ns;                      /* owned; of the first member that had one, or NULL */
     bool is_shared;                /* a member of another namespace has joined since */
     size_t member_count;           /* including waiting ones */
@@ -215,6 +218,7 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
                                       : "the provider was stopped"));
     }
     session->plugin = NULL;
+    tt_list_remove(&session->link);
     tt_sm_move(&session->sm, EXITED);
     notify_members(session);
 }
@@ -412,6 +416,7 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
     session->since_ms = tt_loop_now_ms(host->loop);
     load_cached_schema(session);
     tt_list_init(&session->waiting);
+    tt_list_init(&session->link);
     tt_err_init(&session->err);
     host->refs++;
     const struct tf_plugin_config config = {.loop = host->loop,
@@ -455,12 +460,28 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
     return TT_OK;
 }
 
+/* Counts the retired sessions with the fingerprint of `session`. */
+static size_t count_retired(const struct tf_session *session)
+{
+    const struct tt_list *all = &session->host->retired;
+    size_t count = 0;
+    for (const struct tt_list *at = all->next; at != all; at = at->next) {
+        const struct tf_session *other = TT_CONTAINER_OF(at, const struct tf_session, link);
+        count += memcmp(other->fingerprint, session->fingerprint, DIGEST_SIZE) == 0;
+    }
+    return count;
+}
+
 void tf_session_retire(struct tf_session *session)
 {
-    withdraw(session);
-    if (session->err.code == TT_OK) {
-        TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider does not respond"));
+    /* A tenant can make calls time out, and keep each process running with another call. */
+    if (session->err.code != TT_OK ||
+        (session->member_count > 1 && count_retired(session) >= RETIRED_MAX)) {
+        return;
     }
+    withdraw(session);
+    tt_list_push_back(&session->host->retired, &session->link);
+    TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider does not respond"));
 }
 
 void tf_session_abort(struct tf_member *member)
@@ -525,6 +546,7 @@ struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandb
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);
     host->descriptions = tt_map_new(DESCRIPTIONS_MAX, tf_description_free);
     host->refs = 1;
+    tt_list_init(&host->retired);
     tt_timer_init(&host->tick, loop, on_tick);
     tt_timer_start(&host->tick, TICK_MS, TICK_MS);
     return host;

@@ -65,7 +65,8 @@ void tf_session_leave(struct tf_member *member);
  * must still call tf_session_leave. */
 void tf_session_abort(struct tf_member *member);
 /* Stops the reuse of a provider process after a call timed out. Later calls of tf_session_join get
- * a new process, and this one stops when its last member leaves. */
+ * a new process, and this one stops when its last member leaves. Does nothing if the process has
+ * other members and two of its predecessors are still running. */
 void tf_session_retire(struct tf_session *session);
 
 /* Returns the provider's schemas, which the session owns, or NULL if they are not known yet. */

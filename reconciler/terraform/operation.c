@@ -433,14 +433,40 @@ static int handle_plan_deletion(struct tf_operation *op, enum step *ret_next, st
     return r == TT_OK ? copy_bytes(op, reply->planned_private, &op->planned_private, err) : r;
 }
 
-/* A response may have both a state and an error; both are kept. */
+/* Replaces the unknown values in `value` with null. The value's depth bounds the recursion. */
+static void clear_unknown(yyjson_mut_val *value)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    if (tf_is_unknown(value)) {
+        (void)yyjson_mut_set_null(value); /* fails only for NULL */
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        clear_unknown(item);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        clear_unknown(item);
+    }
+}
+
+/* A response may have both a state and an error; both are kept. As in Terraform, an error without a
+ * state means that nothing has changed, and unknown values are stored as null. */
 static int handle_apply(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ApplyResponse *reply = (const void *)op->call.reply;
-    if (read_value(op, reply->new_state, &op->state_bytes, &op->state, err) != TT_OK) {
+    yyjson_mut_val *state = NULL;
+    if (read_value(op, reply->new_state, &op->state_bytes, &state, err) != TT_OK) {
         return TT_FAIL(err, TT_ETIMEOUT,
                        "the change was applied, but the provider's response cannot be decoded");
     }
+    clear_unknown(state);
+    if (yyjson_mut_is_null(state) &&
+        tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) != TT_OK) {
+        return TT_EINVALID;
+    }
+    op->state = state;
     int r = copy_bytes(op, reply->private_, &op->private_bytes, err);
     r = r == TT_OK ? tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) : r;
     if (r == TT_OK) {

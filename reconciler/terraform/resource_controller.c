@@ -598,7 +598,9 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
     }
     bool is_allowed =
         resource_is_allowed(res) && resource_is_exposed(res, tt_view_str(&res->view, "spec.type"));
-    if (provider == NULL || creator.item != NULL || (!res->state.is_deleting && !is_allowed)) {
+    /* A namespace that has lost access may delete its resources, but not import one to delete. */
+    bool is_cleanup = res->state.is_deleting && resource_decide(&res->state) != RESOURCE_REFRESH;
+    if (provider == NULL || creator.item != NULL || (!is_cleanup && !is_allowed)) {
         /* A Provider change requeues this key. */
         return plan_request != NULL
                    ? resource_respond(res, plan_request, TT_STR("its Provider is not ready"), err)

@@ -30,10 +30,10 @@ def tool(*words):
     return done.stderr.strip().splitlines()[-1] if done.returncode != 0 else None
 
 
-def processes():
+def processes(prefix=None):
     """Returns the PIDs of the provider processes, excluding their guard processes."""
-    done = subprocess.run(["pgrep", "-f", f"^{ProvidersTest.dir}/"], capture_output=True, text=True,
-                          check=False)  # fmt: skip
+    done = subprocess.run(["pgrep", "-f", f"^{prefix or ProvidersTest.dir + '/'}"],
+                          capture_output=True, text=True, check=False)  # fmt: skip
     return [int(pid) for pid in done.stdout.split()]
 
 

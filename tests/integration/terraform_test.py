@@ -9,10 +9,11 @@ import datetime
 import json
 import os
 import re
+import shutil
 import tempfile
 import time
 
-from cluster import HANG_S, wait_for
+from cluster import HANG_S, wait_for, write_profile
 from terraform import GROUP, SECRET, TOKEN, ProvidersTest, processes, run
 
 
@@ -607,6 +608,28 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/impatient")
 
+    def test_timeouts_do_not_multiply_the_providers_processes(self):
+        program = f"{self.dir}/terraform-provider-copy"
+        shutil.copy(f"{self.dir}/terraform-provider-fixture", program)
+        write_profile(program, f"write = {self.files}")
+        for name, seconds in ("slow", 7200), ("fast", 1):  # both share a process
+            self.provide("copy", [], name, timeoutSeconds=seconds, secrets=[TOKEN],
+                         configuration={"folder": self.files})  # fmt: skip
+            self.addCleanup(self.cluster.call, "DELETE",
+                            f"/apis/infra.tutti.dev/v1/providers/{name}")  # fmt: skip
+        self.write("held", "hang")
+        for index in range(4):
+            held = self.make("FixtureFile", f"held-{index}", None, provider="slow",
+                             **{"import": "held"})  # fmt: skip
+            self.addCleanup(self.change_metadata, held, finalizers=None)
+            self.addCleanup(self.call, "DELETE", held)
+            wait_for("it has a finalizer", lambda held=held: "finalizers" in self.call(
+                "GET", held)["metadata"])  # fmt: skip
+            path = self.make("FixtureFile", "short", None, provider="fast", **{"import": "held"})
+            self.wait_message(path, "in time")
+            self.remove(path)
+        wait_for("at most three processes remain", lambda: len(processes(program)) <= 3)
+
     def test_provider_memory_is_limited(self):
         path = self.make("FixtureFile", "fat", {"name": "fat", "content": "well"})
         self.wait_ready(path)
@@ -628,6 +651,55 @@ class Providers(ProvidersTest):
         self.wait_ready(path)
         self.remove(path)
         self.check_interrupted_creation("odder", "garbled", lambda: None)
+
+    def test_a_deeply_nested_plan_request_keeps_the_state(self):
+        path = self.make("FixtureFile", "deep", {"name": "deep", "content": "well"})
+        self.wait_ready(path)
+        request = '{"id":"a","arguments":{"extra":' + "[" * 62 + "]" * 62 + "}}"
+        self.change_metadata(path, annotations={"terraform.tutti.dev/plan-request": request})
+        time.sleep(1)  # a rejected request leaves no trace to wait for
+        self.remove(path)
+        self.assertEqual((self.read("deep"), self.read("deep.made")), (None, "made\n"))
+
+    def change_metadata(self, path, **metadata):
+        self.cluster.call("PATCH", f"{GROUP}/{path}", {"metadata": metadata}, codes=(200, 404),
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+
+    def test_an_error_without_a_state_keeps_the_prior_state(self):
+        path = self.make("FixtureFile", "stuck", {"name": "stuck", "content": "stateless"})
+        self.wait_ready(path)
+        self.call("DELETE", path)
+        self.wait_ready(path, ("False", "DeleteFailed"))
+        self.change(path, deletionPolicy="Retain")
+        self.remove(path)
+
+    def test_unknown_values_of_a_failed_apply_are_not_stored(self):
+        path = self.make("FixtureFile", "vague", {"name": "vague", "content": "unfinished"})
+        self.wait_message(path, "Gave up")
+        self.assertNotIn("known after apply", str(self.status(path)))
+        os.remove(f"{self.files}/vague")  # the state has no ID
+        self.change(path, deletionPolicy="Retain")
+        self.remove(path)
+
+    def test_a_namespace_without_access_cannot_import_during_a_deletion(self):
+        provider = "/apis/infra.tutti.dev/v1/providers/revoked"
+        self.provide("fixture", [], "revoked", secrets=[TOKEN],
+                     configuration={"folder": self.files})  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", provider)
+        path = self.make("FixtureFile", "late", {"name": "late", "content": "garbled"},
+                         provider="revoked")  # fmt: skip
+        self.wait_ready(path, ("Unknown", "CreateUnconfirmed"))
+        self.cluster.call("PATCH", provider, {"spec": {"namespaces": ["other"]}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        self.wait_ready(path, ("False", "ProviderNotReady"))
+        self.call("DELETE", path)
+        self.wait_ready(path, ("Unknown", "CreateUnconfirmed"))
+        self.write("foreign", "data")
+        self.change(path, **{"import": "foreign"})
+        self.wait_ready(path, ("False", "ProviderNotReady"))
+        self.change(path, deletionPolicy="Retain")
+        self.remove(path)
+        self.assertEqual(self.read("foreign"), "data")
 
     def test_an_executable_that_is_not_a_provider_is_reported(self):
         with open(f"{self.dir}/terraform-provider-none", "w", encoding="ascii") as program:

@@ -104,20 +104,23 @@ int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char 
     return r;
 }
 
-/* Converts the request to the immutable value that a row holds. */
+/* Converts the request to the immutable value that a row holds. It is parsed inside a list, at the
+ * depth that it has in the row, because a row that cannot be read loses the effect's state. */
 static int freeze(struct tt_pass *pass, yyjson_mut_val *request, yyjson_val **ret,
                   struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
-    tt_buf_init(&text, TT_EFFECT_REQUEST_SIZE_MAX);
+    tt_buf_init(&text, TT_EFFECT_REQUEST_SIZE_MAX + strlen("[]"));
+    tt_buf_char(&text, '[');
     tt_json_mut_write(&text, request);
+    tt_buf_char(&text, ']');
     if (!tt_buf_ok(&text)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is larger than %d KiB",
                        TT_EFFECT_REQUEST_SIZE_MAX >> 10);
     }
     int r = tt_json_read(pass->arena, tt_buf_view(&text), &doc, err);
-    *ret = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    *ret = r == TT_OK ? yyjson_arr_get_first(yyjson_doc_get_root(doc)) : NULL;
     return r;
 }
 
