@@ -4,11 +4,21 @@
 
 #include <sys/resource.h>
 
+#include "agent/ingress/runtime.h"
 #include "base/cidr.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/virtual_host.h"
 
-enum { DESCRIPTORS_MAX = 65536 /* fd-hard-limit */, NAMESPACE_MAX = 63 };
+enum {
+    DESCRIPTORS_MAX = 65536, /* fd-hard-limit */
+    NAMESPACE_MAX = 63,
+    EXCLUSIONS_MAX = 1000 /* HAProxy rejects a line of the certificate list with 2,048 words */
+};
+
+struct declared_host {
+    struct declared_host *next; /* owned; has the same parent domain */
+    struct tt_str name, namespace;
+};
 
 const char *const ingress_file_names[INGRESS_FILE_COUNT] = {INGRESS_CERTIFICATE_LIST, "routes.map",
                                                             "haproxy.cfg"};
@@ -90,8 +100,17 @@ static unsigned capacity(void)
     return (is_lower ? (unsigned)limit.rlim_max : DESCRIPTORS_MAX) / 2;
 }
 
+static void free_declared(void *value)
+{
+    for (struct declared_host *host = value, *next; host != NULL; host = next) {
+        next = host->next;
+        tt_free(host);
+    }
+}
+
 void ingress_config_init(struct ingress_config *config, const char *listen, bool is_shared)
 {
+    config->domains = tt_map_new(INGRESS_FILE_SIZE_MAX, free_declared);
     for (size_t i = 0; i < INGRESS_FILE_COUNT; i++) {
         tt_buf_init(&config->files[i], INGRESS_FILE_SIZE_MAX);
     }
@@ -131,33 +150,77 @@ static void add_route(struct ingress_config *config, struct tt_str host, struct 
                   yyjson_is_true(yyjson_obj_get(route, "sslRedirect")) ? "redirect" : "serve");
 }
 
-void ingress_config_add(struct ingress_config *config, yyjson_val *spec, bool is_served,
+void ingress_config_declare(struct ingress_config *config, yyjson_val *spec)
+{
+    struct tt_str name = tt_json_get_str(spec, "host");
+    char valid[TT_VIRTUAL_HOST_NAME_SIZE];
+    ptrdiff_t dot = tt_str_find(name, '.');
+    if (dot < 0 || name.ptr[0] == '*' || !tt_virtual_host_name(name, valid)) {
+        return;
+    }
+    struct tt_str domain = tt_str_skip(name, (size_t)dot);
+    struct declared_host *host = TT_NEW(struct declared_host);
+    struct declared_host *first = tt_map_get(config->domains, domain);
+    *host = (struct declared_host){.name = name, .namespace = tt_json_get_str(spec, "namespace")};
+    if (first != NULL) {
+        host->next = first->next;
+        first->next = host;
+    } else {
+        TT_IGNORE(tt_map_set(config->domains, domain, host, NULL)); /* there are fewer hosts */
+    }
+}
+
+/* Adds a line to the certificate list, and reports whether it fits. A wildcard must exclude other
+ * namespaces' hosts: HAProxy prefers its ECDSA certificate to the RSA one of the exact name. */
+static bool add_certificate(struct ingress_config *config, struct tt_str host,
+                            struct tt_str namespace, const char *certificate)
+{
+    const struct declared_host *covered =
+        host.ptr[0] == '*' ? tt_map_get(config->domains, tt_str_skip(host, 1)) : NULL;
+    size_t count = 0;
+    TT_AUTO_BUF struct tt_buf line;
+    tt_buf_init(&line, RUNTIME_PAYLOAD_MAX);
+    tt_buf_printf(&line, "%s %.*s", certificate, TT_STR_ARG(host));
+    for (; covered != NULL && tt_buf_ok(&line); covered = covered->next) {
+        if (!tt_str_eq(covered->namespace, namespace)) {
+            tt_buf_printf(&line, " !%.*s", TT_STR_ARG(covered->name));
+            count++;
+        }
+    }
+    tt_buf_char(&line, '\n');
+    if (!tt_buf_ok(&line) || count > EXCLUSIONS_MAX) {
+        return false;
+    }
+    tt_buf_str(&config->files[INGRESS_CERTIFICATES], tt_buf_view(&line));
+    return true;
+}
+
+bool ingress_config_add(struct ingress_config *config, yyjson_val *spec, bool is_served,
                         const char *certificate)
 {
     struct tt_str host = tt_json_get_str(spec, "host");
     struct tt_str namespace = tt_json_get_str(spec, "namespace");
     char name[TT_VIRTUAL_HOST_NAME_SIZE];
     if (!tt_virtual_host_name(host, name)) {
-        return;
+        return true;
     }
     tt_buf_printf(&config->files[INGRESS_ROUTES], "%.*s^ %.*s\n", TT_STR_ARG(host),
                   TT_STR_ARG(host));
     if (!is_served || namespace.len == 0 || namespace.len > NAMESPACE_MAX ||
         strspn(namespace.ptr, "abcdefghijklmnopqrstuvwxyz0123456789-") != namespace.len) {
-        return;
-    }
-    if (certificate != NULL && !tt_str_eq_c(host, "*")) {
-        tt_buf_printf(&config->files[INGRESS_CERTIFICATES], "%s %.*s\n", certificate,
-                      TT_STR_ARG(host));
+        return true;
     }
     yyjson_arr_iter routes = yyjson_arr_iter_with(yyjson_obj_get(spec, "routes"));
     for (yyjson_val *route; (route = yyjson_arr_iter_next(&routes)) != NULL;) {
         add_route(config, host, namespace, route);
     }
+    return certificate == NULL || tt_str_eq_c(host, "*") ||
+           add_certificate(config, host, namespace, certificate);
 }
 
 void ingress_config_fini(struct ingress_config *config)
 {
+    tt_map_free(config->domains);
     for (size_t i = 0; i < INGRESS_FILE_COUNT; i++) {
         tt_buf_fini(&config->files[i]);
     }

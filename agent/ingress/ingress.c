@@ -25,6 +25,7 @@
 enum {
     HOSTS_MAX = 1 << 20,
     UID_MAX = 64,
+    NAMESPACE_SIZE = 64,
     FILE_NAME_SIZE = UID_MAX + 8,
     ARENA_CHUNK_SIZE = 2 << 10,
     ARENA_SIZE_MAX = 32 << 20,
@@ -43,6 +44,7 @@ struct host {
     char file[FILE_NAME_SIZE]; /* "UID.tls"; the runtime API reads no key from "*.crt" */
     bool is_served;            /* as of the last sync */
     bool is_fetched;           /* the current revision of the Secret has been processed */
+    bool is_omitted;           /* its certificate does not fit into the certificate list */
     uint64_t retry_at_ms;
 };
 struct ingress {
@@ -58,13 +60,13 @@ struct ingress {
     struct tt_arena *node_arena; /* owned; holds `node` */
     yyjson_val *node;            /* the last known Node, or NULL */
     size_t served_count;
-    char fetching[FILE_NAME_SIZE]; /* host whose Secret is being read; "": none */
-    char stored[FILE_NAME_SIZE];   /* the last certificate, which other hosts may share */
-    size_t fetch_cursor;
-    uint64_t reload_at_ms;  /* earliest time of the next reload */
-    uint64_t wait_until_ms; /* for certificates; 0: not waiting */
-    uint64_t sync_at_ms;    /* when the timer fires */
-    struct tt_err failure;  /* of the last write or reload */
+    char fetching[FILE_NAME_SIZE];       /* host whose Secret is being read; "": none */
+    char stored[FILE_NAME_SIZE];         /* the last certificate, which other hosts may share */
+    char last_namespace[NAMESPACE_SIZE]; /* of the last Secret that was requested */
+    uint64_t reload_at_ms;               /* earliest time of the next reload */
+    uint64_t wait_until_ms;              /* for certificates; 0: not waiting */
+    uint64_t sync_at_ms;                 /* when the timer fires */
+    struct tt_err failure;               /* of the last write or reload */
     bool is_dirty, is_fetch_stale, is_reporting, is_stopping;
 };
 
@@ -134,34 +136,52 @@ static void secret_fetched(void *ctx, int status, struct tt_str response,
         tt_loop_now_ms(ingress->loop) + (r == TT_ETOOLARGE ? DEFERRED_RETRY_MS : RETRY_MS);
 }
 
-/* Requests the next missing certificate. Hosts take turns, so that none can delay the others. */
+/* Reports whether the certificate of `a` is fetched before that of `b`. The order is round robin
+ * among namespaces, so that one with many hosts cannot delay the others, and then among hosts. */
+static bool precedes(const struct ingress *ingress, const struct host *a, const struct host *b)
+{
+    struct tt_str last = tt_str_c(ingress->last_namespace);
+    struct tt_str a_namespace = tt_json_get_str(a->spec, "namespace");
+    struct tt_str b_namespace = tt_json_get_str(b->spec, "namespace");
+    bool is_a_after_last = tt_str_cmp(a_namespace, last) > 0;
+    if (is_a_after_last != (tt_str_cmp(b_namespace, last) > 0)) {
+        return is_a_after_last;
+    }
+    int order = tt_str_cmp(a_namespace, b_namespace);
+    return order != 0 ? order < 0 : a->retry_at_ms < b->retry_at_ms;
+}
+
+/* Requests the next missing certificate, unless a request is in progress. */
 static void fetch_next(struct ingress *ingress)
 {
     static const struct tt_api_resource secrets = {"", "v1", "secrets"};
+    const struct host *next = NULL;
     struct tt_str key;
     void *value;
-    for (size_t i = 0; ingress->fetching[0] == '\0' && i <= tt_map_count(ingress->hosts); i++) {
-        if (!tt_map_next(ingress->hosts, &ingress->fetch_cursor, &key, &value)) {
-            ingress->fetch_cursor = 0;
-            continue;
-        }
+    for (size_t cursor = 0;
+         ingress->fetching[0] == '\0' && tt_map_next(ingress->hosts, &cursor, &key, &value);) {
         const struct host *host = value;
-        if (!host->is_served || host->is_fetched ||
-            host->retry_at_ms > tt_loop_now_ms(ingress->loop) ||
-            tt_json_get_i64(host->spec, "secretRevision", 0) <= 0) {
-            continue;
+        if (host->is_served && !host->is_fetched &&
+            host->retry_at_ms <= tt_loop_now_ms(ingress->loop) &&
+            tt_json_get_i64(host->spec, "secretRevision", 0) > 0 &&
+            (next == NULL || precedes(ingress, host, next))) {
+            next = host;
         }
-        const struct request request = {.method = "GET",
-                                        .resource = &secrets,
-                                        .namespace = tt_json_get_str(host->spec, "namespace"),
-                                        .name = tt_json_get_str(host->spec, "secretName"),
-                                        .is_429_final = true, /* other hosts are waiting */
-                                        .done = secret_fetched,
-                                        .ctx = ingress};
-        if (request_send(ingress->client, &request, NULL) == TT_OK) {
-            memcpy(ingress->fetching, host->file, FILE_NAME_SIZE);
-            ingress->is_fetch_stale = false;
-        }
+    }
+    if (next == NULL) {
+        return;
+    }
+    const struct request request = {.method = "GET",
+                                    .resource = &secrets,
+                                    .namespace = tt_json_get_str(next->spec, "namespace"),
+                                    .name = tt_json_get_str(next->spec, "secretName"),
+                                    .is_429_final = true, /* other hosts are waiting */
+                                    .done = secret_fetched,
+                                    .ctx = ingress};
+    (void)snprintf(ingress->last_namespace, NAMESPACE_SIZE, "%.*s", TT_STR_ARG(request.namespace));
+    if (request_send(ingress->client, &request, NULL) == TT_OK) {
+        memcpy(ingress->fetching, next->file, FILE_NAME_SIZE);
+        ingress->is_fetch_stale = false;
     }
 }
 
@@ -255,8 +275,19 @@ static const char *generate(const struct ingress *ingress, struct ingress_config
     qsort(hosts, count, sizeof *hosts, compare_hosts);
     ingress_config_init(ret_config, ingress->options->ingress_listen, is_shared);
     for (size_t i = 0; i < count; i++) {
-        const struct host *host = hosts[i];
-        ingress_config_add(ret_config, host->spec, host->is_served, certificate_of(ingress, host));
+        ingress_config_declare(ret_config, ((const struct host *)hosts[i])->spec);
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct host *host = hosts[i];
+        bool was_omitted = host->is_omitted;
+        host->is_omitted = !ingress_config_add(ret_config, host->spec, host->is_served,
+                                               certificate_of(ingress, host));
+        if (host->is_omitted && !was_omitted) {
+            TT_LOG(TT_LOG_WARN, "ingress",
+                   "a certificate is not used: its wildcard covers too many hosts of other "
+                   "namespaces",
+                   TT_F_STR("name", tt_json_get_str(host->spec, "host")));
+        }
     }
     return fallback != NULL ? fallback : INGRESS_SELF_SIGNED_CERTIFICATE;
 }

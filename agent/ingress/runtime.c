@@ -115,24 +115,21 @@ static bool replace_certificate(const char *dir, const char *name, struct tt_str
            run(dir, "commit ssl cert", name, TT_STR(""), "Success!");
 }
 
-static bool add_certificate(const char *dir, const char *name, struct tt_str line)
+static bool add_certificate(const char *dir, const char *name)
 {
     char path[HAPROXY_PATH_SIZE];
     struct tt_buf pem = {0};
     bool ok =
         tt_file_read(haproxy_path(dir, name, path), RUNTIME_PAYLOAD_MAX, &pem, NULL) == TT_OK &&
         run(dir, "new ssl cert", name, TT_STR(""), "New empty") &&
-        replace_certificate(dir, name, tt_buf_view(&pem)) &&
-        run(dir, "add ssl crt-list", INGRESS_CERTIFICATE_LIST, line, "Success!");
+        replace_certificate(dir, name, tt_buf_view(&pem));
     tt_pki_buf_wipe(&pem);
     return ok;
 }
 
-static bool remove_certificate(const char *dir, const char *name, struct tt_str line)
+static bool remove_entry(const char *dir, const char *name)
 {
-    (void)line; /* a file has one entry */
-    return run(dir, "del ssl crt-list " INGRESS_CERTIFICATE_LIST, name, TT_STR(""), "deleted in") &&
-           run(dir, "del ssl cert", name, TT_STR(""), "deleted!");
+    return run(dir, "del ssl crt-list " INGRESS_CERTIFICATE_LIST, name, TT_STR(""), "deleted in");
 }
 
 /* Removes the first line from a text, and returns it with its newline. */
@@ -144,23 +141,48 @@ static struct tt_str take_line(struct tt_str *text)
     return line;
 }
 
-/* Calls `change` for each line of the certificate list `list` that `other` does not contain. */
-static bool change_missing(const char *dir, struct tt_str list, struct tt_str other,
-                           bool (*change)(const char *, const char *, struct tt_str))
+/* Writes the file name that starts a line of the certificate list to `out`, and returns it. */
+static struct tt_str file_of(struct tt_str line, char out[HAPROXY_PATH_SIZE])
 {
-    struct tt_map *lines = tt_map_new(other.len + 1, NULL);
-    bool ok = true;
-    while (ok && other.len > 0) {
-        ok = tt_map_set(lines, take_line(&other), lines, NULL) == TT_OK;
-    }
-    while (ok && list.len > 0) {
-        char name[HAPROXY_PATH_SIZE];
+    (void)snprintf(out, HAPROXY_PATH_SIZE, "%.*s", TT_STR_ARG(line));
+    out[strcspn(out, " ")] = '\0';
+    return tt_str_c(out);
+}
+
+/* Returns the set of the lines of a certificate list and of their file names. */
+static struct tt_map *index_list(struct tt_str list)
+{
+    struct tt_map *set = tt_map_new(2 * list.len + 1, NULL);
+    char name[HAPROXY_PATH_SIZE];
+    while (list.len > 0) {
         struct tt_str line = take_line(&list);
-        (void)snprintf(name, sizeof name, "%.*s", TT_STR_ARG(line));
-        name[strcspn(name, " ")] = '\0';
-        ok = tt_map_get(lines, line) != NULL || change(dir, name, line);
+        TT_IGNORE(tt_map_set(set, line, set, NULL)); /* both fit */
+        TT_IGNORE(tt_map_set(set, file_of(line, name), set, NULL));
     }
-    tt_map_free(lines);
+    return set;
+}
+
+/* Applies the differences between two certificate lists, in which a file has one line. A file
+ * whose server names change stays loaded, because it may be too large for a command. */
+static bool update_list(const char *dir, struct tt_str before, struct tt_str after)
+{
+    struct tt_map *loaded = index_list(before), *desired = index_list(after);
+    char name[HAPROXY_PATH_SIZE];
+    bool ok = true;
+    while (ok && before.len > 0) {
+        ok = tt_map_get(desired, file_of(take_line(&before), name)) != NULL ||
+             (remove_entry(dir, name) && run(dir, "del ssl cert", name, TT_STR(""), "deleted!"));
+    }
+    while (ok && after.len > 0) {
+        struct tt_str line = take_line(&after);
+        if (tt_map_get(loaded, line) == NULL) {
+            ok = (tt_map_get(loaded, file_of(line, name)) != NULL ? remove_entry(dir, name)
+                                                                  : add_certificate(dir, name)) &&
+                 run(dir, "add ssl crt-list", INGRESS_CERTIFICATE_LIST, line, "Success!");
+        }
+    }
+    tt_map_free(loaded);
+    tt_map_free(desired);
     return ok;
 }
 
@@ -175,12 +197,13 @@ bool runtime_update(const char *dir, const char *name, struct tt_str before, str
         return replace_map(dir, name, after);
     }
     if (strcmp(name, INGRESS_CERTIFICATE_LIST) == 0) {
-        return change_missing(dir, before, after, remove_certificate) &&
-               change_missing(dir, after, before, add_certificate);
+        return update_list(dir, before, after);
     }
-    /* HAProxy uses any other file only if the certificate list names it. */
+    /* HAProxy uses any other file only if it starts a line of the list, which a host cannot do. */
+    TT_AUTO_FREE char *entry = tt_xasprintf("\n%s ", name);
     return tt_file_read(haproxy_path(dir, INGRESS_CERTIFICATE_LIST, path), INGRESS_FILE_SIZE_MAX,
                         &list, NULL) == TT_OK &&
-           (memmem(list.ptr, list.len, name, strlen(name)) == NULL ||
+           ((strcmp(name, INGRESS_FALLBACK_CERTIFICATE) != 0 && /* the first line */
+             memmem(list.ptr, list.len, entry, strlen(entry)) == NULL) ||
             replace_certificate(dir, name, after));
 }

@@ -304,6 +304,49 @@ class IngressTest(unittest.TestCase):
             pass
         self.admin("set map routes.map =capacity 1000")
 
+    def test_5c_wildcard_certificate_is_not_presented_for_hosts_of_other_namespaces(self):
+        hosts = ["rsa.zone.test", "released.zone.test"]
+        own = ingress.Certificate(self.cluster.dir, hosts[0], key=["rsa:2048"])
+        wildcard = ingress.Certificate(self.cluster.dir, "*.zone.test")
+        rules = [rule(host, ("Prefix", "/", "a")) for host in hosts]
+        tls = [{"hosts": hosts[:1], "secretName": "rsa"}]
+        before = self.admin("show info").partition("\nPid: ")[2].split()[0]
+        self.apply("secrets", own.secret("rsa"))
+        self.apply("secrets", wildcard.secret("wildcard"), "evil")
+        self.put("rsa", *rules, tls=tls)
+        self.wait_served("a", hosts[0], "/", [own])
+        self.wait_served("a", hosts[1])
+        self.put("wildcard", rule("*.zone.test", ("Prefix", "/", "evil")), namespace="evil",
+                 tls=[{"secretName": "wildcard"}])  # fmt: skip
+        self.wait_served("evil", "free.zone.test", "/", [wildcard])
+        self.assertEqual(self.request(hosts[0], "/", [own])["name"], "a")
+        self.assertEqual(self.request(hosts[1], "/", [wildcard])["name"], "untrusted")
+        self.put("rsa", rules[0], tls=tls)
+        self.wait_served("evil", hosts[1], "/", [wildcard])
+        self.assertEqual(self.request(hosts[0], "/", [own])["name"], "a")
+        self.assertIn(f"\nPid: {before}\n", self.admin("show info"))
+
+    def test_5d_certificates_are_fetched_round_robin_among_namespaces(self):
+        def virtual_hosts():
+            found = self.cluster.call("GET", "/apis/network.tutti.dev/v1/virtualhosts")["items"]
+            return [item for item in found if item["spec"]["host"] in hosts]
+
+        hosts = [f"{i:02}.fetch.test" for i in range(21)]
+        certificate = ingress.Certificate(self.cluster.dir, *hosts)
+        self.node.agent.stop()
+        for namespace, own in (("evil", hosts[:-1]), ("default", hosts[-1:])):
+            self.apply("secrets", certificate.secret("fetch"), namespace)
+            self.put("fetch", *({"host": host} for host in own), namespace=namespace,
+                     tls=[{"secretName": "fetch"}])  # fmt: skip
+        wait_for("all hosts are resolved", lambda: len(virtual_hosts()) == len(hosts), HANG_S, 0.1)
+        files = [f"{self.node.data_dir}/ingress/{item['metadata']['uid']}.tls"
+                 for item in virtual_hosts()]  # fmt: skip
+        self.node.agent.start()
+        wait_for("all certificates are stored", lambda: all(map(os.path.exists, files)), HANG_S)
+        self.assertLessEqual(os.path.getmtime(files[-1]), max(map(os.path.getmtime, files[:-1])))
+        for namespace in ("evil", "default"):
+            self.cluster.call("DELETE", f"{NETWORKING}/namespaces/{namespace}/ingresses/fetch")
+
     def test_6_replacing_certificates_and_the_agent_drops_no_request(self):
         renewed = [ingress.Certificate(self.cluster.dir, SITE, key=[key])
                    for key in ("rsa:2048", "ed25519")]  # fmt: skip

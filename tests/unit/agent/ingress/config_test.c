@@ -41,10 +41,44 @@ static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
     ingress_config_fini(&config);
 }
 
+/* Returns the number of exclusions of a wildcard that covers `count` hosts of another namespace and
+ * one of its own, or -1 if its certificate is omitted. */
+static int count_exclusions(int count, int label_size)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 16 << 20);
+    struct ingress_config config;
+    int found = 0;
+    ingress_config_init(&config, "0.0.0.0", false);
+    for (int i = 0; i <= count; i++) {
+        const char *json = tt_arena_printf(arena, "{\"host\":\"%0*d.a\",\"namespace\":\"%s\"}",
+                                           label_size, i, i == 0 ? "own" : "other");
+        yyjson_doc *doc = NULL;
+        assert_int_equal(tt_json_read(arena, tt_str_c(json), &doc, NULL), 0);
+        ingress_config_declare(&config, yyjson_doc_get_root(doc));
+    }
+    add(&config, "{\"host\":\"*.a\",\"namespace\":\"own\"}", true);
+    const char *at = strstr(config.files[INGRESS_CERTIFICATES].ptr, "1.crt *.a");
+    for (found = at != NULL ? 0 : -1; at != NULL && (at = strchr(at + 1, '!')) != NULL;) {
+        found++;
+    }
+    ingress_config_fini(&config);
+    return found;
+}
+
+static void a_wildcard_certificate_excludes_all_foreign_hosts_or_is_omitted(void **state)
+{
+    (void)state;
+    assert_int_equal(count_exclusions(0, 4), 0);
+    assert_int_equal(count_exclusions(1000, 4), 1000);
+    assert_int_equal(count_exclusions(1001, 4), -1);
+    assert_int_equal(count_exclusions(300, 60), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_valid_hosts_paths_and_cluster_ips_are_written),
+        cmocka_unit_test(a_wildcard_certificate_excludes_all_foreign_hosts_or_is_omitted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
