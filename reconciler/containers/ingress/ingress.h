@@ -6,6 +6,7 @@
 #ifndef RECONCILER_CONTAINERS_INGRESS_INGRESS_H
 #define RECONCILER_CONTAINERS_INGRESS_INGRESS_H
 
+#include "base/map.h"
 #include "model/kinds/network/virtual_host.h"
 #include "reconciler/engine/pass.h"
 
@@ -41,23 +42,32 @@ struct tt_str ingress_wildcard_of(struct tt_str host, char out[TT_VIRTUAL_HOST_N
 int ingress_get_virtual_host(struct tt_pass *pass, struct tt_str host, struct tt_view *ret_view,
                              struct tt_err *err) TT_MUST_USE;
 
-/* The spec of a VirtualHost while it is being resolved. Set the first five members. */
+/* The spec of a VirtualHost while it is being resolved. */
 struct ingress_routes {
     struct tt_pass *pass;
     struct tt_str host;
     yyjson_mut_doc *doc;
-    yyjson_mut_val *routes;    /* an array in `doc` */
-    uint64_t size_left;        /* for further routes, as ingress_route_size counts them */
-    struct tt_str secret_name; /* "": no TLS */
-    int64_t secret_revision;   /* 0: the Secret is missing or invalid */
-    bool is_full;              /* a route was omitted at a limit */
+    yyjson_mut_val *routes;       /* an array in `doc` */
+    uint64_t size_left;           /* for further routes, as ingress_route_size counts them */
+    struct tt_str secret_name;    /* "": no TLS */
+    int64_t secret_revision;      /* 0: the Secret is missing or invalid */
+    bool is_full;                 /* a route was omitted at a limit */
+    struct tt_map *added;         /* owned; the match type and path of each route */
+    struct tt_arena *scratch;     /* owned; holds the last Service or Secret that was read */
+    size_t services_size;         /* of the Services that were read, once for each route */
+    size_t secret_count;          /* of the Secrets that were validated */
+    struct tt_err secret_problem; /* why the Secret `secret_name` is not used */
 };
+/* Initializes the spec of a host whose routes may take `size_max` bytes. */
+void ingress_routes_init(struct ingress_routes *routes, struct tt_pass *pass, struct tt_str host,
+                         uint64_t size_max);
+void ingress_routes_fini(struct ingress_routes *routes);
 /* Returns the most bytes that a route with this path takes in a VirtualHost. */
 size_t ingress_route_size(struct tt_str path);
 /* Adds to `routes` the default backend of an Ingress, and its paths and TLS Secret for
  * routes->host. An identical path or a valid Secret that was added earlier takes precedence. A path
  * whose backend cannot be resolved is added without an address. Ignored paths, unresolved backends
- * and an invalid Secret yield TT_OK and a warning Event. */
+ * and an invalid Secret yield TT_OK and a warning Event. `ingress` may be a peeked view. */
 int ingress_add_routes(struct ingress_routes *routes, const struct tt_view *ingress,
                        struct tt_err *err) TT_MUST_USE;
 

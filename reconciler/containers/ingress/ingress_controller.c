@@ -35,6 +35,7 @@ enum {
     NAMESPACE_CLAIMS_MAX = 10000, /* so that one namespace cannot fill the index */
     USES_MAX = 4,                 /* an index entry takes ten times the memory of its path */
     REFUSED_SIZE_MAX = 4 << 20,   /* of the Ingresses that one pass parses to report a refusal */
+    ACCEPTED_SIZE_MAX = 8 << 20,  /* of the Ingresses that provide the routes of one host */
     SHARE_DIVISOR = 8,            /* see size_for_routes */
     UNDECIDED_RETRY_MS = 5000
 };
@@ -59,7 +60,7 @@ struct host_pass {
     struct tt_str wildcard_owner; /* namespace that owns the covering wildcard; "": none */
     struct claim *claims;         /* in order of precedence after read_claims */
     size_t count;
-    size_t refused_size;
+    size_t accepted_size, refused_size;
     uint64_t others_size; /* of the namespace's other VirtualHosts */
 };
 
@@ -159,6 +160,9 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
     if (is_foreign(rec) || (owner != NULL && !tt_str_eq(claim->ns, owner->ns))) {
         return "another namespace owns it";
     }
+    if (rec->accepted_size + claim->item->value.bytes.len > ACCEPTED_SIZE_MAX) {
+        return "the Ingresses that name it exceed 8 MiB";
+    }
     if (owner != NULL) {
         return claim->class != owner->class ? "an Ingress of another class has it" : NULL;
     }
@@ -240,12 +244,9 @@ static uint64_t size_for_routes(struct host_pass *rec)
     return tt_u64_max(held, limit - tt_u64_min(limit, rec->others_size));
 }
 
-static int resolve_host(struct host_pass *rec, struct tt_err *err)
+static int resolve_host(struct host_pass *rec, struct ingress_routes *routes, struct tt_err *err)
 {
-    struct ingress_routes routes = {rec->pass, rec->host, tt_json_new(rec->pass->arena),
-                                    .size_left = size_for_routes(rec), .secret_name = TT_STR("")};
     const struct claim *owner = NULL;
-    routes.routes = yyjson_mut_arr(routes.doc);
     for (size_t i = 0; i < rec->count; i++) {
         const struct claim *claim = &rec->claims[i];
         struct tt_view view;
@@ -262,15 +263,16 @@ static int resolve_host(struct host_pass *rec, struct tt_err *err)
             return TT_OK;
         }
         owner = owner != NULL ? owner : claim;
-        int r = tt_pass_view(rec->pass, claim->item, &view, err);
+        rec->accepted_size += claim->item->value.bytes.len;
+        int r = tt_pass_peek(rec->pass, claim->item, &view, err);
         if (r == TT_OK) {
-            r = ingress_add_routes(&routes, &view, err);
+            r = ingress_add_routes(routes, &view, err);
         }
         if (r != TT_OK) {
             return r;
         }
     }
-    return is_foreign(rec) ? TT_OK : write_virtual_host(rec, owner, &routes, err);
+    return is_foreign(rec) ? TT_OK : write_virtual_host(rec, owner, routes, err);
 }
 
 static bool is_full(const struct tt_index *claims, struct tt_str ns)
@@ -313,7 +315,14 @@ static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt
         .self = self, .pass = pass, .ns = pass->ns, .host = host, .claims = claims};
     pass->ns = TT_STR(""); /* routes must follow Services even if the namespace's share is full */
     int r = read_claims(&rec, err);
-    return r != TT_OK ? r : resolve_host(&rec, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct ingress_routes routes;
+    ingress_routes_init(&routes, pass, host, size_for_routes(&rec));
+    r = resolve_host(&rec, &routes, err);
+    ingress_routes_fini(&routes);
+    return r;
 }
 
 /* ---- observing ---- */

@@ -1,19 +1,73 @@
 /* Resolves the rules of an Ingress to cluster IPs, and validates its TLS Secret. A backend that
- * cannot be resolved keeps its route, so that its requests do not reach a shorter prefix. */
+ * cannot be resolved keeps its route, so that its requests do not reach a shorter prefix.
+ *
+ * The work is bounded and takes constant memory. A pass that failed would keep the routes to the
+ * cluster IP of a deleted Service, which another namespace can obtain. */
 #include "reconciler/containers/ingress/ingress.h"
+
+#include <stdio.h>
 
 #include "base/cidr.h"
 #include "lib/json/build.h"
 #include "lib/tls/pem/key_pair.h"
 #include "model/schema/format.h"
 
-enum { ROUTES_MAX = 500, SHOWN_MAX = 128, ROUTE_SIZE = 96 /* without the path */ };
+enum {
+    ROUTES_MAX = 500,
+    SHOWN_MAX = 128,
+    ROUTE_SIZE = 96, /* without the path */
+    SERVICES_SIZE_MAX = 16 << 20,
+    SECRETS_MAX = 4,
+    SCRATCH_CHUNK_SIZE = 16 << 10
+};
 
 struct route {
     const char *match;
     struct tt_str path;
     yyjson_val *backend;
 };
+
+void ingress_routes_init(struct ingress_routes *routes, struct tt_pass *pass, struct tt_str host,
+                         uint64_t size_max)
+{
+    *routes =
+        (struct ingress_routes){.pass = pass,
+                                .host = host,
+                                .doc = tt_json_new(pass->arena),
+                                .size_left = size_max,
+                                .secret_name = TT_STR(""),
+                                .added = tt_map_new(ROUTES_MAX, NULL),
+                                .scratch = tt_arena_new(SCRATCH_CHUNK_SIZE, TT_PASS_ARENA_MAX)};
+    routes->routes = yyjson_mut_arr(routes->doc);
+}
+
+void ingress_routes_fini(struct ingress_routes *routes)
+{
+    tt_map_free(routes->added);
+    tt_arena_free(routes->scratch);
+}
+
+/* Returns the stored object, or NULL if it does not exist or its name is invalid. */
+static const struct tt_item *find_item(const struct tt_pass *pass, const struct tt_object_ref *ref)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    return format_dns1123_subdomain(ref->name) == NULL && tt_key_object(&key, ref, NULL) == TT_OK
+               ? tt_version_get(pass->version, tt_buf_view(&key))
+               : NULL;
+}
+
+/* Returns the object, which is valid until the next call, or NULL if it is absent or unreadable. */
+static yyjson_val *parse_item(struct ingress_routes *routes, const struct tt_item *item)
+{
+    struct tt_str text;
+    yyjson_doc *doc;
+    tt_arena_reset(routes->scratch);
+    return tt_item_json(routes->pass->seal, item, routes->scratch, &text) &&
+                   tt_json_read(routes->scratch, text, &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
 
 /* Returns the TCP port of the Service that the backend selects, or 0. */
 static int64_t find_port(yyjson_val *service, yyjson_val *backend)
@@ -37,19 +91,16 @@ static int resolve_backend(struct ingress_routes *routes, const struct tt_view *
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("services"), ingress->ref.ns,
                                       tt_json_get_str(backend, "service.name")};
-    struct tt_view service = {.item = NULL};
+    const struct tt_item *service = find_item(routes->pass, &ref);
     uint32_t parsed;
-    if (format_dns1123_subdomain(ref.name) == NULL) {
-        int r = tt_pass_get(routes->pass, &ref, &service, err);
-        if (r != TT_OK) {
-            return r;
-        }
-    }
-    yyjson_val *root = service.item != NULL ? service.root : NULL;
+    routes->services_size += service != NULL ? service->value.bytes.len : 0;
+    yyjson_val *root =
+        routes->services_size <= SERVICES_SIZE_MAX ? parse_item(routes, service) : NULL;
     struct tt_str address = tt_json_get_str(root, "spec.clusterIP");
     int64_t port = find_port(root, backend);
     const char *problem = ref.name.len == 0 ? "is not named; resource backends are not supported"
-                          : root == NULL    ? "does not exist"
+                          : service == NULL ? "does not exist"
+                          : root == NULL ? "is not read, because the host's backends exceed 16 MiB"
                           : !tt_ipv4_parse(address, &parsed) ? "has no cluster IP"
                           : port == 0                        ? "has no such TCP port"
                                                              : NULL;
@@ -63,18 +114,6 @@ static int resolve_backend(struct ingress_routes *routes, const struct tt_view *
                    tt_json_put_i64(routes->doc, out, TT_STR("port"), port)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "resolve a backend: memory limit exceeded");
-}
-
-static bool has_route(const struct ingress_routes *routes, const struct route *route)
-{
-    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(routes->routes);
-    for (yyjson_mut_val *each; (each = yyjson_mut_arr_iter_next(&all)) != NULL;) {
-        if (tt_str_eq(tt_json_mut_get_str(each, "path"), route->path) &&
-            tt_str_eq_c(tt_json_mut_get_str(each, "match"), route->match)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 size_t ingress_route_size(struct tt_str path)
@@ -92,7 +131,9 @@ static const char *reserve_route(struct ingress_routes *routes, const struct rou
     if (!tt_virtual_host_path_is_valid(route->path)) {
         return "it is not a URL path of at most 512 characters";
     }
-    if (has_route(routes, route)) {
+    char key[ROUTE_SIZE + TT_VIRTUAL_HOST_PATH_MAX];
+    (void)snprintf(key, sizeof key, "%s%.*s", route->match, TT_STR_ARG(route->path)); /* fits */
+    if (tt_map_get(routes->added, tt_str_c(key)) != NULL) {
         return "an earlier rule has the same path";
     }
     if (ingress_route_size(route->path) > routes->size_left) {
@@ -101,6 +142,7 @@ static const char *reserve_route(struct ingress_routes *routes, const struct rou
         return "the routes of the namespace have reached their size limit";
     }
     routes->size_left -= ingress_route_size(route->path);
+    TT_IGNORE(tt_map_set(routes->added, tt_str_c(key), routes, NULL)); /* below ROUTES_MAX */
     return NULL;
 }
 
@@ -170,35 +212,47 @@ static struct tt_str secret_of(yyjson_val *ingress, struct tt_str host)
     return found;
 }
 
+/* Sets routes->secret_revision if the Secret is valid. Otherwise, returns the problem. */
+static int check_secret(struct ingress_routes *routes, const struct tt_object_ref *ref,
+                        struct tt_err *err)
+{
+    const struct tt_item *secret = find_item(routes->pass, ref);
+    if (secret == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND, "it does not exist");
+    }
+    if (routes->secret_count++ >= SECRETS_MAX) { /* a long chain takes tens of milliseconds */
+        return TT_FAIL(err, TT_ETOOLARGE, "older Ingresses name %d invalid Secrets for the host",
+                       SECRETS_MAX);
+    }
+    yyjson_val *data = tt_json_get(parse_item(routes, secret), "data");
+    int r = tt_key_pair_read(tt_json_str_of(yyjson_obj_get(data, "tls.crt")),
+                             tt_json_str_of(yyjson_obj_get(data, "tls.key")), NULL, err);
+    routes->secret_revision = r == TT_OK ? (int64_t)secret->mod_revision : 0;
+    return r;
+}
+
 static int add_certificate(struct ingress_routes *routes, const struct tt_view *ingress,
                            struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ingress->ref.ns,
                                       secret_of(ingress->root, routes->host)};
-    struct tt_view secret;
-    struct tt_err problem;
-    tt_err_init(&problem);
     if (routes->secret_revision != 0 || format_dns1123_subdomain(ref.name) != NULL) {
         return TT_OK;
     }
-    int r = tt_pass_get(routes->pass, &ref, &secret, err);
-    if (r != TT_OK) {
-        return r;
+    if (!tt_str_eq(ref.name, routes->secret_name)) {
+        const char *name = tt_arena_strndup(routes->pass->arena, ref.name.ptr, ref.name.len);
+        if (name == NULL) {
+            return TT_FAIL(err, TT_ETOOLARGE, "add a certificate: memory limit exceeded");
+        }
+        routes->secret_name = tt_str_c(name);
+        tt_err_init(&routes->secret_problem);
+        if (check_secret(routes, &ref, &routes->secret_problem) == TT_OK) {
+            return TT_OK;
+        }
     }
-    r = secret.item == NULL
-            ? TT_FAIL(&problem, TT_ENOTFOUND, "it does not exist")
-            : tt_key_pair_read(
-                  tt_json_str_of(yyjson_obj_get(tt_json_get(secret.root, "data"), "tls.crt")),
-                  tt_json_str_of(yyjson_obj_get(tt_json_get(secret.root, "data"), "tls.key")), NULL,
-                  &problem);
-    routes->secret_name = ref.name;
-    if (r == TT_OK) {
-        routes->secret_revision = (int64_t)secret.item->mod_revision;
-    } else {
-        tt_pass_event(routes->pass, ingress, TT_EVENT_WARNING, "InvalidCertificate",
-                      "Secret %.*s is not used for host %.*s: %s", TT_STR_ARG(ref.name),
-                      TT_STR_ARG(routes->host), tt_err_cause(&problem));
-    }
+    tt_pass_event(routes->pass, ingress, TT_EVENT_WARNING, "InvalidCertificate",
+                  "Secret %.*s is not used for host %.*s: %s", TT_STR_ARG(ref.name),
+                  TT_STR_ARG(routes->host), tt_err_cause(&routes->secret_problem));
     return TT_OK;
 }
 

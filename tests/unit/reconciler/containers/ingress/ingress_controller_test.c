@@ -159,9 +159,81 @@ static void routes_are_limited_to_a_fraction_of_the_share(void **state)
     world_free(world);
 }
 
+/* Adds an object whose name is "iNUMBER" and whose annotation has 200,000 bytes. */
+static void add_padded(struct world *world, const char *api_version, const char *kind, int number,
+                       const char *spec)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"i%d\",\"annotations\":{\"a\":\"%0200000d\"}},\"spec\":%s}",
+        number, 0, spec);
+    world_create(world, api_version, kind, "a", json);
+}
+
+/* A failing pass would keep the routes to deleted Services. */
+static void large_backends_do_not_fail_the_pass(void **state)
+{
+    struct world *world = ingress_world();
+    TT_AUTO_BUF struct tt_buf rule;
+    (void)state;
+    tt_buf_init(&rule, 1 << 20);
+    tt_buf_c(&rule, "{\"host\":\"h\",\"http\":{\"paths\":[");
+    for (int i = 0; i < 500; i++) {
+        tt_buf_printf(&rule,
+                      "%s{\"path\":\"/%d\",\"pathType\":\"Exact\","
+                      "\"backend\":{\"service\":{\"name\":\"i0\",\"port\":{\"number\":80}}}}",
+                      i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&rule, "]}}");
+    add_padded(world, "v1", "Service", 0, "{\"ports\":[{\"port\":80}]}");
+    add_ingress(world, "a", 0, rule.ptr);
+    world_run(world);
+    assert_int_equal(route_count(world, "h"), 500);
+    assert_true(world_has_event(world, "Ingress/i0 Warning InvalidBackend"));
+    world_free(world);
+}
+
+static void the_ingresses_of_a_host_are_limited_in_size(void **state)
+{
+    struct world *world = ingress_world();
+    (void)state;
+    for (int i = 10; i < 52; i++) {
+        add_padded(world, "networking.k8s.io/v1", "Ingress", i,
+                   "{\"ingressClassName\":\"c\",\"rules\":[{\"host\":\"h\"}]}");
+    }
+    world_run(world);
+    assert_true(is_served(world, "h"));
+    assert_false(world_has_event(world, "Ingress/i50 Warning HostRefused"));
+    assert_true(world_has_event(world, "Ingress/i51 Warning HostRefused"));
+    world_free(world);
+}
+
+static void a_pass_validates_few_secrets(void **state)
+{
+    static const int secrets[] = {0, 0, 0, 1, 2, 3, 4};
+    struct world *world = ingress_world();
+    (void)state;
+    for (int i = 0; i < 7; i++) {
+        TT_AUTO_FREE char *secret = tt_xasprintf("{\"metadata\":{\"name\":\"s%d\"}}", i);
+        TT_AUTO_FREE char *spec =
+            tt_xasprintf("{\"ingressClassName\":\"c\",\"rules\":[{\"host\":\"h\"}],"
+                         "\"tls\":[{\"secretName\":\"s%d\"}]}",
+                         secrets[i]);
+        world_create(world, "v1", "Secret", "a", secret);
+        add_padded(world, "networking.k8s.io/v1", "Ingress", i, spec);
+    }
+    world_run(world);
+    assert_true(world_has_event(world, "Ingress/i2 Warning InvalidCertificate"));
+    assert_true(world_has_event(world, "Secret s3 is not used for host h: tls.crt"));
+    assert_true(world_has_event(world, "Secret s4 is not used for host h: older Ingresses"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(large_backends_do_not_fail_the_pass),
+        cmocka_unit_test(the_ingresses_of_a_host_are_limited_in_size),
+        cmocka_unit_test(a_pass_validates_few_secrets),
         cmocka_unit_test(claims_of_one_namespace_are_limited),
         cmocka_unit_test(routes_are_limited_to_a_fraction_of_the_share),
         cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
