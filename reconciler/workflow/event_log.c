@@ -11,6 +11,7 @@
 #include "base/line_file.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
+#include "model/kinds/workflow/resource.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
@@ -155,6 +156,16 @@ static bool write_rows(struct batch *batch)
 
 /* ---- changes ---- */
 
+/* Returns `title` if the Step Functions API could have set it, and `name` otherwise. An object can
+ * have a title of any size, which every line would repeat. */
+static struct tt_str title_or(struct tt_str title, struct tt_str name)
+{
+    struct tt_str head = tt_workflow_execution_name(title);
+    struct tt_str uuid = tt_str_skip(title, head.len + 1); /* of an express execution */
+    return tt_workflow_is_title(head) && (uuid.len == 0 || tt_workflow_is_title(uuid)) ? title
+                                                                                       : name;
+}
+
 /* Returns the execution's ARN. It contains the StateMachine's title or, if that was deleted, its
  * name. */
 static struct tt_str arn_of(const struct event_log *log, const struct tt_observer *observer,
@@ -170,8 +181,8 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
     if (machine != NULL) { /* valid names never need escapes */
         title = tt_json_find_str(machine->value.bytes, TT_STR("spec"), TT_STR("title"));
     }
-    return tt_execution_arn(log->scratch, title.len > 0 ? title : name,
-                            tt_workflow_title(view->root));
+    return tt_execution_arn(log->scratch, title_or(title, name),
+                            title_or(tt_view_str(view, "spec.title"), view->ref.name));
 }
 
 static void log_change(struct event_log *log, struct tt_observer *observer,

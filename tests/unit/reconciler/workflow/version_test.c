@@ -182,6 +182,36 @@ static void each_level_logs_its_events_once(void **state)
     assert_int_equal(tt_dir_remove_tree(other, NULL), TT_OK);
 }
 
+static void log_omits_invalid_titles(void **state)
+{
+    char dir[] = "/tmp/tutti-events-XXXXXX";
+    struct world *world = *state;
+    assert_non_null(mkdtemp(dir));
+    world_add(world, tt_event_log_controller_new(dir));
+    TT_AUTO_FREE char *machine = tt_xasprintf(
+        OBJECT("m", "\"definition\":\"" FAIL "\",\"title\":\"%09000d\",\"logging\":%s"), 0,
+        "{\"level\":\"All\"}");
+    world_create(world, API, "StateMachine", "shop", machine);
+    static const struct {
+        const char *name, *prefix;
+        int digit_count;
+    } titles[] = {{"long", "", 9000}, {"suffix", "A:", 9000}, {"plain", "A", 1}, {"uuid", "A:", 1}};
+    for (size_t i = 0; i < sizeof titles / sizeof titles[0]; i++) {
+        TT_AUTO_FREE char *text =
+            tt_xasprintf(OBJECT("%s", "\"stateMachine\":\"m\",\"title\":\"%s%0*d\""),
+                         titles[i].name, titles[i].prefix, titles[i].digit_count, 0);
+        world_create(world, API, "Execution", "shop", text);
+    }
+    world_run(world);
+    world_free(world);
+    *state = NULL;
+    assert_int_equal(count_lines(dir, ":execution:m:long\""), 3);
+    assert_int_equal(count_lines(dir, ":execution:m:suffix\""), 3);
+    assert_int_equal(count_lines(dir, ":execution:m:A0\""), 3);
+    assert_int_equal(count_lines(dir, ":express:m:A:0\""), 3);
+    assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
+}
+
 static int teardown_if_needed(void **state)
 {
     return *state != NULL ? teardown(state) : 0;
@@ -196,6 +226,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(orphaned_version_is_not_run, setup, teardown),
         cmocka_unit_test_setup_teardown(another_workflow_may_start_an_alias, setup, teardown),
         cmocka_unit_test_setup_teardown(each_level_logs_its_events_once, setup, teardown_if_needed),
+        cmocka_unit_test_setup_teardown(log_omits_invalid_titles, setup, teardown_if_needed),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }
