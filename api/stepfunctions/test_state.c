@@ -137,6 +137,13 @@ static int complete_task(struct test_state *test, struct tt_asl_run *run, struct
     return step(test, run, &signal, err);
 }
 
+/* Reports whether the tested state has neither exited nor failed. Once it has exited, any task
+ * belongs to a successor, which can be the state itself. */
+static bool is_active(const struct test_state *test)
+{
+    return test->exit == NULL && test->outcome.status == TT_ASL_RUNNING;
+}
+
 /* Steps until the state exits, or waits for a retry beyond retrierRetryCount. */
 static int run_to_exit(struct test_state *test, struct tt_asl_run *run, struct tt_err *err)
 {
@@ -144,7 +151,7 @@ static int run_to_exit(struct test_state *test, struct tt_asl_run *run, struct t
     size_t spent = 0;
     int r = TT_OK;
     test->attempt_ms = run->env.now_ms;
-    while (r == TT_OK && test->exit == NULL && test->outcome.status == TT_ASL_RUNNING) {
+    while (r == TT_OK && is_active(test)) {
         spent += test->outcome.spent;
         if (spent > BUDGETS_MAX * run->limits->budget) {
             return TT_FAIL(err, TT_ETOOLARGE,
@@ -379,7 +386,7 @@ static bool add_error_details(const struct test_state *test, yyjson_mut_val *dat
     if (tt_asl_handler(tt_json_member(test->defined, TT_STR("Retry")), test->error, &index) !=
         NULL) {
         ok = ok && yyjson_mut_obj_add_uint(doc, details, "retryIndex", index);
-        if (test->exit == NULL && test->outcome.status == TT_ASL_RUNNING) {
+        if (is_active(test)) {
             uint64_t backoff_s = (test->outcome.wake_ms - test->attempt_ms) / 1000;
             ok = ok &&
                  yyjson_mut_obj_add_uint(doc, details, "retryBackoffIntervalSeconds", backoff_s);
@@ -485,7 +492,8 @@ static void finish(struct test_state *test, struct tt_asl_run *run, int r, struc
     }
 }
 
-/* Resumes after the task. The first step ran when the task started. */
+/* Resumes after the task. The state machine of the first step has been freed, so the state must be
+ * active: no event is then recorded, and the next step replaces the outcome that borrows it. */
 static void task_done(struct test_state *test)
 {
     struct tt_asl_diagnostics diagnostics;
@@ -507,10 +515,11 @@ static void run_state(struct test_state *test, const struct tt_asl_machine *mach
     if (r == TT_OK) {
         record_events(test);
     }
-    if (r == TT_OK && test->outcome.task_count > 0) {
+    bool has_task = r == TT_OK && is_active(test) && test->outcome.task_count > 0;
+    if (has_task) {
         test->arguments = test_state_json(test->call, test->outcome.tasks[0].input);
     }
-    if (r == TT_OK && test->mock == NULL && test->outcome.task_count > 0) {
+    if (has_task && test->mock == NULL) {
         test_state_run_task(test, task_done);
     } else {
         finish(test, &run, r, &err);

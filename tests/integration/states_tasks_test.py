@@ -116,6 +116,23 @@ class StatesTasksTest(StatesCase):
         self.assertEqual(attempts("14", 1).get("status"), "RETRIABLE")
         self.assertIn("too much work", attempts("14", 100).get("message", ""))
 
+    def test_teststate_ends_when_the_state_transitions_to_itself(self):
+        """The first visit fails and is caught, and a second one would start a task."""
+        output = {"function": "f", "constant": "x" * 1000}
+        state = {"QueryLanguage": "JSONata", "Type": "Task", "End": True,
+                 "Resource": "arn:aws:states:::lambda:invoke",
+                 "Arguments": {"FunctionName": "{% $states.input.function %}"},
+                 "Catch": [{"ErrorEquals": ["States.ALL"], "Next": "StateName",
+                            "Output": output}]}  # fmt: skip
+
+        def executions():
+            return set(self.cluster.ctl("get", "executions", "-o", "name").split())
+
+        before = executions()
+        found = self.states.good("TestState", definition=json.dumps(state), roleArn=ROLE)
+        self.assertFalse({name for name in executions() - before if "/test-" in name})
+        self.assertEqual((json.loads(found["output"]), found["nextState"]), (output, "StateName"))
+
     def test_teststate_honours_earlier_failures(self):
         def tried(state, configuration, mock, **more):
             found = self.states.good(
