@@ -8,6 +8,7 @@
 #include "lib/json/json.h"
 
 enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
+enum { RESOURCE_SIZE_MAX = 4 * 256 }; /* a poll's activityArn has at most 256 characters */
 #define TASKS "o/workflow.tutti.dev/tasks/"
 
 struct entry {
@@ -87,6 +88,9 @@ static void index_task(struct states_work *work, const struct tt_item *item, boo
     }
     yyjson_val *task = yyjson_doc_get_root(doc);
     struct tt_str resource = tt_json_get_str(task, "spec.resource");
+    if (resource.len > RESOURCE_SIZE_MAX) { /* each worker would keep a copy outside the share */
+        return;
+    }
     const char *term = tt_arena_printf(scratch, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(resource));
     if (term == NULL) {
         return;

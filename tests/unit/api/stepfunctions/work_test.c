@@ -146,6 +146,20 @@ static void tasks_are_scoped_by_namespace_and_resource(void **state)
     assert_int_equal(find(b, "shop", "w", 1).len, 0);
 }
 
+static void resource_that_no_poll_can_name_is_not_indexed(void **state)
+{
+    struct bench *b = *state;
+    char resource[1026] = "", json[1100];
+    for (size_t size = 1024; size <= 1025; size++) {
+        memset(resource, 'a', size);
+        (void)snprintf(json, sizeof json,
+                       "{\"metadata\":{\"name\":\"t\"},\"spec\":{\"resource\":\"%s\"}}", resource);
+        (void)store_fixture_put(&b->fixture, "o/workflow.tutti.dev/tasks/shop/t", json);
+        follow(b);
+        assert_int_equal(find(b, "shop", resource, 1).len > 0, size == 1024);
+    }
+}
+
 static void task_is_reserved_only_once(void **state)
 {
     static const struct {
@@ -171,6 +185,8 @@ int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(task_is_reserved_only_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(resource_that_no_poll_can_name_is_not_indexed, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(index_matches_full_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(backlog_is_processed_incrementally, setup, teardown),
         cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup,
