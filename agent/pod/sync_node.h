@@ -41,6 +41,9 @@ void sync_apply_shutdown(struct sync_pod *sp);
 uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s);
 /* Reports whether a container has grown beyond its size in the last status that was sent. */
 bool sync_exceeds_reported_size(const struct sync_pod *sp);
+/* Reports whether the pod has TT_HELD_SIZES_ANNOTATION, although no container is larger than its
+ * spec or can become so. */
+bool sync_may_release_sizes(const struct sync_pod *sp);
 
 enum { SYNC_HEAVY_MAX = 6 }; /* concurrent heavy steps; more only adds latency */
 /* The place of a step in sync->heavy. */

@@ -86,8 +86,14 @@ static bool send_status(struct sync_pod *sp, struct tt_str status)
     tt_buf_init(&body, STATUS_MAX + 1024);
     /* The UID makes the patch fail on a different pod with the same name. */
     tt_buf_printf(&body, "{\"metadata\":{\"uid\":\"%s\"", sp->uid);
-    /* The patch replaces all conditions, so it must not overwrite a newer readiness gate. */
-    sp->is_conditional = yyjson_arr_size(yyjson_obj_get(sp->pod->spec, "readinessGates")) > 0;
+    bool releases = sync_may_release_sizes(sp);
+    if (releases) {
+        tt_buf_c(&body, ",\"annotations\":{\"" TT_HELD_SIZES_ANNOTATION "\":\"\"}");
+    }
+    /* The patch must not release the sizes of a newer resize. It also replaces all conditions, so
+     * it must not overwrite a newer readiness gate. */
+    sp->is_conditional =
+        releases || yyjson_arr_size(yyjson_obj_get(sp->pod->spec, "readinessGates")) > 0;
     if (sp->is_conditional) {
         struct tt_str version = tt_json_get_str(sp->pod->root, "metadata.resourceVersion");
         tt_buf_printf(&body, ",\"resourceVersion\":\"%.*s\"", TT_STR_ARG(version));
@@ -183,7 +189,7 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
 /* Requeues the pod and returns true if it has exceeded its rate limit. The final status of a
  * deleted or rejected pod is exempt, because the removal of its sandbox, which discards the exit
  * codes, or the node's shutdown follows as soon as its containers have stopped. So is a
- * container's growth: if the user reverts the resize, quotas know its size only from the status. */
+ * container's growth, because a restarted agent reads the actual size from the status. */
 static bool defer_status(struct sync_pod *sp)
 {
     uint64_t allowed_ms = sync_mono_ms(sp->sync) + BURST_MS;
@@ -257,13 +263,17 @@ void sync_report(struct sync_pod *sp)
         return;
     }
     uint64_t hash = hash_inputs(sp, &observed) ^ (uint64_t)is_settled(sp) << 1;
+    bool releases = sync_may_release_sizes(sp); /* needs a write even if the status is unchanged */
+    if (releases) {
+        hash = mix(hash, tt_str_hash(tt_json_get_str(sp->pod->root, "metadata.resourceVersion")));
+    }
     if (hash == sp->sent_hash && sp->sent.len > 0) {
         return;
     }
     TT_AUTO_BUF struct tt_buf status;
     tt_buf_init(&status, STATUS_MAX);
     write_status(sp, &status);
-    bool is_sent = tt_str_eq(tt_buf_view(&status), tt_buf_view(&sp->sent));
+    bool is_sent = !releases && tt_str_eq(tt_buf_view(&status), tt_buf_view(&sp->sent));
     if (tt_buf_ok(&status) && !is_sent) {
         is_sent = send_status(sp, tt_buf_view(&status));
     }

@@ -55,14 +55,29 @@ bool sync_exceeds_reported_size(const struct sync_pod *sp)
         const struct sync_slot *slot = &sp->containers[i];
         yyjson_val *status = slot->sized_id[0] != '\0' ? find_size(sp->pod, sp->previous, i) : NULL;
         const struct tt_size size = tt_size_of(status);
-        for (enum tt_resource k = 0; status != NULL && k < TT_RESOURCES; k++) {
-            if (slot->actual.requests[k] > size.requests[k] ||
-                slot->actual.limits[k] > size.limits[k]) {
-                return true;
-            }
+        if (status != NULL && tt_size_exceeds(&slot->actual, &size)) {
+            return true;
         }
     }
     return false;
+}
+
+bool sync_may_release_sizes(const struct sync_pod *sp)
+{
+    const struct pod *pod = sp->pod;
+    yyjson_val *annotations = tt_json_get(pod->root, "metadata.annotations");
+    /* The sizes of a pod that is stopping are not tracked. */
+    bool may_release = yyjson_obj_get(annotations, TT_HELD_SIZES_ANNOTATION) != NULL &&
+                       !pod->is_deleting && !pod->is_finished && sp->rejected_reason[0] == '\0' &&
+                       sp->eviction == PLAN_NOT_EVICTED;
+    for (size_t i = 0; may_release && i < pod->main_end; i++) {
+        const struct pod_container *container = &pod->containers[i];
+        const struct sync_slot *slot = &sp->containers[i];
+        may_release =
+            !tt_size_exceeds(&container->allocated, &container->desired) &&
+            (slot->sized_id[0] == '\0' || !tt_size_exceeds(&slot->actual, &container->desired));
+    }
+    return may_release;
 }
 
 static int64_t requested(const struct pod *pod, enum tt_resource resource)

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "model/crd/conversion.h"
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
 #include "model/object/storage_alias.h"
@@ -454,6 +455,30 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
     return TT_OK;
 }
 
+int tt_object_annotate(struct tt_object *object, struct tt_str key, struct tt_str value,
+                       struct tt_err *err)
+{
+    yyjson_mut_val *all = tt_json_mut_get(object->root, "metadata.annotations");
+    if (value.len == 0) {
+        if (all != NULL && tt_json_remove(all, key) && yyjson_mut_obj_size(all) == 0) {
+            (void)tt_json_remove_path(object->root, "metadata.annotations"); /* present */
+        }
+        return TT_OK;
+    }
+    if (!yyjson_mut_is_obj(all)) {
+        all = yyjson_mut_obj(object->doc);
+        all = tt_json_set(object->doc, object->root, "metadata.annotations", all) ? all : NULL;
+    }
+    return all != NULL && tt_json_put_str(object->doc, all, key, value) ? TT_OK : no_memory(err);
+}
+
+/* Reports whether a status write with these annotations removes a pod's held sizes. */
+static bool releases_sizes(const struct tt_kind *kind, yyjson_mut_val *annotations)
+{
+    return yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, TT_HELD_SIZES_ANNOTATION), "") &&
+           tt_kind_strategy(kind)->agents == TT_AGENT_PODS;
+}
+
 /* Reports whether a status write may also set annotations, as in Kubernetes. This excludes kinds
  * whose status agents write, tutti's own kinds, whose annotations affect behaviour, custom
  * resources, and storage aliases, whose annotations hold parts of the spec. */
@@ -481,6 +506,10 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
         return no_memory(err);
     }
     object->root = root;
+    if (releases_sizes(object->kind, annotations)) {
+        (void)tt_json_remove(tt_json_mut_get(root, "metadata.annotations"),
+                             TT_STR(TT_HELD_SIZES_ANNOTATION)); /* may be absent */
+    }
     /* The CRD may have gained defaults that its whole-object validation rules rely on. */
     bool keeps_spec = object->kind->schema == NULL;
     if (!kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec)) {

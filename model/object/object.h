@@ -190,5 +190,9 @@ int tt_patch_type_parse(const struct tt_kind *kind, struct tt_str content_type,
 int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct tt_str patch,
                     enum tt_field_validation validation, struct tt_issues *ret_issues,
                     struct tt_err *err) TT_MUST_USE;
+/* Sets the annotation `key` to a copy of `value`, or removes it if `value` is empty. Returns
+ * TT_ETOOLARGE if the arena is full. */
+int tt_object_annotate(struct tt_object *object, struct tt_str key, struct tt_str value,
+                       struct tt_err *err) TT_MUST_USE;
 
 #endif

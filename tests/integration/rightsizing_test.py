@@ -150,6 +150,53 @@ class Rightsizing(unittest.TestCase):
         found = self.wait("neighbour", "is admitted or not",
                           lambda p: p["status"]["phase"] != "Pending")
         self.assertEqual((found["status"]["phase"], used()), ("Running", "1Gi"))
+        stuck = self.cluster.call("GET", f"{ns}/pods/stuck")
+        self.assertIn("tutti.dev/held-resources", stuck["metadata"]["annotations"])
+
+    def test_decrease_keeps_its_quota_until_the_node_confirms_it(self):
+        ns = "/api/v1/namespaces/late"
+        key = "tutti.dev/held-resources"
+        self.create("/api/v1/namespaces", {"metadata": {"name": "late"}})
+        self.create(f"{ns}/resourcequotas",
+                    {"metadata": {"name": "q"}, "spec": {"hard": {"limits.memory": "300Mi"}}})
+
+        def used():
+            status = self.cluster.call("GET", f"{ns}/resourcequotas/q").get("status", {})
+            return status.get("used", {}).get("limits.memory")
+
+        def resize(name, limit, code=200):
+            resources = {"limits": {"memory": limit}}
+            body = {"spec": {"containers": [{"name": name, "resources": resources}]}}
+            return self.cluster.call("PATCH", f"{ns}/pods/p/resize", body, PATCH, codes=(code,))
+
+        def current():
+            return self.cluster.call("GET", f"{ns}/pods/p")
+
+        wait_for("the quota's usage", used)
+        body = pod("p", container(IDLE, resources=SMALL))
+        body["spec"]["containers"].append(container(IDLE, resources=SMALL) | {"name": "z"})
+        body["metadata"]["annotations"] = {key: "main=0/0/0/1Gi"}
+        self.assertNotIn(key, self.create(f"{ns}/pods", body)["metadata"].get("annotations", {}))
+        self.addCleanup(self.cluster.call, "DELETE", f"{ns}/pods/p?gracePeriodSeconds=0")
+        wait_for("the pod runs", lambda: current()["status"]["phase"] == "Running")
+        self.node.agent.stop()  # the status cannot report the growth
+        try:
+            resize("main", "256Mi")
+            resize("main", "64Mi")
+            resize("main", "32Mi")
+            removal = {"metadata": {"annotations": {key: None}}}
+            self.cluster.call("PATCH", f"{ns}/pods/p", removal, PATCH)
+            self.cluster.call("PATCH", f"{ns}/pods/p/status", {"status": {"message": "a"}}, PATCH)
+            self.assertEqual(current()["metadata"].get("annotations", {}).get(key),
+                             "main=10m/500m/16Mi/256Mi,z=10m/500m/16Mi/32Mi")  # fmt: skip
+            self.assertIn("exceeded quota", resize("z", "256Mi", 403)["message"])
+        finally:
+            self.node.agent.start()
+        wait_for("the quota is released", lambda: used() == "64Mi")
+        self.assertNotIn(key, current()["metadata"].get("annotations", {}))
+        resize("z", "128Mi")
+        resize("z", "48Mi")
+        wait_for("the quota is released again", lambda: used() == "80Mi")
 
     def test_vpa_policies_are_limited(self):
         for policies in ([{"containerName": "*", "controlledResources": ["cpu"] * 3}],

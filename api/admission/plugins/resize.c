@@ -1,9 +1,12 @@
 /* Checks a pod's resize against the LimitRanges and the size of its node. The scheduler reserves
- * the new requests at once, so a resize that can never fit would block the node for others. */
+ * the new requests at once, so a resize that can never fit would block the node for others.
+ * Also maintains TT_HELD_SIZES_ANNOTATION, which clients cannot set or remove. */
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/limits.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
+
+enum { HELD_SIZE_MAX = 256 << 10 }; /* the limit of all annotations */
 
 static int check_node(struct tt_admission *admission, const struct tt_object *pod,
                       struct tt_err *err)
@@ -35,18 +38,31 @@ static int check_node(struct tt_admission *admission, const struct tt_object *po
     return TT_OK;
 }
 
+static int resize_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
+{
+    (void)admission; /* the pod suffices */
+    return tt_object_annotate(pod, TT_STR(TT_HELD_SIZES_ANNOTATION), TT_STR(""), err);
+}
+
 static int resize_update(struct tt_admission *admission, struct tt_object *pod,
                          const struct tt_object *old, struct tt_err *err)
 {
-    if (!tt_pod_is_resized(pod->root, old->root)) {
-        return TT_OK;
+    TT_AUTO_BUF struct tt_buf held;
+    tt_buf_init(&held, HELD_SIZE_MAX);
+    tt_pod_held_sizes(pod->root, old->root, &held);
+    int r = tt_buf_ok(&held)
+                ? tt_object_annotate(pod, TT_STR(TT_HELD_SIZES_ANNOTATION), tt_buf_view(&held), err)
+                : TT_TOO_LARGE(err, "the request");
+    if (r != TT_OK || !tt_pod_is_resized(pod->root, old->root)) {
+        return r;
     }
-    int r = admission_check_limits(admission, pod, err);
+    r = admission_check_limits(admission, pod, err);
     return r != TT_OK ? r : check_node(admission, pod, err);
 }
 
 const struct tt_admission_plugin admission_resize_plugin = {
     .name = "PodResize",
     .resources = {ADMISSION_RESOURCE("", "pods")},
+    .on_create = resize_create,
     .on_update = resize_update,
 };

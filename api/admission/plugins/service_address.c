@@ -52,25 +52,6 @@ static struct tt_str annotation_of(const struct tt_object *service)
     return tt_json_mut_str_of(yyjson_mut_obj_get(all, TT_CLAIMS_ANNOTATION));
 }
 
-static int set_annotation(struct tt_object *service, struct tt_str claims, struct tt_err *err)
-{
-    yyjson_mut_val *all = tt_json_mut_get(service->root, "metadata.annotations");
-    if (claims.len == 0) {
-        if (all != NULL && tt_json_remove(all, TT_STR(TT_CLAIMS_ANNOTATION)) &&
-            yyjson_mut_obj_size(all) == 0) {
-            (void)tt_json_remove_path(service->root, "metadata.annotations"); /* present */
-        }
-        return TT_OK;
-    }
-    if (!yyjson_mut_is_obj(all)) {
-        all = yyjson_mut_obj(service->doc);
-        all = tt_json_set(service->doc, service->root, "metadata.annotations", all) ? all : NULL;
-    }
-    return all != NULL && tt_json_put_str(service->doc, all, TT_STR(TT_CLAIMS_ANNOTATION), claims)
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
-}
-
 /* Reports whether the writer may make the claim. The check is cluster-wide, because a wildcard
  * rule in one namespace must not grant it. */
 static bool may_claim(struct tt_admission *admission, struct tt_str claim, bool is_port)
@@ -140,7 +121,7 @@ static int authorize_claims(struct tt_admission *admission, struct tt_object *se
                            TT_STR_ARG(claim));
         }
     }
-    return set_annotation(service, tt_buf_view(&granted), err);
+    return tt_object_annotate(service, TT_STR(TT_CLAIMS_ANNOTATION), tt_buf_view(&granted), err);
 }
 
 static int address_create(struct tt_admission *admission, struct tt_object *service,

@@ -79,6 +79,36 @@ bool tt_size_equal(const struct tt_size *a, const struct tt_size *b)
     return !tt_size_differs(a, b, TT_CPU) && !tt_size_differs(a, b, TT_MEMORY);
 }
 
+bool tt_size_exceeds(const struct tt_size *a, const struct tt_size *b)
+{
+    bool exceeds = false;
+    for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
+        exceeds |= a->requests[i] > b->requests[i] || a->limits[i] > b->limits[i];
+    }
+    return exceeds;
+}
+
+/* Consumes and returns the text up to the next separator, or all of it. */
+static struct tt_str next_part(struct tt_str *rest, char separator)
+{
+    ptrdiff_t at = tt_str_find(*rest, separator);
+    struct tt_str part = at < 0 ? *rest : tt_str_head(*rest, (size_t)at);
+    *rest = at < 0 ? TT_STR("") : tt_str_skip(*rest, (size_t)at + 1);
+    return part;
+}
+
+struct tt_size tt_held_size_next(struct tt_str *held)
+{
+    struct tt_size size;
+    struct tt_str entry = next_part(held, ',');
+    (void)next_part(&entry, '='); /* the name is only for users */
+    for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
+        size.requests[i] = tt_amount_parse(i, next_part(&entry, '/'));
+        size.limits[i] = tt_amount_parse(i, next_part(&entry, '/'));
+    }
+    return size;
+}
+
 static bool policy_restarts(struct tt_str resource, struct tt_str policy, const struct tt_size *a,
                             const struct tt_size *b)
 {
@@ -124,6 +154,61 @@ bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old)
         }
     }
     return false;
+}
+
+/* Appends an entry of TT_HELD_SIZES_ANNOTATION with the greater amounts of two sizes. */
+static void write_held_size(struct tt_buf *out, struct tt_str name, const struct tt_size *a,
+                            const struct tt_size *b)
+{
+    char text[TT_QUANTITY_TEXT_SIZE];
+    tt_buf_c(out, out->len > 0 ? "," : "");
+    tt_buf_str(out, name);
+    for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
+        int64_t request = a->requests[i] > b->requests[i] ? a->requests[i] : b->requests[i];
+        int64_t limit = a->limits[i] > b->limits[i] ? a->limits[i] : b->limits[i];
+        tt_buf_char(out, i == 0 ? '=' : '/');
+        tt_buf_str(out, tt_amount_format(i, request, text));
+        tt_buf_char(out, '/');
+        tt_buf_str(out, tt_amount_format(i, limit, text));
+    }
+}
+
+static bool is_decreased(yyjson_mut_val *pod, yyjson_mut_val *old)
+{
+    for (size_t list = 0; list < 2; list++) {
+        yyjson_mut_arr_iter after = yyjson_mut_arr_iter_with(list_of(pod, list));
+        yyjson_mut_val *container;
+        size_t i, n;
+        yyjson_mut_arr_foreach(list_of(old, list), i, n, container)
+        {
+            const struct tt_size was = tt_size_of_mut(container);
+            const struct tt_size now = tt_size_of_mut(yyjson_mut_arr_iter_next(&after));
+            if (tt_size_exceeds(&was, &now)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void tt_pod_held_sizes(yyjson_mut_val *pod, yyjson_mut_val *old, struct tt_buf *out)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(old, "metadata.annotations");
+    struct tt_str stored =
+        tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_HELD_SIZES_ANNOTATION));
+    if (tt_json_mut_get_str(old, "spec.nodeName").len == 0 || !is_decreased(pod, old)) {
+        tt_buf_str(out, stored);
+        return;
+    }
+    for (size_t list = 0; list < 2; list++) {
+        yyjson_mut_val *container;
+        size_t i, n;
+        yyjson_mut_arr_foreach(list_of(old, list), i, n, container)
+        {
+            const struct tt_size was = tt_size_of_mut(container), held = tt_held_size_next(&stored);
+            write_held_size(out, tt_json_mut_get_str(container, "name"), &was, &held);
+        }
+    }
 }
 
 const char *tt_pod_qos_class(yyjson_mut_val *pod)

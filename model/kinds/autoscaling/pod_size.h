@@ -14,6 +14,12 @@ enum tt_resource { TT_CPU, TT_MEMORY, TT_RESOURCES }; /* in millicores and in by
 /* Amounts saturate here, so that sums over all containers of a node cannot overflow. */
 #define TT_AMOUNT_MAX (INT64_C(1) << 48)
 
+/* Holds the largest size that each container may still have after a decrease, for ResourceQuotas
+ * (ADR 0505). Admission sets it, and a status write with an empty value removes it. The entries are
+ * in the order of `containers` and then `initContainers`, separated by commas:
+ * NAME=CPU_REQUEST/CPU_LIMIT/MEMORY_REQUEST/MEMORY_LIMIT. */
+#define TT_HELD_SIZES_ANNOTATION "tutti.dev/held-resources"
+
 struct tt_size {
     int64_t requests[TT_RESOURCES], limits[TT_RESOURCES]; /* 0: not set */
 };
@@ -36,6 +42,10 @@ struct tt_size tt_size_of_mut(yyjson_mut_val *container);
 /* Reports whether the request or the limit of a resource differs. */
 bool tt_size_differs(const struct tt_size *a, const struct tt_size *b, enum tt_resource resource);
 bool tt_size_equal(const struct tt_size *a, const struct tt_size *b);
+/* Reports whether any request or limit of `a` is greater than that of `b`. */
+bool tt_size_exceeds(const struct tt_size *a, const struct tt_size *b);
+/* Consumes the first entry of *held, a value of TT_HELD_SIZES_ANNOTATION, and returns its size. */
+struct tt_size tt_held_size_next(struct tt_str *held);
 /* Reports whether the container's resizePolicy requires a restart to go from size `a` to `b`. */
 bool tt_size_needs_restart(yyjson_val *container, const struct tt_size *a, const struct tt_size *b);
 
@@ -43,6 +53,9 @@ bool tt_size_needs_restart(yyjson_val *container, const struct tt_size *a, const
 const char *tt_pod_qos_class(yyjson_mut_val *pod);
 /* Reports whether any container of two versions of a pod differs in its resources. */
 bool tt_pod_is_resized(yyjson_mut_val *pod, yyjson_mut_val *old);
+/* Appends the value of TT_HELD_SIZES_ANNOTATION that `pod`, an update of `old`, must have. That is
+ * the stored value, unless the update decreases the size of a pod that has a node. */
+void tt_pod_held_sizes(yyjson_mut_val *pod, yyjson_mut_val *old, struct tt_buf *out);
 /* Adds a cause for each forbidden change from the stored pod `old` to `pod`: changing the QoS
  * class, a resource other than CPU and memory, or the size of a non-sidecar init container;
  * removing a request or limit; or a resize that needs a restart without restartPolicy Always. Does

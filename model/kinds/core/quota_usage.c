@@ -2,6 +2,7 @@
  * requested by claims. A quota with scopes applies only to pods. */
 #include "model/kinds/core/quota_usage.h"
 
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/storage/volume.h"
 
 static bool is_of(const struct tt_quota_object *object, const char *resource)
@@ -182,8 +183,8 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
 }
 
 /* Returns the greater of a container's amounts in its spec and in its status. */
-static struct tt_quantity held_amount(yyjson_val *container, yyjson_val *status, const char *list,
-                                      struct tt_str name)
+static struct tt_quantity larger_amount(yyjson_val *container, yyjson_val *status, const char *list,
+                                        struct tt_str name)
 {
     struct tt_quantity desired, actual;
     if (!read_amount(container, list, name, &desired)) {
@@ -195,25 +196,46 @@ static struct tt_quantity held_amount(yyjson_val *container, yyjson_val *status,
     return is_larger ? actual : desired;
 }
 
+/* Consumes an entry of TT_HELD_SIZES_ANNOTATION, and raises *amount to the entry's amount. */
+static void raise_to_held(struct tt_str *held, const char *list, struct tt_str name,
+                          struct tt_quantity *amount)
+{
+    for (enum tt_resource i = 0; held->len > 0 && i < TT_RESOURCES; i++) {
+        if (tt_str_eq_c(name, tt_resource_name(i))) {
+            const struct tt_size size = tt_held_size_next(held);
+            int64_t units = strcmp(list, "limits") == 0 ? size.limits[i] : size.requests[i];
+            char text[TT_QUANTITY_TEXT_SIZE];
+            struct tt_quantity one;
+            if (tt_quantity_parse(tt_amount_format(i, units, text), &one) &&
+                tt_quantity_cmp(&one, amount) > 0) {
+                *amount = one;
+            }
+        }
+    }
+}
+
 /* Raises *amount to what the containers can hold during a resize. A decrease can stay unapplied for
  * long: in a postStart hook, during termination, or while the memory is in use. Another container
- * can grow meanwhile, so each counts with its larger size. The agent reports the statuses in the
+ * can grow meanwhile, so each counts with its largest size. The agent reports the statuses in the
  * order of the spec. */
 static void raise_to_actual(yyjson_val *pod, const char *list, struct tt_str name,
                             struct tt_quantity *amount)
 {
     static const char *const specs[] = {"spec.containers", "spec.initContainers"};
     static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
+    struct tt_str held = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(pod, "metadata.annotations"), TT_HELD_SIZES_ANNOTATION));
     struct tt_quantity sum = {.nano = 0};
-    yyjson_val *status;
+    yyjson_val *container;
     size_t i, n;
     for (size_t k = 0; k < 2; k++) {
-        yyjson_arr_iter containers = yyjson_arr_iter_with(tt_json_get(pod, specs[k]));
-        yyjson_arr_foreach(tt_json_get(pod, lists[k]), i, n, status)
+        yyjson_arr_iter statuses = yyjson_arr_iter_with(tt_json_get(pod, lists[k]));
+        yyjson_arr_foreach(tt_json_get(pod, specs[k]), i, n, container)
         {
-            yyjson_val *container = yyjson_arr_iter_next(&containers);
+            struct tt_quantity one =
+                larger_amount(container, yyjson_arr_iter_next(&statuses), list, name);
+            raise_to_held(&held, list, name, &one);
             if (k == 0 || tt_pod_is_sidecar(container)) {
-                struct tt_quantity one = held_amount(container, status, list, name);
                 tt_quota_add(&sum, &one);
             }
         }

@@ -29,11 +29,23 @@ static void each_container_counts_with_its_larger_size(void **state)
     assert_int_equal(cores_of(*state, POD(1, 8, 1, 8)), 9);
 }
 
+#define HELD(value)                                                                                \
+    "{\"metadata\":{\"annotations\":{\"tutti.dev/held-resources\":\"" value "\"}},"                \
+    "\"spec\":{\"containers\":[" CONTAINER(1) "," CONTAINER(2) "]}}"
+
+static void held_sizes_count_without_a_status(void **state)
+{
+    assert_int_equal(cores_of(*state, HELD("a=0/8/0/0,b=0/1/0/0")), 10);
+    assert_int_equal(cores_of(*state, HELD("a=9/1/9/9,b=0/4/0/0")), 5);
+    assert_int_equal(cores_of(*state, HELD("=/x,,,")), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_container_counts_with_its_larger_size, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(held_sizes_count_without_a_status, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
