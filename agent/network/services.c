@@ -19,6 +19,7 @@
 #include "base/share.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/network/service_address.h"
 
 enum {
     /* Exceeds the servers' limits on Services, EndpointSlices and Activators together, because each
@@ -60,7 +61,7 @@ static void read_ports(yyjson_val *list, struct ports *ports)
     size_t count;
     yyjson_val *from;
     tt_free(ports->all);
-    ports->all = tt_xcalloc(SERVICE_PORTS_MAX, sizeof *ports->all);
+    ports->all = tt_xcalloc(TT_SERVICE_PORTS_MAX, sizeof *ports->all);
     ports->count = 0;
     yyjson_arr_foreach(list, index, count, from)
     {
@@ -68,8 +69,8 @@ static void read_ports(yyjson_val *list, struct ports *ports)
         struct tt_str name = tt_json_get_str(from, "name");
         int64_t number = tt_json_get_i64(from, "port", 0);
         int64_t node_port = tt_json_get_i64(from, "nodePort", 0);
-        if (ports->count == SERVICE_PORTS_MAX || name.len >= SERVICE_PORT_NAME_SIZE || number < 1 ||
-            number > UINT16_MAX || node_port < 0 || node_port > UINT16_MAX ||
+        if (ports->count == TT_SERVICE_PORTS_MAX || name.len >= SERVICE_PORT_NAME_SIZE ||
+            number < 1 || number > UINT16_MAX || node_port < 0 || node_port > UINT16_MAX ||
             !read_protocol(tt_json_get_str(from, "protocol"), port.protocol)) {
             continue;
         }

@@ -22,7 +22,7 @@ struct services;
 struct services *services_new(struct pacer *pacer);
 void services_free(struct services *services); /* accepts NULL */
 /* Adds or updates a Service in the node's table. A NULL `object` deletes it. Silently skips invalid
- * ports and those after the first 64. Treats the cluster IP as absent if it is the API or DNS
+ * ports and those after the first 128. Treats the cluster IP as absent if it is the API or DNS
  * address and this Service may not use it. */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);

@@ -515,7 +515,8 @@ class Deputies(DeputyTest):
         check(422, "POST", self.maps, both)
         services = f"/api/v1/namespaces/{self.ns}/services"
         ports = [{"name": f"p{i}", "port": i} for i in range(1, 10000)]
-        check(201, "POST", services, named("a", spec={"ports": ports}))
+        check(422, "POST", services, named("a", spec={"ports": ports}))
+        check(201, "POST", services, named("a", spec={"clusterIP": "None", "ports": ports}))
         check(422, "PUT", f"{services}/a", named("a", spec={"ports": [{"port": 1}] * 50000}))
         node_port = named("b", spec={"type": "NodePort", "ports": ports[:2]})
         created = self.call("POST", services, node_port)["spec"]["ports"]

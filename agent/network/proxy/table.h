@@ -16,7 +16,6 @@
 #include "base/queue.h"
 
 enum {
-    SERVICE_PORTS_MAX = 64,
     SERVICE_ENDPOINTS_MAX = 1000,
     SERVICE_PORT_NAME_SIZE = 64,
     SERVICE_KEY_SIZE = 520,
@@ -33,7 +32,7 @@ struct port {
 };
 struct ports {
     struct port *all; /* owned */
-    size_t count;     /* at most SERVICE_PORTS_MAX */
+    size_t count;     /* at most TT_SERVICE_PORTS_MAX */
 };
 struct endpoint {
     char *host;    /* owned; hostname or NULL */

@@ -25,12 +25,12 @@
 #include "lib/json/find.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/network/service_address.h"
 
 enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
     PORT_DIGITS = 5,
-    SHARED_PORTS_MAX = 64, /* only the first ports of a Service can share node ports */
     /* Every agent caches all of these, also those without an address, in tables of a fixed size. */
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 100000,
@@ -318,7 +318,7 @@ static int64_t shared_node_port(yyjson_mut_val *ports, yyjson_mut_val *port)
     yyjson_mut_val *other;
     yyjson_mut_arr_foreach(ports, index, count, other)
     {
-        if (other == port || index == SHARED_PORTS_MAX) {
+        if (other == port || index == TT_SERVICE_PORTS_MAX) {
             break;
         }
         if (shared == 0 &&
@@ -328,7 +328,7 @@ static int64_t shared_node_port(yyjson_mut_val *ports, yyjson_mut_val *port)
     }
     yyjson_mut_arr_foreach(ports, index, count, other)
     {
-        if (other == port || index == SHARED_PORTS_MAX) {
+        if (other == port || index == TT_SERVICE_PORTS_MAX) {
             return other == port && is_shared ? shared : 0;
         }
         if (tt_json_mut_get_i64(other, "nodePort", 0) == shared) {

@@ -39,7 +39,7 @@ static void list_claims(const struct tt_object *service, struct tt_buf *out)
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "ports"), index, count, item)
     {
         int64_t port = tt_json_mut_get_i64(item, "port", 0);
-        if (index < TT_BALANCER_PORTS_MAX && port > 0 && port <= TT_PRIVILEGED_PORT_LAST) {
+        if (index < TT_SERVICE_PORTS_MAX && port > 0 && port <= TT_PRIVILEGED_PORT_LAST) {
             tt_buf_printf(out, TT_NODE_CLAIM_PREFIX "%d,", (int)port);
         }
     }

@@ -227,6 +227,41 @@ static void check_external_addresses(struct rule_check *ctx, yyjson_mut_val *spe
     }
 }
 
+/* Reports whether nodes route the ports of a Service with this spec. */
+static bool is_routed(yyjson_mut_val *spec)
+{
+    return spec != NULL && !is_str(spec, "type", "ExternalName") &&
+           !is_str(spec, "clusterIP", "None");
+}
+
+/* Rejects more ports than nodes route, unless the stored Service has the same ones. */
+static void check_port_count(struct rule_check *ctx, yyjson_mut_val *spec,
+                             const struct tt_field_path *path)
+{
+    yyjson_mut_val *ports = yyjson_mut_obj_get(spec, "ports"), *port;
+    size_t i, count = yyjson_mut_arr_size(ports);
+    if (count <= TT_SERVICE_PORTS_MAX || !is_routed(spec)) {
+        return;
+    }
+    yyjson_mut_val *old = yyjson_mut_obj_get(ctx->old, "spec");
+    yyjson_mut_arr_iter stored = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(old, "ports"));
+    bool is_stored = is_routed(old) && stored.max == count;
+    yyjson_mut_arr_foreach(ports, i, count, port)
+    {
+        yyjson_mut_val *was = yyjson_mut_arr_iter_next(&stored);
+        is_stored =
+            is_stored &&
+            tt_json_mut_get_i64(port, "port", 0) == tt_json_mut_get_i64(was, "port", 0) &&
+            tt_str_eq(tt_json_mut_get_str(port, "protocol"), tt_json_mut_get_str(was, "protocol"));
+    }
+    if (!is_stored) {
+        rule_cause(
+            ctx, TT_ISSUE_TOO_MANY, path, "ports",
+            "Too many: %zu: must have at most %d items; divide the ports among several Services",
+            count, TT_SERVICE_PORTS_MAX);
+    }
+}
+
 static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
                                   const struct tt_field_path *path)
 {
@@ -239,6 +274,7 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
     if (!external && !headless && yyjson_mut_arr_size(ports) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "ports", "Required value");
     }
+    check_port_count(ctx, val, path);
     check_external_addresses(ctx, val, path);
     struct tt_field_path list = {.parent = path, .name = TT_STR("ports")};
     struct tt_field_path here = {.parent = &list};

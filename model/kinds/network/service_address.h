@@ -23,7 +23,7 @@
 enum {
     TT_PRIVILEGED_PORT_LAST = 1023,
     TT_EXTERNAL_IPS_MAX = 64,    /* of one Service */
-    TT_BALANCER_PORTS_MAX = 64,  /* of one Service; agents route no more */
+    TT_SERVICE_PORTS_MAX = 128,  /* of one Service; agents route no more */
     TT_HEALTH_CHECK_PORT = 10256 /* behind every healthCheckNodePort; kube-proxy's number */
 };
 

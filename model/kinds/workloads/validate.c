@@ -2,6 +2,7 @@
  * strategy must be consistent. */
 #include <stdio.h>
 
+#include "base/intmath.h"
 #include "lib/json/members.h"
 #include "model/kinds/workloads/hooks.h"
 #include "model/object/selector.h"
@@ -239,6 +240,38 @@ static void validate_requirement(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Returns the value at `path` in the stored object, or NULL. */
+static yyjson_mut_val *stored_at(const struct rule_check *ctx, const struct tt_field_path *path)
+{
+    if (path == NULL) {
+        return ctx->old;
+    }
+    yyjson_mut_val *parent = stored_at(ctx, path->parent);
+    return path->name.len > 0 ? yyjson_mut_obj_getn(parent, path->name.ptr, path->name.len)
+                              : yyjson_mut_arr_get(parent, path->index);
+}
+
+/* Rejects a label selector that is too large for tt_label_selector_from, unless it is unchanged. */
+static void validate_selector(struct rule_check *ctx, yyjson_mut_val *val,
+                              const struct tt_field_path *path)
+{
+    yyjson_mut_val *expressions = yyjson_mut_obj_get(val, "matchExpressions"), *item;
+    size_t terms = yyjson_mut_obj_size(yyjson_mut_obj_get(val, "matchLabels")) +
+                   yyjson_mut_arr_size(expressions);
+    size_t values = 0, i, n;
+    yyjson_mut_arr_foreach(expressions, i, n, item)
+    {
+        values = tt_size_max(values, yyjson_mut_arr_size(yyjson_mut_obj_get(item, "values")));
+    }
+    size_t count = tt_size_max(terms, values);
+    if (count > TT_SELECTOR_TERMS_MAX && !tt_json_equal(val, stored_at(ctx, path))) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "", "Too many: %zu: must have at most %d %s",
+                   count, TT_SELECTOR_TERMS_MAX,
+                   count == terms ? "requirements in matchLabels and matchExpressions together"
+                                  : "values in each entry of matchExpressions");
+    }
+}
+
 /* Sets the apiVersion and kind of each claim template, as Kubernetes does. */
 static bool default_claim_templates(struct rule_default *ctx, yyjson_mut_val *val)
 {
@@ -264,6 +297,7 @@ const struct tt_rule kinds_validate_workload[] = {
     {"rolling", default_strategy, NULL, NULL},
     {"daemonRolling", NULL, validate_daemon_strategy, NULL},
     {"disruptionBudget", NULL, validate_budget, NULL},
+    {"labelSelector", NULL, validate_selector, NULL},
     {"selectorRequirement", NULL, validate_requirement, NULL},
     {.name = NULL},
 };

@@ -8,6 +8,7 @@
  * by their Service and deleted with it. For a Service without a selector, users write slices or
  * Endpoints; Endpoints are mirrored to slices (mirror.h). */
 #include "lib/json/build.h"
+#include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/mirror.h"
@@ -19,7 +20,6 @@ enum {
     SERVICES_MAX = 1 << 20,
     ENDPOINTS_MAX = 1000, /* per Service; the limit of one slice */
     GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
-    PORTS_MAX = 64,
     TERM_MAX = 1024,
     NAME_MAX_SIZE = 254,
     NAME_KEPT = 200 /* prefix of the Service name in a slice name */
@@ -31,16 +31,16 @@ struct endpoint_controller {
     struct tt_index *services; /* owned; namespace and label pair to Services */
 };
 struct group {
-    int64_t ports[PORTS_MAX];  /* number of each Service port; 0: these pods lack it */
-    yyjson_mut_val *slice;     /* endpoints for the EndpointSlice */
-    yyjson_mut_val *ready;     /* ready addresses for Endpoints */
-    yyjson_mut_val *not_ready; /* not-ready addresses for Endpoints */
+    int64_t ports[TT_SERVICE_PORTS_MAX]; /* number of each Service port; 0: these pods lack it */
+    yyjson_mut_val *slice;               /* endpoints for the EndpointSlice */
+    yyjson_mut_val *ready;               /* ready addresses for Endpoints */
+    yyjson_mut_val *not_ready;           /* not-ready addresses for Endpoints */
 };
 struct endpoint_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view service;
     yyjson_val *selector; /* a non-empty object */
-    yyjson_val *ports;    /* only the first PORTS_MAX are used */
+    yyjson_val *ports;    /* only the first TT_SERVICE_PORTS_MAX are used */
     yyjson_mut_doc *doc;
     struct group groups[GROUPS_MAX]; /* by port numbers */
     size_t group_count;              /* at least 1 */
@@ -88,11 +88,11 @@ static void match_port(yyjson_val *port, const struct named_port *named, size_t 
 static void resolve_ports(const struct endpoint_pass *rec, const struct tt_view *pod,
                           int64_t *numbers)
 {
-    struct named_port named[PORTS_MAX];
+    struct named_port named[TT_SERVICE_PORTS_MAX];
     size_t named_count = 0, i, j, n, m;
     yyjson_val *port, *container;
     yyjson_arr_iter ports = yyjson_arr_iter_with(rec->ports);
-    for (i = 0; i < PORTS_MAX && (port = yyjson_arr_iter_next(&ports)) != NULL; i++) {
+    for (i = 0; i < TT_SERVICE_PORTS_MAX && (port = yyjson_arr_iter_next(&ports)) != NULL; i++) {
         yyjson_val *target = yyjson_obj_get(port, "targetPort");
         if (!tt_json_to_i64(target, &numbers[i])) {
             named[named_count].name = tt_json_str_of(target);
@@ -159,7 +159,7 @@ static bool add_endpoint(struct endpoint_pass *rec, struct group *group, const s
 static int visit_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct endpoint_pass *rec = ctx;
-    int64_t numbers[PORTS_MAX] = {0};
+    int64_t numbers[TT_SERVICE_PORTS_MAX] = {0};
     struct tt_str phase = tt_view_str(pod, "status.phase");
     if (pod->root == NULL || !selects(rec->selector, tt_json_get(pod->root, "metadata.labels")) ||
         tt_view_str(pod, "status.podIP").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
@@ -207,7 +207,7 @@ static yyjson_mut_val *ports_of(const struct endpoint_pass *rec, const struct gr
     yyjson_val *port;
     yyjson_arr_foreach(rec->ports, index, count, port)
     {
-        if (index < PORTS_MAX && group->ports[index] != 0) {
+        if (index < TT_SERVICE_PORTS_MAX && group->ports[index] != 0) {
             yyjson_mut_val *one =
                 TT_JSON_BUILD(rec->doc, "{name: %, port: %, protocol: %, appProtocol: %?}",
                               TT_IN(tt_json_get_str(port, "name")), TT_IN(group->ports[index]),

@@ -344,7 +344,7 @@ static yyjson_mut_val *grant_ports(struct balancer_pass *rec, const struct tt_vi
     size_t index, count;
     yyjson_arr_foreach(tt_json_get(service->root, "spec.ports"), index, count, port)
     {
-        if (index < TT_BALANCER_PORTS_MAX && check_port(rec, service, port, out)) {
+        if (index < TT_SERVICE_PORTS_MAX && check_port(rec, service, port, out)) {
             (void)yyjson_mut_arr_append(ports,
                                         TT_JSON_BUILD(out->doc, "{port: %, protocol: %}",
                                                       TT_IN(yyjson_obj_get(port, "port")),

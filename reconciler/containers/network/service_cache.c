@@ -61,7 +61,7 @@ static yyjson_mut_val *summarize(const struct tt_view *service, yyjson_mut_doc *
     yyjson_arr_foreach(tt_json_get(service->root, "spec.ports"), index, count, port)
     {
         ok = ok &&
-             (index >= TT_BALANCER_PORTS_MAX ||
+             (index >= TT_SERVICE_PORTS_MAX ||
               yyjson_mut_arr_append(ports, TT_JSON_BUILD(doc, "{port: %?, protocol: %?}",
                                                          TT_IN(yyjson_obj_get(port, "port")),
                                                          TT_IN(yyjson_obj_get(port, "protocol")))));

@@ -207,6 +207,21 @@ static void anonymous_maps_and_affinity_rules_are_limited(void **state)
     ruleset_free(rules);
 }
 
+static void all_ports_that_the_api_accepts_have_rules(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO_BUF struct tt_buf spec;
+    tt_buf_init(&spec, TEXT_MAX);
+    tt_buf_c(&spec, "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":7001}");
+    for (int i = 2; i <= 129; i++) {
+        tt_buf_printf(&spec, ",{\"port\":%d}", 7000 + i);
+    }
+    tt_buf_c(&spec, "]");
+    put(f, "shop", "wide", spec.ptr);
+    assert_true(rules_contain(f, "shop/wide", "7128"));
+    assert_false(rules_contain(f, "shop/wide", "7129"));
+}
+
 static uint64_t fake_ns(void *ctx)
 {
     return *(const uint64_t *)ctx * 1000000;
@@ -342,6 +357,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(all_ports_that_the_api_accepts_have_rules, set_up,
                                         tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
         cmocka_unit_test_setup_teardown(deleted_activator_leaves_no_entry, set_up, tear_down),

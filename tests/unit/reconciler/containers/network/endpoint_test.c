@@ -181,6 +181,24 @@ static void manual_endpoints_apply_until_a_selector_is_set(void **state)
     assert_slices(world, "");
 }
 
+static void last_port_that_the_api_accepts_has_endpoints(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(
+        &json,
+        "{\"metadata\":{\"name\":\"wide\"},\"spec\":{\"selector\":{\"tier\":\"wide\"},\"ports\":[");
+    for (int i = 1; i <= 128; i++) {
+        tt_buf_printf(&json, "{\"name\":\"p%d\",\"port\":%d,\"targetPort\":\"%s\"}%s", i, i,
+                      i < 128 ? "absent" : "www", i < 128 ? "," : "]}}");
+    }
+    world_create(world, "v1", "Service", "default", json.ptr);
+    add_pod(world, "wide", "wide", 8080, "10.244.0.9");
+    world_settle(world);
+    assert_slices(world, "10.244.0.9:8080 ready, ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +206,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(unready_pod_is_listed_as_not_ready, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_with_other_ports_get_a_separate_slice, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(last_port_that_the_api_accepts_has_endpoints, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(selector_change_applies_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set, setup,
