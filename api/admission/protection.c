@@ -14,7 +14,11 @@
 
 enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20, NESTED_MAX = 1 << 20 };
 enum { STACK_MAX = 64 << 20 }; /* bytes, for one parsed Stack */
-#define ROWS "t/" TT_STACK_TABLE "/"
+/* A search that fails is not cached, because the result depends on its path. The searches that
+ * share a cache stop following nested Stacks once failed ones have read this many bytes there. */
+enum { FAILED_SIZE_MAX = 16 << 20 };
+#define FAILED_SIZE_KEY TT_STR("")
+#define ROWS            "t/" TT_STACK_TABLE "/"
 
 /* An inventory row whose object exists. */
 struct row {
@@ -28,7 +32,8 @@ struct search {
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
     struct tt_map *seen;             /* borrowed; the Stacks that visit_stack has reached */
-    struct tt_map *cache;            /* borrowed; see check_cached */
+    struct tt_map *cache;            /* borrowed; see check_cached and end_search; may be NULL */
+    uint64_t *nested_size;           /* borrowed; bytes read at a depth above 0 */
     uint64_t *scanned_size;          /* borrowed; may be NULL */
     int (*visit)(const struct search *search, const struct row *row, struct tt_err *err);
 };
@@ -77,6 +82,9 @@ static int each_row(const struct search *search, struct tt_str ns, struct tt_str
         if (search->scanned_size != NULL) {
             *search->scanned_size += item->value.bytes.len;
         }
+        if (search->depth > 0) {
+            *search->nested_size += item->value.bytes.len;
+        }
         if (search->needle.len == 0 || tt_str_find_str(item->value.bytes, search->needle) >= 0) {
             tt_arena_reset(arena);
             r = visit_item(search, arena, item, err);
@@ -99,6 +107,11 @@ static bool is_retaining_stack(const struct tt_admission *admission,
            tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "spec.deletionPolicy"), "Retain");
 }
 
+static uintptr_t failed_size(const struct search *search)
+{
+    return search->cache != NULL ? (uintptr_t)tt_map_get(search->cache, FAILED_SIZE_KEY) : 0;
+}
+
 /* Visits the rows of the Stack `ref` once. Several inventories can list the same Stack, so
  * following every path would take exponential time. Authorization skips a retaining Stack. */
 static int visit_stack(const struct search *search, const struct tt_object_ref *ref,
@@ -106,9 +119,16 @@ static int visit_stack(const struct search *search, const struct tt_object_ref *
 {
     TT_AUTO_BUF struct tt_buf id;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_printf(&id, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
-    if (tt_map_get(search->seen, tt_buf_view(&id)) != NULL) {
+    tt_buf_printf(&id, "/%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    if (tt_map_get(search->seen, tt_buf_view(&id)) != NULL ||
+        (search->cache != NULL && tt_map_get(search->cache, tt_buf_view(&id)) != NULL)) {
         return TT_OK;
+    }
+    if (failed_size(search) >= FAILED_SIZE_MAX) {
+        return TT_FAIL(
+            err, TT_ECONFLICT,
+            "the stack %.*s/%.*s was not checked: unblock the deletion of other stacks first",
+            TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
     }
     if (search->depth > NESTING_MAX ||
         tt_map_set(search->seen, tt_buf_view(&id), search->seen, NULL) != TT_OK) {
@@ -131,14 +151,34 @@ static int visit_nested(const struct search *search, const struct row *row, stru
                : TT_OK;
 }
 
+/* Records the result `r` in the cache, frees search->seen and returns `r`. After a success, later
+ * searches skip all Stacks that this one has reached. Their keys start with a slash. */
+static int end_search(const struct search *search, int r, struct tt_err *err)
+{
+    size_t cursor = 0;
+    struct tt_str id;
+    void *value;
+    if (search->cache != NULL && r != TT_OK && *search->nested_size > 0) {
+        uintptr_t size = failed_size(search) + (uintptr_t)*search->nested_size;
+        if (tt_map_set(search->cache, FAILED_SIZE_KEY, (void *)size, NULL) != TT_OK) {
+            r = TT_WRAP(err, r, "the cache of inventories is full");
+        }
+    }
+    while (search->cache != NULL && r == TT_OK && tt_map_next(search->seen, &cursor, &id, &value)) {
+        r = tt_map_set(search->cache, id, search->cache, err);
+    }
+    tt_map_free(search->seen);
+    return r;
+}
+
 /* Visits the rows like each_row, for a search whose visitor follows nested Stacks. */
 static int each_nested_row(struct search search, struct tt_str ns, struct tt_str name,
                            struct tt_err *err)
 {
+    uint64_t nested_size = 0;
     search.seen = tt_map_new(NESTED_MAX, NULL);
-    int r = each_row(&search, ns, name, err);
-    tt_map_free(search.seen);
-    return r;
+    search.nested_size = &nested_size;
+    return end_search(&search, each_row(&search, ns, name, err), err);
 }
 
 static int reject(const struct row *row, struct tt_err *err)
@@ -236,8 +276,11 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
                         struct tt_err *err)
 {
     const struct tt_object_ref *ref = &target->ref;
-    const struct search any = {
-        .version = version, .ref = ref, .scanned_size = target->scanned_size, .visit = reject_any};
+    const struct search any = {.version = version,
+                               .ref = ref,
+                               .cache = target->cache,
+                               .scanned_size = target->scanned_size,
+                               .visit = reject_any};
     const struct search contained = {.version = version,
                                      .ref = ref,
                                      .needle = TT_STR("\"protect\":true"),
@@ -303,6 +346,28 @@ int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, str
     struct tt_err why;
     tt_err_init(&why);
     int r = admission_is_superuser(admission) ? TT_OK : each_nested_row(managed, ns, name, &why);
+    return r == TT_OK
+               ? r
+               : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s", tt_err_cause(&why));
+}
+
+int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_ref *ref,
+                        struct tt_map *cache, struct tt_err *err)
+{
+    uint64_t nested_size = 0;
+    if (admission_is_superuser(admission)) {
+        return TT_OK;
+    }
+    const struct search managed = {.version = admission->version,
+                                   .admission = admission,
+                                   .seen = tt_map_new(NESTED_MAX, NULL),
+                                   .cache = cache,
+                                   .nested_size = &nested_size,
+                                   .scanned_size = admission->scanned_size,
+                                   .visit = authorize_row};
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = end_search(&managed, visit_stack(&managed, ref, &why), &why);
     return r == TT_OK
                ? r
                : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s", tt_err_cause(&why));

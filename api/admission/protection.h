@@ -21,7 +21,8 @@ struct tt_protection_target {
      * spec, which is newer than its inventory, or if the Stack retains them. */
     bool checks_inventory;
     /* Borrowed; may be NULL. Shared by the checks of one store version, which then scan the
-     * inventory of `stack` only once. Pass an empty map without a free function at first. */
+     * inventory of `stack` only once, and skip the nested Stacks that an earlier check has passed.
+     * Pass an empty map without a free function at first. */
     struct tt_map *cache;
     uint64_t *scanned_size; /* borrowed; counts the bytes of scanned rows; may be NULL */
 };
@@ -41,5 +42,10 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
  * deletionPolicy: Retain, but ignores that policy on the named Stack. */
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                            struct tt_err *err) TT_MUST_USE;
+/* Authorizes like tt_authorize_inventory, but returns TT_OK if the Stack `ref` is stored with
+ * deletionPolicy: Retain. Calls for one writer and store version share `cache`, at first an empty
+ * map without a free function, and skip the Stacks that an earlier call has authorized. */
+int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_ref *ref,
+                        struct tt_map *cache, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -35,6 +35,7 @@
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
 enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
+enum { AUTHORIZED_SIZE_MAX = 16 << 20 };    /* per pass; further Stacks wait for a later one */
 enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see skips_foreign */
 /* An index entry takes ten times the memory of its reference. An object with more owners than this
  * is therefore indexed as a possible dependent of all objects in its namespace and of all
@@ -60,6 +61,7 @@ struct gc_pass {
     struct tt_str uid;          /* of `object`, when it is reconciled as an owner */
     size_t left;                /* dependents that still block it */
     struct tt_round round;      /* reviews `object`, or its dependents if it is an owner */
+    uint64_t authorized_size;   /* bytes of the inventories that were read to authorize Stacks */
     bool orphan;                /* otherwise foreground deletion */
     bool skips_foreign;         /* ignores the dependents in other namespaces */
     int result;                 /* first error while visiting dependents */
@@ -221,7 +223,12 @@ static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent
     if (r != TT_OK || !identity.is_restricted) {
         return r;
     }
+    /* Stacks can have different identities, so each one reads a shared nested Stack again. */
+    if (is_stack && rec->authorized_size >= AUTHORIZED_SIZE_MAX) {
+        return TT_FAIL(err, TT_EPENDING, "waiting for authorization");
+    }
     if (is_stack) {
+        identity.admission.scanned_size = &rec->authorized_size;
         r = tt_authorize_stack_spec(&identity.admission, ref->ns,
                                     yyjson_obj_get(dependent->root, "spec"), err);
         return r != TT_OK || tt_str_eq_c(tt_view_str(dependent, "spec.deletionPolicy"), "Retain")

@@ -427,17 +427,22 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
            tt_str_eq(ref->resource, TT_STR("serviceaccounts"));
 }
 
-int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+struct tt_map *tt_pass_protection_cache(struct tt_pass *pass)
 {
     enum { PROTECTED_ROWS_MAX = 1 << 24 };
     if (pass->protected_rows == NULL) {
         pass->protected_rows = tt_map_new(PROTECTED_ROWS_MAX, NULL);
     }
+    return pass->protected_rows;
+}
+
+int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+{
     const struct tt_protection_target target = {
         .ref = view->ref,
         .stack = managing_stack(view->root),
         .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain"),
-        .cache = pass->protected_rows,
+        .cache = tt_pass_protection_cache(pass),
         .scanned_size = &pass->scanned_size};
     return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
 }

@@ -61,6 +61,8 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
         .delay_ms = TT_PAUSED_POLL_MS / 2, .predicate = tt_predicate_account_deleted               \
     }
 
+/* Returns the cache for tt_protection_check, which the pass owns. */
+struct tt_map *tt_pass_protection_cache(struct tt_pass *pass);
 /* Returns TT_ECONFLICT and the reason if deleting the object would delete a protected object
  * (api/admission/protection.h). Returns TT_OK for an object that is already being deleted. */
 int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view,

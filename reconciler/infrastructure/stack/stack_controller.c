@@ -144,7 +144,9 @@ static int check_delete(struct stack_pass *stack, const struct tt_view *view, st
                                                 .stack = TT_STR(""),
                                                 .checks_inventory =
                                                     tt_retention_protects(view->root, true) &&
-                                                    !has_lifted_protection(stack, view)};
+                                                    !has_lifted_protection(stack, view),
+                                                .cache = tt_pass_protection_cache(stack->pass),
+                                                .scanned_size = &stack->pass->scanned_size};
     int r = tt_protection_check(stack->pass->version, &target, err);
     r = r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
     return r == TT_OK ? tt_round_review_delete(&stack->deletions, stack->pass, view,
@@ -355,22 +357,16 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
 }
 
 /* Checks that the identity may delete the entry's object and, for a Stack, what that manages. */
-static int authorize_removal(struct stack_pass *stack, struct tt_identity *identity,
-                             const struct tt_inventory_entry *entry, struct tt_err *err)
+static int authorize_removal(struct tt_identity *identity, const struct tt_inventory_entry *entry,
+                             struct tt_map *cache, struct tt_err *err)
 {
-    struct tt_view nested;
     if (!admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
         return TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
                        TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
     }
-    if (!stack_is_stack(&entry->ref)) {
-        return TT_OK;
-    }
-    int r = tt_authorize_inventory(&identity->admission, entry->ref.ns, entry->ref.name, err);
-    bool is_retained = r != TT_OK &&
-                       tt_pass_get(stack->pass, &entry->ref, &nested, NULL) == TT_OK &&
-                       tt_str_eq_c(tt_view_str(&nested, "spec.deletionPolicy"), "Retain");
-    return is_retained ? TT_OK : r;
+    return stack_is_stack(&entry->ref)
+               ? tt_authorize_nested(&identity->admission, &entry->ref, cache, err)
+               : TT_OK;
 }
 
 /* Checks that the identity may delete the objects that are waiting to be pruned. */
@@ -378,15 +374,18 @@ static int authorize_pruning(struct stack_pass *stack, struct tt_identity *ident
                              struct tt_err *err)
 {
     const struct tt_listed listed = {.graph = &stack->graph};
+    enum { STACKS_MAX = 1 << 20 };
+    struct tt_map *cache = tt_map_new(STACKS_MAX, NULL);
     struct tt_inventory unlisted = {0};
     int r = tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id, &listed,
                                   &unlisted, err);
     for (size_t i = 0; r == TT_OK && i < unlisted.count; i++) {
         const struct tt_inventory_entry *entry = &unlisted.items[i];
         if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL) {
-            r = authorize_removal(stack, identity, entry, err);
+            r = authorize_removal(identity, entry, cache, err);
         }
     }
+    tt_map_free(cache);
     return r;
 }
 

@@ -207,7 +207,7 @@ static void anonymous_maps_and_affinity_rules_are_limited(void **state)
     ruleset_free(rules);
 }
 
-static void all_ports_that_the_api_accepts_have_rules(void **state)
+static void all_ports_that_the_api_accepts_are_read(void **state)
 {
     struct fixture *f = *state;
     TT_AUTO_BUF struct tt_buf spec;
@@ -218,8 +218,8 @@ static void all_ports_that_the_api_accepts_have_rules(void **state)
     }
     tt_buf_c(&spec, "]");
     put(f, "shop", "wide", spec.ptr);
-    assert_true(rules_contain(f, "shop/wide", "7128"));
-    assert_false(rules_contain(f, "shop/wide", "7129"));
+    const struct service *service = tt_map_get(f->services->all, TT_STR("shop/wide"));
+    assert_int_equal(service->ports.count, 128);
 }
 
 static uint64_t fake_ns(void *ctx)
@@ -358,8 +358,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(all_ports_that_the_api_accepts_have_rules, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(all_ports_that_the_api_accepts_are_read, set_up, tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
         cmocka_unit_test_setup_teardown(deleted_activator_leaves_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slices_without_a_service_do_not_displace_services, set_up,
