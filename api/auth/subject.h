@@ -20,6 +20,8 @@ enum tt_subject_kind {
     TT_SUBJECT_SITE, /* another cluster that gets workloads from this one */
     TT_SUBJECT_KIND_COUNT
 };
+/* In an agent's extra, names the namespace that owns the node according to its certificate. */
+#define TT_SUBJECT_NODE_OWNER "tutti.dev/node-owner"
 /* One entry of Kubernetes' userInfo.extra. */
 struct tt_subject_extra {
     struct tt_str key; /* lower case */

@@ -11,6 +11,7 @@
 
 #include "api/serve/worker.h"
 #include "model/object/keys.h"
+#include "model/schema/format.h"
 #include "store/txn.h"
 
 #define IDENTITIES  TT_STR("identities")
@@ -128,6 +129,30 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
                  : TT_OK;
 }
 
+static int owner_row(struct api_request *rq, const char *name, struct tt_str *ret_key,
+                     struct tt_err *err)
+{
+    char id[ID_SIZE];
+    row_id(TT_IDENTITY_AGENT, name, id);
+    const char *lower_case = id + strlen(tt_role_name(TT_IDENTITY_AGENT)) + 1;
+    return api_row_key(rq, TT_STR("name-owners"), tt_str_c(lower_case), ret_key, err);
+}
+
+int api_name_owner(struct api_request *rq, struct tt_version *version, const char *name,
+                   const char **ret_owner, struct tt_err *err)
+{
+    struct tt_str key;
+    int r = owner_row(rq, name, &key, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_item *row = tt_version_get(version, key);
+    *ret_owner = row != NULL && format_dns1123_label(row->value.bytes) == NULL
+                     ? tt_arena_strndup(rq->arena, row->value.bytes.ptr, row->value.bytes.len)
+                     : "";
+    return *ret_owner != NULL ? TT_OK : api_no_memory(err);
+}
+
 /* ---- names in tokens ---- */
 
 static struct tt_txn_op put_row(struct tt_str key, struct tt_str value)
@@ -139,7 +164,6 @@ static struct tt_txn_op put_row(struct tt_str key, struct tt_str value)
 int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
                     struct api_name_claim *ret_claim, struct tt_err *err)
 {
-    char id[ID_SIZE];
     struct tt_str key;
     *ret_claim = (struct api_name_claim){.compare_count = 1, .op_count = 1};
     if (name[0] == '\0') {
@@ -153,9 +177,7 @@ int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
     if (role != TT_IDENTITY_AGENT && role != TT_IDENTITY_SERVER) {
         return TT_OK;
     }
-    row_id(role, name, id);
-    r = api_row_key(rq, TT_STR("name-owners"), tt_str_c(id + strlen(tt_role_name(role)) + 1), &key,
-                    err);
+    r = owner_row(rq, name, &key, err);
     /* An owner is a DNS label, so none has this name. */
     ret_claim->ops[ret_claim->op_count++] = put_row(key, TT_STR("an administrator"));
     return r;

@@ -10,7 +10,8 @@
  *
  * Automation that acts for tenants requests a token on behalf of an owner, and gets one only for a
  * name that is unused or already that owner's. The row t/name-owners/<lower-case name> records the
- * owner. An administrator's token for the name ends the ownership (docs/adr/0344).
+ * owner. An administrator's token for the name ends the ownership (docs/adr/0344). The agent's
+ * certificate repeats the owner, because a restore can lose the row (docs/adr/0504).
  *
  * Ownership: keys live in the request's arena.
  * Thread: the worker's.
@@ -51,6 +52,10 @@ int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_ke
  * revoked. `role` affects only the message. */
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
+
+/* Sets *ret_owner to the namespace that owns the node name, in the request's arena, or to "". */
+int api_name_owner(struct api_request *rq, struct tt_version *version, const char *name,
+                   const char **ret_owner, struct tt_err *err) TT_MUST_USE;
 
 /* The conditions and writes with which the transaction of a named token registers its name. The
  * first element of each array is left to the caller. */

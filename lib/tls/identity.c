@@ -281,6 +281,22 @@ void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t
     TT_ASSERT(size > 0 && size < TT_IDENTITY_ISSUED_SIZE); /* a store ID has 37 characters */
 }
 
+static int owner_of_cert(const X509_NAME *subject, struct tt_peer_identity *out, struct tt_err *err)
+{
+    int at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, -1);
+    if (at < 0) {
+        return TT_OK;
+    }
+    const ASN1_STRING *value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    struct tt_str owner =
+        tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
+    if (!part_is_canonical(owner, sizeof out->owner)) {
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "the certificate names an invalid owner");
+    }
+    part_copy(owner, out->owner, sizeof out->owner);
+    return TT_OK;
+}
+
 static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err *err)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
@@ -290,7 +306,7 @@ static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err
         struct tt_str text =
             tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
         if (issued_parse(text, out)) {
-            return 0;
+            return out->role == TT_IDENTITY_AGENT ? owner_of_cert(subject, out, err) : TT_OK;
         }
     }
     struct tm tm = {0};

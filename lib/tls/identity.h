@@ -12,6 +12,9 @@
  *   1/<store id>/<revision>/<ms>[/<s>]
  * <s> is the intended lifetime, present only if the CA's expiry shortened it.
  *
+ * In an agent's certificate with such a dnQualifier, the organizational unit (OU) is the namespace
+ * that owns the node (ADR 0504).
+ *
  * Ownership: plain struct, copied.
  * Thread: any, once filled.
  * Errors: TT_EUNAUTHORIZED, with the reason why the certificate is invalid.
@@ -46,7 +49,10 @@ struct tt_peer_identity {
     /* Users only: the subject's organizations (O), as in Kubernetes; canonical characters and
      * ':'. */
     uint32_t group_count;
-    char groups[TT_GROUPS_MAX][TT_GROUP_SIZE]; /* [0, group_count), NUL-terminated */
+    union {
+        char groups[TT_GROUPS_MAX][TT_GROUP_SIZE]; /* [0, group_count), NUL-terminated */
+        char owner[TT_GROUP_SIZE];                 /* agents only; a namespace, or "" */
+    };
 };
 int tt_identity_from_cert(X509 *cert, struct tt_peer_identity *ret_identity,
                           struct tt_err *err) TT_MUST_USE;

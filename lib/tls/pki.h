@@ -64,6 +64,7 @@ struct tt_pki_subject {
      * used outside the cluster. */
     const char *store_id;
     uint64_t revision; /* 0: none */
+    const char *owner; /* the namespace that owns the node; NULL or "" = none; agents only */
 };
 /* Reports whether a certificate can hold the group: 1 to 63 characters of [A-Za-z0-9._:@+/-]. */
 bool tt_identity_is_group(struct tt_str group);

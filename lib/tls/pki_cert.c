@@ -350,6 +350,9 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
     if (r == 0) {
         r = add_groups(cert, subject->groups, err);
     }
+    if (r == 0 && subject->owner != NULL && subject->owner[0] != '\0') {
+        r = add_subject_part(cert, "OU", tt_str_c(subject->owner), err);
+    }
     if (r == 0) { /* X.520 allows 64 characters; only the SAN has the full name */
         r = add_subject_part(cert, "CN", tt_str_head(name, 64), err);
     }

@@ -12,6 +12,7 @@ import unittest
 
 from cluster import Cluster, run_tests, wait_for
 from link import Link
+from security_test import openssl
 
 FLOW = "/apis/workflow.tutti.dev/v1/namespaces/default"
 DELIVERIES = "/apis/site.tutti.dev/v1/namespaces/site-shop/deliveries"
@@ -249,6 +250,49 @@ class Restore(unittest.TestCase):
         wait_for("the pool is autoscaled", lambda: "nodeAutoscaling" in status(f"{pools}/nodes"))
         wait_for("the Schedule calls AWS",
                  lambda: "InstancesReady" in str(status(f"{schedules}/office")))  # fmt: skip
+
+    def test_node_that_joined_after_the_backup_stays_dedicated(self):
+        cluster = self.enterContext(Cluster(count=1))
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+
+        def post(user, path, body):
+            def attempt():
+                with cluster.client(user=user) as client:
+                    response = client.call("POST", path, body)
+                return response if response.code < 500 else None
+
+            response = wait_for(f"POST {path}", attempt)
+            self.assertEqual(response.code, 201, response.text)
+            return response.json
+
+        def certify(name, user, path, **body):
+            """Replaces the node's key and certificate by a request that `user` makes."""
+            files = f"{cluster.pki}/{name}"
+            csr = openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                          "-nodes", "-subj", "/CN=x/OU=x", "-keyout", f"{files}.new")  # fmt: skip
+            issued = post(user, f"/tutti/v1/{path}", {"csr": csr, "name": name, **body})
+            os.replace(f"{files}.new", f"{files}.key")
+            with open(f"{files}.crt", "w", encoding="ascii") as handle:
+                handle.write(issued["certificate"])
+            cluster.contexts.pop(name, None)
+
+        def token(name, *options):
+            return cluster.ctl("pki", "token", "agent", "--name", name, *options).strip()
+
+        def register(name):
+            node = post(name, "/api/v1/nodes", {"metadata": {"name": name}})
+            return node["metadata"].get("labels", {}).get("tutti.dev/dedicated-namespace")
+
+        certify("joined", "", "join", token=token("joined", "--owner", "shop"))
+        certify("shared", "", "join", token=token("shared"))
+        token("older", "--owner", "shop")
+        cluster.issue("agent", "older")  # without an owner, which its renewal adds
+        certify("older", "older", "certificates/renew")
+        restore(cluster)
+        certify("joined", "joined", "certificates/renew")
+        self.assertEqual([register(name) for name in ("joined", "older", "shared")],
+                         ["shop", "shop", None])  # fmt: skip
+        token("joined", "--owner", "shop")  # the namespace owns the name again
 
     def test_new_permission_does_not_bypass_the_pause(self):
         """A request that is denied at first is authorized again on a newer version."""

@@ -89,11 +89,11 @@ static int create_identities(struct testd *d, struct tt_err *err)
         const char *file;
         struct tt_pki_subject subject;
     } identities[] = {
-        {"server", {TT_IDENTITY_SERVER, "s1", "127.0.0.1,localhost", NULL, 0, NULL, 0}},
-        {"admin", {TT_IDENTITY_USER, "admin", NULL, "tutti:admins", 0, NULL, 0}},
-        {"reader", {TT_IDENTITY_USER, "reader", NULL, "tutti:readers", 0, NULL, 0}},
-        {"unprivileged", {TT_IDENTITY_USER, "unprivileged", NULL, NULL, 0, NULL, 0}},
-        {"agent-n1", {TT_IDENTITY_AGENT, "n1", "127.0.0.1", NULL, 0, NULL, 0}},
+        {"server", {.role = TT_IDENTITY_SERVER, .name = "s1", .hosts = "127.0.0.1,localhost"}},
+        {"admin", {.role = TT_IDENTITY_USER, .name = "admin", .groups = "tutti:admins"}},
+        {"reader", {.role = TT_IDENTITY_USER, .name = "reader", .groups = "tutti:readers"}},
+        {"unprivileged", {.role = TT_IDENTITY_USER, .name = "unprivileged"}},
+        {"agent-n1", {.role = TT_IDENTITY_AGENT, .name = "n1", .hosts = "127.0.0.1"}},
     };
     path_of(d, d->ca_path, "ca.crt");
     path_of(d, d->ca_key_path, "ca.key");

@@ -6,7 +6,8 @@
  *                     Kubernetes' domains; no pod CIDR
  *   afterwards        annotations only; no labels, spec, finalizers or owners
  *
- * A Node whose name has an owner (api/serve/names.h) is created dedicated to that namespace.
+ * A Node that has an owner, in its agent's certificate or else in the registry of names
+ * (api/serve/names.h), is created dedicated to that namespace.
  *
  * Failure: 403, worded as in Kubernetes, naming the forbidden change. */
 #include <stdio.h>
@@ -72,24 +73,45 @@ static bool may_label(struct tt_str key)
            is_in_domain(domain, "kubelet.kubernetes.io");
 }
 
-/* Sets *ret_owner to the namespace that owns the node name, or to "". */
+/* Returns the owner in the certificate of the agent that makes the request, or "". */
+static struct tt_str certified_owner(const struct tt_admission *admission)
+{
+    for (uint32_t i = 0; is_by_agent(admission) && i < admission->subject->extra_count; i++) {
+        const struct tt_subject_extra *extra = &admission->subject->extra[i];
+        if (tt_str_eq_c(extra->key, TT_SUBJECT_NODE_OWNER) &&
+            format_dns1123_label(extra->values[0]) == NULL) {
+            return extra->values[0];
+        }
+    }
+    return TT_STR("");
+}
+
+/* Sets *ret_owner to the namespace that owns the node, or to "". Records an owner that only the
+ * certificate names, because the node joined after the backup that was restored. */
 static int find_owner(struct tt_admission *admission, struct tt_str name, struct tt_str *ret_owner,
                       struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    *ret_owner = TT_STR("");
+    *ret_owner = certified_owner(admission);
     if (tt_key_row(&key, TT_STR("name-owners"), name, NULL) != TT_OK) {
         return TT_OK; /* no token can have such a name */
     }
     const struct tt_item *row = tt_version_get(admission->version, tt_buf_view(&key));
-    if (row != NULL && format_dns1123_label(row->value.bytes) == NULL) {
+    if (ret_owner->len == 0 && row != NULL && format_dns1123_label(row->value.bytes) == NULL) {
         *ret_owner = row->value.bytes;
     }
     char *copy = tt_arena_strndup(admission->arena, key.ptr, key.len);
-    return copy != NULL ? tt_admission_compare(admission, tt_str(copy, key.len),
-                                               row != NULL ? row->mod_revision : 0, err)
-                        : TT_TOO_LARGE(err, "the request");
+    if (copy == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = tt_str(copy, key.len),
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = *ret_owner}};
+    int r = tt_admission_compare(admission, put.key, row != NULL ? row->mod_revision : 0, err);
+    return r == TT_OK && row == NULL && ret_owner->len > 0
+               ? tt_admission_add_op(admission, &put, err)
+               : r;
 }
 
 static int dedicate(struct tt_admission *admission, struct tt_object *node, struct tt_err *err)

@@ -616,6 +616,7 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
         .name = peer->name,
         .hosts = peer->role == TT_IDENTITY_SERVER ? op->hosts : NULL,
         .groups = peer->role == TT_IDENTITY_USER ? groups : NULL,
+        .owner = peer->role == TT_IDENTITY_AGENT ? peer->owner : NULL,
         .validity_s = tt_pki_renewal_validity_s(peer),
     };
     struct tt_str certificate;
@@ -667,6 +668,7 @@ static int reissue_with(struct api_request *rq, struct tt_version *version, stru
     const struct reissue_op *op = rq->op;
     const struct tt_pki_subject subject = {.role = TT_IDENTITY_AGENT,
                                            .name = op->node.name,
+                                           .owner = op->node.owner,
                                            .validity_s = tt_pki_renewal_validity_s(&op->node)};
     struct tt_str certificate;
     int r = api_reissue_check(rq, version, &op->node, err);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "api/routes/features.h"
+#include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/file.h"
 #include "model/kinds/core/server_hosts.h"
@@ -59,6 +60,8 @@ int api_sign(struct api_request *rq, struct tt_version *version, struct tt_str c
     if (own.role == TT_IDENTITY_SERVER) {
         r = tt_server_hosts(subject->hosts, hosts, err);
         own.hosts = hosts;
+    } else if (own.role == TT_IDENTITY_AGENT && (own.owner == NULL || own.owner[0] == '\0')) {
+        r = api_name_owner(rq, version, own.name, &own.owner, err);
     }
     if (r == TT_OK) {
         r = tt_pki_csr_sign(api_signer(rq), csr, &own,

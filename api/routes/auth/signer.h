@@ -17,8 +17,9 @@ struct tt_pki_ca *api_signer(const struct api_request *rq);
 int api_no_signer(struct tt_err *err);
 /* Issues a certificate for the CSR with the identity `subject`, and sets *ret_pem to it. Records
  * the revision of `version` in it, so that any later revocation applies. A server's certificate
- * also gets the names and address of the "kubernetes" Service. Does not authorize the request. The
- * caller must check that api_signer is not NULL. */
+ * also gets the names and address of the "kubernetes" Service. An agent's gets the owner of its
+ * name, unless `subject` has one. Does not authorize the request. The caller must check that
+ * api_signer is not NULL. */
 int api_sign(struct api_request *rq, struct tt_version *version, struct tt_str csr,
              const struct tt_pki_subject *subject, struct tt_str *ret_pem,
              struct tt_err *err) TT_MUST_USE;
