@@ -102,7 +102,8 @@ int vpa_observe_server(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
 /* Writes the cheapest instance type that fits the estimate to status.recommendation. If
  * vpa->may_act and the provider can resize, sets it in the status of the Server once that is
  * stopped; a smaller type needs minHistorySeconds of usage. Restores the previous type after a
- * failed start, or at the next stop if a smaller machine was more than 90 % used. */
+ * failed start, or at the next stop if a smaller machine was more than 90 % used. Sets no type
+ * that admission would deny in the spec of a new Server. */
 int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err) TT_MUST_USE;
 /* Adds a container, whose entry in the template is `spec`, with its policy and stored lists.
  * Ignores containers beyond TT_METRICS_CONTAINERS_MAX. */

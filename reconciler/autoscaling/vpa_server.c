@@ -2,7 +2,9 @@
  * only while the Server is stopped, and the provider applies it at the next start.
  *
  * Failure: if the smaller machine is saturated, the previous type returns at the next stop. If it
- * does not start, the previous type returns at once. */
+ * does not start, the previous type returns at once. A type that admission denies is only
+ * recommended. */
+#include "api/admission/review.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/autoscaling/vpa.h"
 
@@ -45,6 +47,79 @@ int vpa_observe_server(struct vpa_pass *vpa, struct tt_err *err)
         vpa->containers[0].live = metrics.usage;
     }
     return TT_OK;
+}
+
+/* Replaces the type in the spec. Only the provider knows which of its settings is the type, so
+ * each candidate that is present gets it. Returns whether any setting changed. */
+static bool replace_type(struct vpa_pass *vpa, struct tt_object *server, struct tt_str type)
+{
+    static const char *const paths[] = {"spec.aws.instanceType", "spec.settings.instanceType",
+                                        "spec.settings.size", "spec.settings.type",
+                                        "spec.settings.flavor"};
+    bool is_changed = false;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        yyjson_mut_val *setting = tt_json_mut_get(server->root, paths[i]);
+        if (setting != NULL && !tt_str_eq(tt_json_mut_str_of(setting), type)) {
+            vpa->is_full |= !tt_json_set_str(server->doc, server->root, paths[i], type);
+            is_changed = true;
+        }
+    }
+    return is_changed;
+}
+
+/* Submits a dry-run creation of `server` to the policies and webhooks. The type in a spec is
+ * immutable, so a rule that restricts it need not match updates. */
+static int review_creation(struct vpa_pass *vpa, struct tt_object *server, struct tt_str type,
+                           struct tt_err *err)
+{
+    struct tt_pass *pass = vpa->pass;
+    struct tt_admission admission = {.version = pass->version,
+                                     .arena = pass->arena,
+                                     .kinds = pass->kinds,
+                                     .reviews = pass->reviews,
+                                     .deputy = pass->deputy,
+                                     .now_ms = pass->now_ms};
+    struct tt_review review = {.operation = TT_REVIEW_CREATE,
+                               .kind = server->kind,
+                               .ns = vpa->target.ref.ns,
+                               .name = vpa->target.ref.name};
+    bool is_mutated = false;
+    int r = tt_review_mutate(&admission, &review, server, &is_mutated, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (is_mutated && replace_type(vpa, server, type)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "a mutating policy or webhook replaces the type");
+    }
+    review.doc = server->doc;
+    review.object = server->root;
+    return tt_review_validate(&admission, &review, err);
+}
+
+/* Reports whether the VPA's author could create the Server with `type`, or its spec has that type.
+ * Otherwise reports the denial, or marks the pass as pending if a webhook must be called. */
+static bool is_admitted(struct vpa_pass *vpa, struct tt_str type)
+{
+    struct tt_reviews *reviews = vpa->pass->reviews;
+    struct tt_object server;
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_pass_edit(vpa->pass, &vpa->target, &server, &why);
+    if (r == TT_OK && reviews != NULL && replace_type(vpa, &server, type)) {
+        /* A new object has neither, and a change would repeat the webhook calls. */
+        (void)tt_json_remove_path(server.root, "status");
+        (void)tt_json_remove_path(server.root, "metadata.resourceVersion");
+        reviews->is_dry_run = true;
+        r = review_creation(vpa, &server, type, &why);
+        reviews->is_dry_run = false;
+    }
+    vpa->pass->is_pending |= r == TT_EPENDING;
+    if (r != TT_OK && r != TT_EPENDING) {
+        vpa_report(vpa, true, "InstanceTypeDenied",
+                   "admission denies a Server with the instance type %.*s: %s", TT_STR_ARG(type),
+                   tt_err_cause(&why));
+    }
+    return r == TT_OK;
 }
 
 static int set_type(struct vpa_pass *vpa, struct tt_str type, struct tt_err *err)
@@ -130,6 +205,9 @@ static int apply(struct vpa_pass *vpa, const struct tt_instance_type *current,
                    "the instance type changes while the Server is stopped");
         return TT_OK;
     }
+    if (!is_admitted(vpa, best->sku)) {
+        return TT_OK;
+    }
     vpa_enter(vpa, VPA_APPLIED, TT_STR(""), "");
     record(vpa, best->sku, current->sku);
     return set_type(vpa, best->sku, err);
@@ -193,5 +271,7 @@ int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err)
         return has_best ? apply(vpa, &current, &best, err) : TT_OK;
     }
     bool is_down = tt_server_is_stopped(vpa->target.root) || has_failed_to_start(vpa);
-    return is_down && !tt_str_eq(previous, current.sku) ? set_type(vpa, previous, err) : TT_OK;
+    return is_down && !tt_str_eq(previous, current.sku) && is_admitted(vpa, previous)
+               ? set_type(vpa, previous, err)
+               : TT_OK;
 }

@@ -1,9 +1,11 @@
 /* Tests the VerticalPodAutoscaler's recommender, rollouts and Server sizing. */
 #include <stdio.h>
 
+#include "api/admission/review.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/vpa_recommend.h"
+#include "reconciler/engine/condition.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define MI(n) ((uint64_t)(n) << 20)
@@ -336,6 +338,95 @@ static void other_provider_is_resized_only_if_it_can(void **state)
     assert_string_equal(text(f, SERVER, "status.instanceType"), "Standard_D2s_v5");
 }
 
+/* Runs one pass of the VPA with the stored admission policies. */
+static void reconcile_with_policies(struct fixture *f)
+{
+    struct tt_webhooks webhooks = {0};
+    struct tt_reviews reviews = {0};
+    struct tt_pass *pass = world_pass_for(f->world, 0, TT_STR("t/v"));
+    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), TT_OK);
+    tt_reviews_begin(&reviews, &webhooks);
+    pass->reviews = &reviews;
+    assert_int_equal(tt_controller_reconcile(f->world->controllers[0], pass, pass->key, NULL), 0);
+    world_commit(f->world, pass);
+    tt_reviews_fini(&reviews);
+    tt_webhooks_fini(&webhooks);
+}
+
+/* Creates a policy of the kind `kind` on the creation of Servers, and its binding. */
+static void add_policy(struct fixture *f, const char *kind, const char *rules, const char *actions)
+{
+    TT_AUTO_FREE char *binding_kind = tt_xasprintf("%sBinding", kind);
+    TT_AUTO_FREE char *binding =
+        tt_xasprintf("{\"metadata\":{\"name\":\"x\"},\"spec\":{\"policyName\":\"x\"%s}}", actions);
+    TT_AUTO_FREE char *policy = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
+        "\"apiGroups\":[\"*\"],\"apiVersions\":[\"*\"],\"operations\":[\"CREATE\"],"
+        "\"resources\":[\"servers\"]}]},%s}}",
+        rules);
+    world_create(f->world, "admissionregistration.k8s.io/v1", kind, "", policy);
+    world_create(f->world, "admissionregistration.k8s.io/v1", binding_kind, "", binding);
+}
+
+/* Lets the VPA require `memory`, and returns the type that it has then set for the Server. */
+static const char *type_for(struct fixture *f, const char *memory)
+{
+    TT_AUTO_FREE char *policy = tt_xasprintf(
+        "{\"containerPolicies\":[{\"containerName\":\"*\",\"minAllowed\":{\"memory\":\"%s\"}}]}",
+        memory);
+    set(f, VPA, "spec.resourcePolicy", policy);
+    reconcile_with_policies(f);
+    return text(f, SERVER, "status.instanceType");
+}
+
+static void admission_restricts_the_instance_type(void **state)
+{
+    struct fixture *f = *state;
+    f->pod_count = 0;
+    world_create(
+        f->world, "cost.tutti.dev/v1", "PriceBook", "",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"prices\":["
+        "{\"provider\":\"v\",\"sku\":\"s\",\"price\":1,\"cpu\":\"2\",\"memory\":\"2Gi\"},"
+        "{\"provider\":\"v\",\"sku\":\"m\",\"price\":2,\"cpu\":\"2\",\"memory\":\"4Gi\"},"
+        "{\"provider\":\"v\",\"sku\":\"l\",\"price\":4,\"cpu\":\"2\",\"memory\":\"8Gi\"}]}}");
+    /* The provider ignores `instanceType`, which must not hide `size` from the policy. */
+    world_create(f->world, "infra.tutti.dev/v1", "Server", "t",
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"provider\":\"v\","
+                 "\"settings\":{\"instanceType\":\"s\",\"size\":\"s\"}}}");
+    world_create(f->world, "v1", "Node", "", "{\"metadata\":{\"name\":\"db\"}}");
+    set(f, world_ref("", "nodes", "", "db"), "status.addresses",
+        "[{\"type\":\"InternalIP\",\"address\":\"10.0.0.1\"}]");
+    set(f, SERVER, "status", "{\"address\":\"10.0.0.1\",\"resizable\":true}");
+    add_vpa(f, "Server", "\"minHistorySeconds\":0");
+    run_for(f, 300);
+    set_power(f, "\"Stopped\"");
+    add_policy(f, "ValidatingAdmissionPolicy",
+               "\"validations\":[{\"expression\":\"object.spec.settings.size != 'l'\"}]",
+               ",\"validationActions\":[\"Deny\"]");
+    assert_string_equal(type_for(f, "8Gi"), "");
+    assert_string_equal(text(f, VPA, "status.recommendation.instanceType"), "l");
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "");
+    assert_string_equal(type_for(f, "4Gi"), "m");
+
+    /* A rollback is reviewed too. */
+    set(f, VPA, "status.rollout.phase", "\"RolledBack\"");
+    set(f, VPA, "status.rollout.previousInstanceType", "\"l\"");
+    assert_string_equal(type_for(f, "4Gi"), "m");
+    set(f, VPA, "status.rollout.previousInstanceType", "\"s\"");
+    assert_string_equal(type_for(f, "4Gi"), "s");
+
+    set(f, VPA, "status.rollout", "{}");
+    add_policy(f, "MutatingAdmissionPolicy",
+               "\"reinvocationPolicy\":\"Never\",\"mutations\":[{\"patchType\":\"JSONPatch\","
+               "\"jsonPatch\":{\"expression\":"
+               "\"[JSONPatch{op: 'add', path: '/spec/settings/size', value: 's'}]\"}}]",
+               "");
+    assert_string_equal(type_for(f, "4Gi"), "s");
+    const struct tt_view vpa = {.root = stored(f, VPA)};
+    assert_true(tt_str_ends(tt_json_get_str(tt_view_condition(&vpa, "Ready"), "message"),
+                            TT_STR("replaces the type")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -347,6 +438,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
         cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
         cmocka_unit_test_setup_teardown(other_provider_is_resized_only_if_it_can, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_restricts_the_instance_type, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
