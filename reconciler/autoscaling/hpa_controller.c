@@ -29,6 +29,7 @@ enum {
     POLL_MS = 200,
     RETRY_MS = 1000,            /* while the autoscaler cannot act */
     RELIST_MS = 500,            /* least time between lists of changing pods */
+    POOL_RELIST_MS = 30000,     /* the Nodes of a pool's members are not watched */
     CONDITIONS_WRITE_MS = 5000, /* least time between status writes for a changed reason */
     VALUES_WRITE_MS = 15000,    /* the same for changed metric values */
     REPLICAS_SIZE_MAX = 32 << 20,
@@ -300,6 +301,9 @@ static int refresh_replicas(struct hpa_controller *self, struct hpa_pass *run, s
     struct hpa_memory *memory = run->memory;
     uint64_t epoch = *epoch_of(self, run->view.ref.ns) + run->target.item->mod_revision;
     int64_t generation = tt_view_i64(&run->view, "metadata.generation", 0);
+    if (tt_str_eq_c(run->kind->kind, "ServerPool")) {
+        epoch += run->pass->monotonic_ms / POOL_RELIST_MS;
+    }
     run->is_outdated = memory->epoch != epoch;
     if (memory->listed_ms > 0 && memory->generation == generation &&
         memory->metric_count == yyjson_arr_size(run->metrics) &&

@@ -1,9 +1,10 @@
 /* Lists the replicas of an autoscaler's target with their resource requests: the pods that its
  * selector matches, or the members of a ServerPool. A member is measured by the Node of the same
- * name, and requests that Node's allocatable resources. */
+ * name if that runs on the member's machine, and requests that Node's allocatable resources. */
 #include "model/object/selector.h"
 #include "model/schema/quantity.h"
 #include "reconciler/autoscaling/hpa.h"
+#include "reconciler/engine/cost/machine.h"
 
 struct listing {
     struct hpa_pass *run;
@@ -105,7 +106,7 @@ static int add_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 static int add_member(struct hpa_pass *run, yyjson_val *member, struct tt_err *err)
 {
     struct tt_str step = tt_json_get_str(member, "step");
-    const struct tt_metrics_target id = {TT_STR(""), tt_json_get_str(member, "name"), TT_STR("")};
+    struct tt_metrics_target id = {TT_STR(""), tt_json_get_str(member, "name"), TT_STR("")};
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), id.name};
     struct tt_view node = {.item = NULL};
     if (tt_str_eq_c(step, "Leaving") || tt_str_eq_c(step, "Failed") || id.name.len == 0) {
@@ -114,6 +115,11 @@ static int add_member(struct hpa_pass *run, yyjson_val *member, struct tt_err *e
     int r = tt_pass_get(run->pass, &ref, &node, err);
     if (r != TT_OK) {
         return r;
+    }
+    if (!tt_node_is_machine(run->pass, &node, run->view.ref.ns,
+                            tt_json_get_str(member, "address"))) {
+        node.root = NULL;
+        id.uid = TT_STR("none"); /* matches the metrics of no Node */
     }
     struct hpa_replica *replica = add_replica(run, &id, tt_str_eq_c(step, "Serving"));
     if (replica == NULL) {

@@ -12,9 +12,9 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/cost/scaling.h"
-#include "model/kinds/core/system_namespace.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/ledger_usage.h"
+#include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/cost/scheduled_field.h"
 #include "reconciler/engine/engine.h"
@@ -106,38 +106,17 @@ static void read_volume(struct entry *entry)
     entry->is_billed_elsewhere = has_value(entry, "status.phase", "Bound");
 }
 
-/* Returns the namespace whose join token admitted the node, or "". */
-static struct tt_str node_owner(struct tt_pass *pass, struct tt_str name)
-{
-    const struct tt_item *row = NULL;
-    return tt_pass_row(pass, TT_STR("name-owners"), name, &row, NULL) == TT_OK && row != NULL
-               ? row->value.bytes
-               : TT_STR("");
-}
-
-/* Reports whether a Server and a Node of the same name are one machine. The name alone proves
- * nothing, because any tenant can choose it. */
 static bool is_same_machine(struct tt_pass *pass, const struct tt_view *server,
                             const struct tt_view *node)
 {
-    if (server->root == NULL || node->root == NULL) {
-        return false;
-    }
-    struct tt_str address = tt_view_str(server, "status.address");
-    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(node->root, "status.addresses"));
-    for (yyjson_val *one; address.len > 0 && (one = yyjson_arr_iter_next(&all)) != NULL;) {
-        if (tt_str_eq(tt_json_get_str(one, "address"), address)) {
-            return true;
-        }
-    }
-    return tt_namespace_is_system(server->ref.ns) ||
-           tt_str_eq(node_owner(pass, node->ref.name), server->ref.ns);
+    return server->root != NULL &&
+           tt_node_is_machine(pass, node, server->ref.ns, tt_view_str(server, "status.address"));
 }
 
 static void read_node(struct entry *entry)
 {
     struct tt_str name = entry->view.ref.name;
-    const struct tt_str namespaces[] = {node_owner(entry->pass, name),
+    const struct tt_str namespaces[] = {tt_node_owner(entry->pass, name),
                                         tt_str_c(tt_map_get(entry->self->servers, name))};
     entry->state.running = 1;
     for (size_t i = 0; i < 2 && !entry->is_billed_elsewhere; i++) {

@@ -177,12 +177,67 @@ static void a_series_that_the_store_would_drop_fails_its_collection(void **state
                      TT_ETOOLARGE);
 }
 
+static void set_member(struct tt_object *pool)
+{
+    assert_true(tt_json_set(pool->doc, pool->root, "status",
+                            TT_JSON_BUILD(pool->doc, "{members: [{name: %, address: %, step: %}]}",
+                                          TT_IN("n"), TT_IN("10.0.0.1"), TT_IN("Serving"))));
+}
+
+static void set_address(struct tt_object *node)
+{
+    assert_true(tt_json_set(node->doc, node->root, "status.addresses",
+                            TT_JSON_BUILD(node->doc, "[{type: %, address: %}]", TT_IN("InternalIP"),
+                                          TT_IN("10.0.0.1"))));
+}
+
+/* Reports the high usage of the Node "n" for 40 seconds. Returns whether the pool was scaled. */
+static bool is_scaled_by_node(struct world *world, struct tt_metric_store *store)
+{
+    const struct tt_metrics_target node = {TT_STR(""), TT_STR("n"), TT_STR("u")};
+    const struct tt_workload_ref workload = {TT_STR(""), TT_STR("Node"), node.name};
+    assert_int_equal(tt_metric_store_register(store, &node, node.name, &workload, NULL), TT_OK);
+    for (int i = 0; i < 40; i++) {
+        world->now_ms += 1000;
+        const struct tt_metrics metrics = {
+            .wall_ms = world_wall(world), .window_ms = 1000, .usage = {.memory_bytes = 1 << 30}};
+        assert_true(tt_metric_store_put(store, &node, node.name, &metrics));
+        world_run(world);
+    }
+    return world_has_event(world, "SuccessfulRescale");
+}
+
+static void a_pool_is_measured_only_by_its_own_nodes(void **state)
+{
+    struct world *world = world_new();
+    const struct tt_domain_env env = {.metrics = tt_metric_store_new(&world->clock)};
+    (void)state;
+    world_add(world, tt_hpa_controller_new(&env));
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
+    world_create(world, "infra.tutti.dev/v1", "ServerPool", "t",
+                 "{\"metadata\":{\"name\":\"p\"},"
+                 "\"spec\":{\"replicas\":1,\"server\":{\"provider\":\"v\"}}}");
+    world_edit(world, world_ref("infra.tutti.dev", "serverpools", "t", "p"), set_member);
+    world_create(world, "autoscaling/v2", "HorizontalPodAutoscaler", "t",
+                 "{\"metadata\":{\"name\":\"h\"},\"spec\":{\"maxReplicas\":2,\"scaleTargetRef\":{"
+                 "\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"ServerPool\",\"name\":\"p\"},"
+                 "\"metrics\":[{\"type\":\"Resource\",\"resource\":{\"name\":\"memory\","
+                 "\"target\":{\"type\":\"AverageValue\",\"averageValue\":\"1Mi\"}}}]}}");
+    world_edit(world, world_ref("autoscaling", "horizontalpodautoscalers", "t", "h"), set_author);
+    assert_false(is_scaled_by_node(world, env.metrics));
+    world_edit(world, world_ref("", "nodes", "", "n"), set_address);
+    assert_true(is_scaled_by_node(world, env.metrics));
+    world_free(world);
+    tt_metric_store_free(env.metrics);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_caches_only_its_share_and_still_scales),
         cmocka_unit_test(annotations_of_one_namespace_do_not_hide_the_targets_of_others),
         cmocka_unit_test(the_metrics_of_an_autoscaler_share_a_limit_on_series),
+        cmocka_unit_test(a_pool_is_measured_only_by_its_own_nodes),
         cmocka_unit_test(a_series_that_the_store_would_drop_fails_its_collection)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
