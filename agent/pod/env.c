@@ -33,10 +33,14 @@ static const char *copy_string(struct tt_arena *arena, struct tt_str text)
 
 static bool subscript(struct tt_str path, struct tt_str prefix, struct tt_str *ret_key)
 {
-    if (!tt_str_starts(path, prefix) || !tt_str_ends(path, TT_STR("']"))) {
+    if (!tt_str_starts(path, prefix)) {
         return false;
     }
-    *ret_key = tt_str(path.ptr + prefix.len, path.len - prefix.len - 2);
+    struct tt_str rest = tt_str_skip(path, prefix.len);
+    if (!tt_str_ends(rest, TT_STR("']"))) {
+        return false;
+    }
+    *ret_key = tt_str_head(rest, rest.len - 2);
     return true;
 }
 

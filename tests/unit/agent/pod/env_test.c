@@ -290,6 +290,15 @@ static void too_many_referenced_objects_are_flagged(void **state)
     assert_true(f->pod->has_more_objects);
 }
 
+/* The opening and closing quotation marks are the same character. */
+static void subscript_with_one_quote_is_rejected(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(resolve(f, "\"env\":[{\"name\":\"A\",\"valueFrom\":{\"fieldRef\":"
+                                "{\"fieldPath\":\"metadata.labels[']\"}}}]"),
+                     TT_EBADREQUEST);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +314,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(alternating_between_large_maps_is_rejected, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(too_many_referenced_objects_are_flagged, setup, teardown),
+        cmocka_unit_test_setup_teardown(subscript_with_one_quote_is_rejected, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
