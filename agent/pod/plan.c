@@ -395,7 +395,8 @@ void plan_pod(const struct plan_input *input, struct plan *ret_plan)
     if (input->sandbox_busy) {
         return;
     }
-    if (input->eviction == PLAN_EVICTING) {
+    if (input->eviction == PLAN_EVICTING ||
+        (input->is_overdue && plan_is_running(&input->observed))) {
         plan_kill(input, ret_plan);
         return;
     }

@@ -62,6 +62,7 @@ struct plan_input {
     enum plan_eviction eviction;       /* if evicted, `records` is not read */
     bool has_files;                    /* the pod may have directories to remove */
     uint64_t now_ms;                   /* wall time */
+    bool is_overdue;                   /* the pod's time to terminate has expired */
 };
 struct plan {
     struct plan_action actions[PLAN_ACTIONS_MAX]; /* to start now, if their slots are free */

@@ -290,16 +290,31 @@ static const char *final_phase(const struct writer *w)
     return !is_terminal(phase) ? NULL : tt_str_eq_c(phase, "Failed") ? "Failed" : "Succeeded";
 }
 
+/* Reports whether a terminal phase must wait for running containers. That phase releases the pod's
+ * quota and resources, and the pod's author chooses the grace period. An eviction or a shutdown of
+ * the node overrides the grace period, so it does not wait. */
+static bool awaits_containers(const struct writer *w)
+{
+    const char *reason = w->in->rejected_reason;
+    bool is_running = false;
+    for (size_t i = 0; i < w->in->observed.container_count; i++) {
+        is_running |= w->in->observed.containers[i].state == RT_RUNNING;
+    }
+    return is_running && final_phase(w) == NULL &&
+           (reason == NULL || strcmp(reason, STATUS_DEADLINE_EXCEEDED) == 0);
+}
+
 static const char *phase_of(const struct writer *w)
 {
     const struct pod *pod = w->in->pod;
-    if (w->in->rejected_reason != NULL) {
+    bool is_active = awaits_containers(w);
+    if (w->in->rejected_reason != NULL && !is_active) {
         return "Failed";
     }
     if (final_phase(w) != NULL) {
         return final_phase(w);
     }
-    switch (outcome_of(w)) {
+    switch (is_active ? PLAN_ACTIVE : outcome_of(w)) {
     case PLAN_SUCCEEDED:
         return "Succeeded";
     case PLAN_FAILED:
@@ -468,7 +483,7 @@ static void write_conditions(struct writer *w)
     tt_buf_init(&text, 8 << 10);
     tt_buf_init(&waiting, 8 << 10);
     bool completed = strcmp(w->phase, "Succeeded") == 0;
-    bool ended = completed || strcmp(w->phase, "Failed") == 0;
+    bool ended = is_terminal(tt_str_c(w->phase)) || w->in->rejected_reason != NULL;
     bool sandbox = w->in->observed.sandbox_count > 0 && w->in->observed.sandboxes[0].ready;
     tt_json_array(&w->json, "conditions");
     write_other_conditions(w);

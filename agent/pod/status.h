@@ -9,6 +9,8 @@
 
 #include "agent/pod/plan.h"
 
+#define STATUS_DEADLINE_EXCEEDED "DeadlineExceeded" /* a rejected_reason */
+
 struct status_container {
     bool ready;                   /* the readiness probe is passing */
     bool started;                 /* the startup probe has passed */

@@ -261,14 +261,19 @@ void sync_pod_cached(struct sync *sync, struct tt_str json)
     update_pod(sync, json, true);
 }
 
-void sync_pod_deleted(struct sync *sync, struct tt_str uid)
+static void drop_pod(struct sync_pod *sp, bool is_force_deleted)
 {
-    struct sync_pod *sp = tt_map_get(sync->pods, uid);
-    if (sp != NULL && !sync->closing) {
+    if (sp != NULL && !sp->sync->closing) {
         set_pod(sp, NULL);
         sp->is_deleted = true;
+        sp->is_force_deleted = is_force_deleted;
         sync_requeue(sp, 0);
     }
+}
+
+void sync_pod_deleted(struct sync *sync, struct tt_str uid)
+{
+    drop_pod(tt_map_get(sync->pods, uid), true);
 }
 
 /* Creates entries for the pod directories that a previous run of the agent left behind. */
@@ -330,7 +335,7 @@ void sync_pods_complete(struct sync *sync)
         if (sp->is_unlisted) {
             sp->is_cached = false;
             pod_cache_drop(sync->root, uid);
-            sync_pod_deleted(sync, uid);
+            drop_pod(sp, false);
         }
     }
     /* An apparent orphan may be the unparsable pod. */
@@ -513,7 +518,7 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     }
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Pod was active on the node longer than the specified deadline");
-    sync_reject(sp, "DeadlineExceeded");
+    sync_reject(sp, STATUS_DEADLINE_EXCEEDED);
 }
 
 static bool is_cleaned_up(const struct sync *sync, const struct sync_pod *sp)
@@ -597,6 +602,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
     struct plan_record records[POD_CONTAINERS_MAX];
     struct plan *plan = tt_xcalloc(1, sizeof *plan);
     before_plan(sp, records);
+    bool is_overdue = sync_check_overdue(sp);
     TT_AUTO_FREE struct rt_container *recalled = NULL;
     bool is_removed = sp->pod == NULL || sp->pod->is_deleting || sp->eviction != PLAN_NOT_EVICTED;
     if (sp->pod != NULL && sp->pod->is_deleting && !sp->is_status_failing) {
@@ -611,10 +617,11 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
                                      .rejected = sp->rejected_reason[0] != '\0',
                                      .eviction = sp->eviction,
                                      .has_files = sp->has_files,
-                                     .now_ms = sync_wall_ms(sync)};
+                                     .now_ms = sync_wall_ms(sync),
+                                     .is_overdue = is_overdue};
     plan_pod(&input, plan);
     for (size_t i = 0; i < plan->count; i++) {
-        plan->actions[i].grace_s = sync_limit_grace_s(sync, plan->actions[i].grace_s);
+        plan->actions[i].grace_s = sync_limit_grace_s(sp, plan->actions[i].grace_s);
         if (plan->actions[i].verb != PLAN_REMOVE_SANDBOX || !sp->sending ||
             sp->eviction != PLAN_NOT_EVICTED) {
             sync_step(sp, &plan->actions[i]); /* exit codes are reported before they are removed */

@@ -1,14 +1,22 @@
 /* An eviction has two stages. First the sandbox is stopped, which kills the containers whatever
  * their hooks and grace periods. Then the final status is kept in memory, and the containers,
- * volumes and logs are purged, even if the servers are unreachable. */
+ * volumes and logs are purged, even if the servers are unreachable.
+ *
+ * The sandbox of an overdue pod is stopped in the same way, but nothing is purged (ADR 0511). */
 #include <stdio.h>
 
 #include "agent/eviction/usage.h"
 #include "agent/pod/sync_node.h"
+#include "base/intmath.h"
 #include "model/kinds/core/pod_slots.h"
 
 #define EVICTED "Evicted"
 #define WAITING "WaitingForOrphanedPod"
+
+enum {
+    KILL_DELAY_MS = 5000,
+    ORPHAN_KILL_DELAY_MS = 300000, /* no user has asked to skip an orphan's grace period */
+};
 
 static bool is_present(const struct sync_pod *sp, const struct rt_pod *observed)
 {
@@ -87,6 +95,27 @@ void sync_advance_eviction(struct sync_pod *sp)
     }
 }
 
+bool sync_check_overdue(struct sync_pod *sp)
+{
+    const struct pod *pod = sp->pod;
+    bool has_ended = pod == NULL || pod->is_finished ||
+                     (pod->is_deleting && pod->deletion_ms <= sync_wall_ms(sp->sync));
+    if (!has_ended || sp->sync->shutdown.end_ms != 0) { /* a shutdown has its own deadline */
+        sp->kill_ms = 0;
+        return false;
+    }
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    uint64_t kill_ms =
+        now_ms + (pod == NULL && !sp->is_force_deleted ? ORPHAN_KILL_DELAY_MS : KILL_DELAY_MS);
+    sp->kill_ms = sp->kill_ms == 0 ? kill_ms : tt_u64_min(sp->kill_ms, kill_ms);
+    if (now_ms < sp->kill_ms) {
+        sync_requeue(sp, sp->kill_ms - now_ms);
+        return false;
+    }
+    sync_cancel_pod_hooks(sp);
+    return true;
+}
+
 /* ---- admission ---- */
 
 void sync_set_pressure(struct sync *sync, enum tt_pressure pressure, bool is_true)
@@ -147,8 +176,10 @@ static bool is_unconfirmed(const struct sync_pod *sp)
 
 static bool holds_resources(const struct sync_pod *sp)
 {
+    bool may_run = sp->rejected_reason[0] == '\0' ||
+                   strcmp(sp->rejected_reason, STATUS_DEADLINE_EXCEEDED) == 0;
     return is_unconfirmed(sp) || (sp->pod != NULL && sp->is_admitted && !sp->is_unlisted &&
-                                  sp->rejected_reason[0] == '\0' && !sp->pod->is_finished);
+                                  may_run && !sp->pod->is_finished);
 }
 
 static struct shortage find_shortage(const struct sync_pod *sp)

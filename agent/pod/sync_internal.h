@@ -101,6 +101,8 @@ struct sync_pod {
     uint64_t status_retry_ms; /* monotonic */
     uint64_t backoff_ms;      /* after the last request if it was rejected, otherwise 0 */
     uint64_t status_paid_ms;  /* monotonic; when the rate limit has its full burst again */
+    bool is_force_deleted; /* the watch reported its deletion, as opposed to a list omitting it */
+    uint64_t kill_ms;      /* monotonic; when its sandbox is stopped; 0 = no deadline */
 };
 struct sync {
     struct sync_config config;    /* copy; its strings are duplicated below */
@@ -182,8 +184,6 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action);
  * did not complete. Does nothing if the sync loop is closing or has no room for a heavy step; a
  * later pass retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
-/* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
-void sync_hooks_cancel(struct sync *sync);
 /* Stops waiting for the postStart hooks of a deleted pod, so that its containers can be stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
 /* Starts updating the content of the pod's volumes on the thread pool. `sp` is not freed until that

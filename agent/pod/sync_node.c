@@ -252,11 +252,18 @@ void sync_apply_shutdown(struct sync_pod *sp)
     }
 }
 
-uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s)
+static uint64_t limit_until(const struct sync *sync, uint64_t end_ms, uint64_t grace_s)
 {
-    uint64_t now_ms = sync_mono_ms(sync), end_ms = sync->shutdown.end_ms;
+    uint64_t now_ms = sync_mono_ms(sync);
     uint64_t left_s = end_ms > now_ms ? (end_ms - now_ms + 500) / 1000 : 0;
     return end_ms != 0 && left_s < grace_s ? left_s : grace_s;
+}
+
+uint64_t sync_limit_grace_s(const struct sync_pod *sp, uint64_t grace_s)
+{
+    /* The stops of a pod without an object use the sandbox's slot, which the kill needs. */
+    grace_s = limit_until(sp->sync, sp->pod == NULL ? sp->kill_ms : 0, grace_s);
+    return limit_until(sp->sync, sp->sync->shutdown.end_ms, grace_s);
 }
 
 bool sync_shut_down(struct sync *sync, struct sync_shutdown stage)

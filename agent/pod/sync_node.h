@@ -37,8 +37,11 @@ int sync_reserve_container(struct sync_pod *sp, size_t index, struct tt_err *err
  * includes_critical. Does nothing without a shutdown or for a pod that is being deleted. */
 void sync_apply_shutdown(struct sync_pod *sp);
 /* Returns `grace_s`, limited to the seconds left until sync->shutdown.end_ms if the node is
- * shutting down. */
-uint64_t sync_limit_grace_s(const struct sync *sync, uint64_t grace_s);
+ * shutting down, and until sp->kill_ms if the Pod object no longer exists. */
+uint64_t sync_limit_grace_s(const struct sync_pod *sp, uint64_t grace_s);
+/* Sets sp->kill_ms for a pod that is finished, has no object or has passed its deletion timestamp.
+ * Returns true, and cancels the pod's hooks, once that time has been reached. */
+bool sync_check_overdue(struct sync_pod *sp);
 /* Reports whether a container has grown beyond its size in the last status that was sent. */
 bool sync_exceeds_reported_size(const struct sync_pod *sp);
 /* Reports whether the pod has TT_HELD_SIZES_ANNOTATION, although no container is larger than its
@@ -56,6 +59,10 @@ struct sync_heavy {
 bool sync_defer_volumes(struct sync_pod *sp);
 void sync_reset_volume_time(struct sync *sync);
 void sync_checks_cancel(struct sync *sync);
+/* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
+void sync_hooks_cancel(struct sync *sync);
+/* Cancels the running httpGet and sleep lifecycle hooks of one pod. */
+void sync_cancel_pod_hooks(struct sync_pod *sp);
 /* Reports whether the pod may start a heavy step. */
 bool sync_heavy_has_room(const struct sync_pod *sp);
 /* Counts a step as heavy, even without room. Does nothing if it already counts. */

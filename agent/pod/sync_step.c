@@ -284,6 +284,17 @@ void sync_hooks_cancel(struct sync *sync)
     }
 }
 
+void sync_cancel_pod_hooks(struct sync_pod *sp)
+{
+    const struct tt_list *head = &sp->sync->hooks;
+    for (struct tt_list *node = head->next; sp->steps > 0 && node != head; node = node->next) {
+        struct step *step = TT_CONTAINER_OF(node, struct step, hook_link);
+        if (step->sp == sp) {
+            hook_cancel(&step->hook);
+        }
+    }
+}
+
 /* Reports whether shutdown interrupted the hook. The next agent runs it again. */
 static bool is_interrupted(const struct step *step, const struct tt_err *err)
 {

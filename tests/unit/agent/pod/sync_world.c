@@ -31,7 +31,7 @@ static struct sim_object *sim_add(struct sim *sim, const struct pod *pod, const 
                                : 0;
     }
     struct sim_object *object = &sim->objects[sim->count++];
-    *object = (struct sim_object){.attempt = attempt, .is_up = true};
+    *object = (struct sim_object){.attempt = attempt, .is_up = true, .grace_s = pod->grace_s};
     (void)snprintf(object->id, sizeof object->id, "id%u", sim->next_id++);
     (void)snprintf(object->sandbox, sizeof object->sandbox, "%s", sandbox);
     (void)snprintf(object->uid, sizeof object->uid, "%s", pod->uid);
@@ -83,6 +83,7 @@ static struct rt_snapshot *sim_snapshot(const struct sim *sim)
                                     .pod_uid = uid,
                                     .attempt = object->attempt,
                                     .ready = object->is_up,
+                                    .grace_s = object->grace_s,
                                     .ip = ""};
             continue;
         }
@@ -139,6 +140,27 @@ static bool sim_exec(struct sim *sim, const struct sim_object *object, struct rt
     return !sim->execs_hang;
 }
 
+/* Stops a container, or a sandbox with its containers. */
+static void sim_stop(struct sim *sim, const char *id)
+{
+    for (size_t i = 0; i < sim->count; i++) {
+        struct sim_object *object = &sim->objects[i];
+        if (strcmp(object->id, id) == 0 || (object->is_up && strcmp(object->sandbox, id) == 0)) {
+            sim_exit(object, 137);
+        }
+    }
+}
+
+static bool sim_hangs(struct sim *sim, const struct rt_call *call)
+{
+    if (call->verb == RT_STOP) {
+        const struct sim_object *object = sim_find(sim, call->id);
+        return call->grace_s >= SIM_ENDLESS_S && object != NULL && object->is_up;
+    }
+    return call->verb == RT_PREPARE && sim->stalled != NULL &&
+           strcmp(call->namespace, sim->stalled) == 0;
+}
+
 static void sim_run(struct sim *sim, struct rt_call *call)
 {
     const char *id = call->id != NULL ? call->id : "";
@@ -172,9 +194,7 @@ static void sim_run(struct sim *sim, struct rt_call *call)
         sim->execs_at_stop = sim->execs;
         __attribute__((fallthrough));
     case RT_STOP_SANDBOX:
-        if (object != NULL) {
-            sim_exit(object, 137);
-        }
+        sim_stop(sim, id);
         break;
     case RT_REMOVE_CONTAINER:
     case RT_REMOVE_SANDBOX:
@@ -219,8 +239,7 @@ static void sim_fired(struct tt_timer *timer)
     memcpy(calls, sim->queue, count * sizeof *calls);
     sim->queued = 0;
     for (size_t i = 0; i < count; i++) {
-        if (calls[i]->verb == RT_PREPARE && sim->stalled != NULL &&
-            strcmp(calls[i]->namespace, sim->stalled) == 0) {
+        if (sim_hangs(sim, calls[i])) {
             sim->hanging[sim->hanging_count++] = calls[i];
         } else {
             sim_run(sim, calls[i]);

@@ -21,6 +21,7 @@
 #define HOST  LABEL LABEL LABEL LABEL "net"
 
 enum { SIM_OBJECTS_MAX = 32, QUEUE_MAX = 64, WATCHDOG_MS = 20000, POLL_MS = 5 };
+enum { SIM_ENDLESS_S = 100000 }; /* a stop with this grace period hangs */
 
 struct sim_object { /* a sandbox or a container */
     char id[24];
@@ -32,6 +33,7 @@ struct sim_object { /* a sandbox or a container */
     int32_t exit_code;
     uint64_t backoff_ms;
     uint64_t finished_ms;
+    uint64_t grace_s; /* of its pod */
 };
 struct sim {
     struct rt_driver base;
