@@ -18,12 +18,11 @@
  *
  * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
  * condition of its backends is Unknown. */
-#include <arpa/inet.h>
-
+#include "base/map.h"
 #include "lib/json/build.h"
-#include "lib/tls/address.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
+#include "reconciler/infrastructure/balancer_address.h"
 #include "reconciler/infrastructure/balancer_decide.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
@@ -39,7 +38,7 @@ enum {
     COMMANDS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
     COMMAND_SIZE = 400,        /* per command, excluding names */
     COMMAND_NAMES = 4,         /* occurrences of the names in a command */
-    ADDRESS_TEXT_SIZE = 64,
+    SCRATCH_CHUNK = 64 << 10,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
 #define GROUP       "infra.tutti.dev"
@@ -65,6 +64,10 @@ struct balancer_pass {
     struct tt_str stale_ns;   /* the last of them */
     struct tt_str turn;       /* a random one of them */
     bool updates_backends;    /* the scan updates the backends of `turn`, and adds no command */
+    struct tt_arena *scratch; /* owned by a scan; holds the survey of one backend */
+    struct tt_map *by_name;   /* owned by a scan; the observed servers */
+    struct tt_str usage_ns;   /* the namespace of `usage`; borrowed from the version */
+    struct balancer_usage usage;
 };
 /* One LoadBalancerBackend. */
 struct server {
@@ -112,64 +115,20 @@ static bool is_allowed(const struct balancer_pass *rec, struct tt_str ns)
     return false;
 }
 
-/* Returns why HAProxy must not connect to the backend's address, or NULL if it may. AWS checks the
- * addresses of its targets itself. */
-static const char *address_error_of(const struct balancer_pass *rec, const struct tt_view *view)
+/* Returns the observed servers by name. The caller frees the map. */
+static struct tt_map *index_servers(const struct balancer_pass *rec)
 {
-    struct tt_str ip = tt_view_str(view, "spec.address");
-    char text[ADDRESS_TEXT_SIZE];
-    struct sockaddr_in6 address = {.sin6_family = AF_INET6};
-    const struct in6_addr *v6 = &address.sin6_addr;
-    if (tt_json_get(rec->view.root, "spec.aws") != NULL) {
-        return NULL;
-    }
-    (void)snprintf(text, sizeof text, "%s%.*s", tt_str_find(ip, ':') < 0 ? "::ffff:" : "",
-                   TT_STR_ARG(ip)); /* the schema bounds its length */
-    if (inet_pton(AF_INET6, text, &address.sin6_addr) != 1) {
-        return "spec.address is not an IP address";
-    }
-    unsigned first = IN6_IS_ADDR_V4MAPPED(v6) ? v6->s6_addr[12] : 1;
-    if (first == 0 || first >= 224 || IN6_IS_ADDR_UNSPECIFIED(v6) || IN6_IS_ADDR_MULTICAST(v6) ||
-        tt_address_is_metadata((const struct sockaddr *)&address)) {
-        return "spec.address may not be an unspecified, link-local, metadata or multicast address";
-    }
-    bool is_loopback = first == 127 || IN6_IS_ADDR_LOOPBACK(v6);
-    return is_loopback && !yyjson_is_true(tt_json_get(rec->view.root, "spec.allowLoopback"))
-               ? "spec.address is a loopback address, and the LoadBalancer does not set "
-                 "spec.allowLoopback"
-               : NULL;
-}
-
-static yyjson_val *find_server(const struct balancer_pass *rec, struct tt_str name)
-{
+    yyjson_val *servers = yyjson_obj_get(rec->observed, "servers"), *item;
+    struct tt_map *by_name = tt_map_new(yyjson_arr_size(servers) + 1, NULL);
     size_t i, count;
-    yyjson_val *item;
-    yyjson_arr_foreach(yyjson_obj_get(rec->observed, "servers"), i, count, item)
+    yyjson_arr_foreach(servers, i, count, item)
     {
-        if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
-            return item;
+        struct tt_str name = tt_json_get_str(item, "name");
+        if (name.len > 0 && tt_map_get(by_name, name) == NULL) {
+            TT_IGNORE(tt_map_set(by_name, name, item, NULL)); /* all fit */
         }
     }
-    return NULL;
-}
-
-/* Formats the desired address as the load balancer reports it. Returns "" if spec.address is not an
- * IP address. */
-static struct tt_str address_of(const struct balancer_pass *rec, const struct tt_view *view)
-{
-    struct tt_str ip = tt_view_str(view, "spec.address");
-    char text[ADDRESS_TEXT_SIZE];
-    unsigned char binary[16];
-    bool is_v6 = tt_str_find(ip, ':') >= 0;
-    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(ip)); /* the schema bounds its length */
-    int family = is_v6 ? AF_INET6 : AF_INET;
-    if (inet_pton(family, text, binary) != 1 ||
-        inet_ntop(family, binary, text, sizeof text) == NULL) {
-        return TT_STR("");
-    }
-    const char *full = tt_arena_printf(rec->pass->arena, is_v6 ? "[%s]:%lld" : "%s:%lld", text,
-                                       (long long)tt_view_i64(view, "spec.port", 0));
-    return full != NULL ? tt_str_c(full) : TT_STR("");
+    return by_name;
 }
 
 /* Returns the wall time at which draining ends, or 0 if there is no deadline. */
@@ -215,7 +174,7 @@ static void read_state(struct balancer_pass *rec, struct server *server)
         .is_applied = tt_drift_is_applied(rec->pass, server->view, start_of(rec)),
         .drift = tt_drift_policy_of(server->view->root)};
     server->is_excess = balancer_decide(&server->state) == BALANCER_ADD &&
-                        !balancer_has_room(yyjson_obj_get(rec->observed, "servers"), server->name);
+                        !balancer_has_room(rec->usage, server->name);
     if (server->state.exists && late_ms > 0 && !server->state.is_drain_expired) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, late_ms));
     }
@@ -464,7 +423,7 @@ static int reconcile_or_report(struct balancer_pass *rec, struct server *server,
         return TT_TOO_LARGE(err, "the load balancer status");
     }
     server->name = tt_str_c(name);
-    server->address = address_of(rec, server->view);
+    server->address = balancer_address(rec->pass->arena, server->view->root);
     read_state(rec, server);
     int r = reconcile_server(rec, server, &cause);
     if (r == TT_EBUSY) {
@@ -475,6 +434,36 @@ static int reconcile_or_report(struct balancer_pass *rec, struct server *server,
                       tt_err_cause(&cause));
     }
     return TT_OK;
+}
+
+/* Surveys one backend in the scratch arena, so that no number of backends fills that of the pass.
+ * A survey adds no write, and its commands are in the balancer's document. */
+static int survey_server(struct balancer_pass *rec, struct server server, struct tt_err *err)
+{
+    struct tt_arena *arena = rec->pass->arena;
+    rec->pass->arena = rec->scratch;
+    int r = reconcile_or_report(rec, &server, err);
+    rec->pass->arena = arena;
+    tt_arena_reset(rec->scratch);
+    return r;
+}
+
+/* Surveys a backend that is allowed or registered. In its namespace's turn, also updates it. */
+static int visit_member(struct balancer_pass *rec, struct server *server, struct tt_err *err)
+{
+    if (!tt_str_eq(server->view->ref.ns, rec->usage_ns)) { /* the scan is sorted by namespace */
+        rec->usage_ns = server->view->ref.ns;
+        rec->usage = balancer_usage_of(yyjson_obj_get(rec->observed, "servers"), rec->usage_ns);
+    }
+    if (!rec->updates_backends) {
+        return survey_server(rec, *server, err);
+    }
+    struct balancer_pass survey = *rec;
+    survey.updates_backends = false;
+    survey.stale_ns = TT_STR("");
+    survey.commands_size = COMMANDS_SIZE_MAX; /* adds no command */
+    int r = survey_server(&survey, *server, err);
+    return r == TT_OK && survey.stale_ns.len > 0 ? reconcile_or_report(rec, server, err) : r;
 }
 
 /* Reports whether a rejected backend already shows its rejection and needs no other update. */
@@ -499,15 +488,16 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
                    TT_STR_ARG(view->ref.name)); /* shorter than its key */
     struct server server = {.view = view,
                             .name = tt_str_c(name),
-                            .actual = find_server(rec, tt_str_c(name)),
+                            .actual = tt_map_get(rec->by_name, tt_str_c(name)),
                             .is_allowed = is_allowed(rec, view->ref.ns),
                             .is_attached = tt_view_has_finalizer(view, FINALIZER)};
     if (server.is_allowed) {
-        server.address_error = address_error_of(rec, view);
+        server.address_error =
+            balancer_address_error(rec->view.root, tt_view_str(view, "spec.address"));
         server.is_allowed = server.address_error == NULL;
     }
     if (server.is_allowed || server.actual != NULL) {
-        return reconcile_or_report(rec, &server, err);
+        return visit_member(rec, &server, err);
     }
     if (shows_rejection(rec, &server)) {
         return TT_OK;
@@ -536,8 +526,14 @@ static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_
     const char *pair = tt_arena_printf(rec->pass->arena, "\"loadBalancer\":\"%.*s\"",
                                        TT_STR_ARG(rec->view.ref.name));
     const struct tt_pass_search search = {&prefix, tt_str_c(pair), visit_server, rec};
-    return pair != NULL ? tt_pass_search(rec->pass, &search, err)
-                        : TT_TOO_LARGE(err, "the load balancer status");
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
+    rec->scratch = scratch;
+    rec->by_name = index_servers(rec);
+    int r = pair != NULL ? tt_pass_search(rec->pass, &search, err)
+                         : TT_TOO_LARGE(err, "the load balancer status");
+    tt_map_free(TT_TAKE(rec->by_name));
+    rec->scratch = NULL;
+    return r;
 }
 
 /* Collects the commands, and the namespaces whose backends need an update. Adds no write. */

@@ -41,17 +41,23 @@ enum balancer_action balancer_decide(const struct balancer_state *state)
     return state->is_disabled ? BALANCER_ENABLE : BALANCER_NOTHING;
 }
 
-bool balancer_has_room(yyjson_val *servers, struct tt_str name)
+struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns)
 {
-    struct tt_str prefix = tt_str_head(name, (size_t)(tt_str_find(name, '.') + 1));
-    uint64_t own = SERVER_SIZE + name.len, total = own;
+    struct balancer_usage usage = {0};
     yyjson_arr_iter all = yyjson_arr_iter_with(servers);
     for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
-        struct tt_str other = tt_json_get_str(one, "name");
-        total += SERVER_SIZE + other.len;
-        own += tt_str_starts(other, prefix) ? SERVER_SIZE + other.len : 0;
+        struct tt_str name = tt_json_get_str(one, "name");
+        bool is_own = name.len > ns.len && name.ptr[ns.len] == '.' && tt_str_starts(name, ns);
+        usage.total += SERVER_SIZE + name.len;
+        usage.own += is_own ? SERVER_SIZE + name.len : 0;
     }
-    return tt_share_fits(own, total, SERVERS_SIZE_MAX);
+    return usage;
+}
+
+bool balancer_has_room(struct balancer_usage usage, struct tt_str name)
+{
+    uint64_t size = SERVER_SIZE + name.len;
+    return tt_share_fits(usage.own + size, usage.total + size, SERVERS_SIZE_MAX);
 }
 
 const char *balancer_command(enum balancer_action action)

@@ -38,8 +38,16 @@ enum balancer_action balancer_decide(const struct balancer_state *state);
 /* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
  * "cut"), or NULL for BALANCER_NOTHING. */
 const char *balancer_command(enum balancer_action action);
-/* Reports whether the namespace's share of the observed `servers`, which must fit in one effect
- * result, has room for the server `name` ("NAMESPACE.NAME"). */
-bool balancer_has_room(yyjson_val *servers, struct tt_str name);
+/* The bytes that servers take in an effect result. */
+struct balancer_usage {
+    uint64_t own; /* of one namespace */
+    uint64_t total;
+};
+
+/* Returns the usage of the observed `servers`, with that of the namespace `ns` as `own`. */
+struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns);
+/* Reports whether a namespace's share of the observed servers, which must fit in one effect result,
+ * has room for its server `name` ("NAMESPACE.NAME"). */
+bool balancer_has_room(struct balancer_usage usage, struct tt_str name);
 
 #endif

@@ -190,6 +190,34 @@ static void servers_are_divided_among_namespaces(void **state)
     world_free(world);
 }
 
+/* A full arena would fail the pass for all namespaces. */
+static void unchanged_backends_take_no_memory_of_the_pass(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    add_backends(world);
+    world_settle(world);
+    TT_AUTO(tt_pass) before = world_pass_for(world, 0, TT_STR("lb"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], before, before->key, NULL), 0);
+    for (int i = 0; i < 200; i++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"b%d\"},\"spec\":{"
+                         "\"loadBalancer\":\"lb\",\"address\":\"10.0.0.1\",\"port\":80}}",
+                         i);
+        world_create(world, INFRA "/v1", "LoadBalancerBackend", "a", json);
+    }
+    world_settle(world);
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
+                 "{\"metadata\":{\"name\":\"z\"},\"spec\":{\"loadBalancer\":\"lb\","
+                 "\"address\":\"10.0.0.1\",\"port\":80}}");
+    TT_AUTO(tt_pass) after = world_pass_for(world, 0, TT_STR("lb"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], after, after->key, NULL), 0);
+    assert_int_equal(after->write_count, 1);
+    assert_in_range(tt_arena_used(after->arena), 0, tt_arena_used(before->arena) + (128 << 10));
+    world_free(world);
+}
+
 static void assert_address(const char *address, const char *allow_loopback, const char *reason)
 {
     char json[256];
@@ -251,6 +279,7 @@ int main(void)
         cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
+        cmocka_unit_test(unchanged_backends_take_no_memory_of_the_pass),
         cmocka_unit_test(servers_are_divided_among_namespaces),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         TEST(lost_balancer_does_not_block_deletion_forever),
