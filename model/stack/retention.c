@@ -4,6 +4,7 @@
 #define PROTECT "protect"
 enum {
     ANNOTATION_SIZE_MAX = 128 << 10, /* half the 256 KiB limit of all annotations */
+    RECORD_SIZE_MAX = TT_OBJECT_KEY_SIZE_MAX + sizeof PROTECT,
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
 };
@@ -51,21 +52,40 @@ static bool is_listed(const struct tt_graph *graph, const struct tt_inventory_en
            tt_graph_find_object(graph, &entry->ref) != NULL;
 }
 
+/* Returns what `index` holds for a setting of an object, or NULL. */
+static void *look_up(const struct tt_map *index, const char *setting,
+                     const struct tt_object_ref *ref)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, RECORD_SIZE_MAX);
+    add_record(&key, setting, ref);
+    return tt_buf_ok(&key) ? tt_map_get(index, tt_buf_view(&key)) : NULL;
+}
+
+/* Returns an index of the first entry of each object, for row_of. The caller frees it. */
+static struct tt_map *index_rows(const struct tt_inventory *inventory)
+{
+    struct tt_map *rows = tt_map_new(inventory->count + 1, NULL);
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, RECORD_SIZE_MAX);
+    for (size_t i = inventory->count; i-- > 0;) {
+        tt_buf_reset(&key);
+        add_record(&key, "", &inventory->items[i].ref);
+        TT_IGNORE(tt_map_set(rows, tt_buf_view(&key), &inventory->items[i], NULL)); /* all fit */
+    }
+    return rows;
+}
+
 /* Returns the object's inventory entry, or NULL. */
-static const struct tt_inventory_entry *row_of(const struct tt_inventory *rows,
+static const struct tt_inventory_entry *row_of(const struct tt_map *rows,
                                                const struct tt_object_ref *ref)
 {
-    for (size_t i = 0; i < rows->count; i++) {
-        if (tt_is_same_object(&rows->items[i].ref, ref)) {
-            return &rows->items[i];
-        }
-    }
-    return NULL;
+    return look_up(rows, "", ref);
 }
 
 /* Copies the existing records whose objects are still in the inventory and not listed in the new
  * spec. */
-static void keep_records(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
+static void keep_records(const struct tt_retention_edit *edit, const struct tt_map *rows,
                          struct tt_str records, struct tt_buf *ret_records)
 {
     struct tt_object_ref ref;
@@ -115,7 +135,7 @@ static bool has_settings(const struct tt_stack_resource *resource)
 
 /* Records the settings of an old resource that is being removed. Its object's row may have the name
  * of an earlier resource. */
-static int record_resource(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
+static int record_resource(const struct tt_retention_edit *edit, const struct tt_map *rows,
                            const struct tt_stack_resource *resource, struct tt_buf *records,
                            struct tt_err *err)
 {
@@ -178,11 +198,13 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
     int r = has_retention(edit, old)
                 ? tt_inventory_read(edit->version, edit->arena, &edit->stack, &rows, err)
                 : TT_OK;
-    keep_records(edit, &rows, annotation_of(old), &records);
+    struct tt_map *index = index_rows(&rows);
+    keep_records(edit, index, annotation_of(old), &records);
     for (uint32_t i = 0; r == TT_OK && rows.count > 0 && i < edit->before->resource_count; i++) {
         const struct tt_stack_resource *resource = &edit->before->resources[i];
-        r = has_settings(resource) ? record_resource(edit, &rows, resource, &records, err) : r;
+        r = has_settings(resource) ? record_resource(edit, index, resource, &records, err) : r;
     }
+    tt_map_free(index);
     if (r == TT_OK && (!tt_buf_ok(&records) || !put_annotation(object, tt_buf_view(&records)))) {
         return TT_FAIL(err, TT_ETOOLARGE,
                        "too many retained resources are removed from the stack at once: remove "
@@ -231,15 +253,23 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
     return tt_retention_record(&edit, stack, stack, err);
 }
 
-void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry)
+struct tt_map *tt_retention_index(yyjson_val *stack)
 {
     struct tt_str setting, records = tt_json_str_of(yyjson_obj_get(
                                tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
+    struct tt_map *index = records.len > 0 ? tt_map_new(records.len, NULL) : NULL;
     struct tt_object_ref ref;
-    while (next_record(&records, &setting, &ref)) {
-        if (tt_is_same_object(&ref, &entry->ref)) {
-            entry->is_retained |= tt_str_eq_c(setting, RETAIN);
-            entry->is_protected |= tt_str_eq_c(setting, PROTECT);
-        }
+    for (struct tt_str rest = records; next_record(&rest, &setting, &ref); records = rest) {
+        struct tt_str record = tt_str_head(records, records.len - rest.len);
+        TT_IGNORE(tt_map_set(index, record, index, NULL)); /* all fit */
+    }
+    return index;
+}
+
+void tt_retention_apply(const struct tt_map *index, struct tt_inventory_entry *entry)
+{
+    if (index != NULL) {
+        entry->is_retained |= look_up(index, RETAIN, &entry->ref) != NULL;
+        entry->is_protected |= look_up(index, PROTECT, &entry->ref) != NULL;
     }
 }

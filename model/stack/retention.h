@@ -12,6 +12,7 @@
 #ifndef MODEL_STACK_RETENTION_H
 #define MODEL_STACK_RETENTION_H
 
+#include "base/map.h"
 #include "model/stack/inventory.h"
 
 #define TT_STACK_RETAINED "infra.tutti.dev/retained"
@@ -42,9 +43,12 @@ int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
  * nothing for an invalid spec, which has created no objects. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
-/* Sets entry->is_retained and entry->is_protected if the Stack's TT_STACK_RETAINED annotation
+/* Indexes the Stack's TT_STACK_RETAINED annotation. Returns NULL if the Stack has none. The caller
+ * frees the result with tt_map_free. */
+struct tt_map *tt_retention_index(yyjson_val *stack);
+/* Sets entry->is_retained and entry->is_protected if `index`, a result of tt_retention_index,
  * records those settings for the entry's object. */
-void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry);
+void tt_retention_apply(const struct tt_map *index, struct tt_inventory_entry *entry);
 /* Reports whether the Stack manifest `stack`, or one nested in it at any depth, has a resource with
  * `protect: true`. With `only_deleted`, skips the Stacks whose deletion retains their objects. */
 bool tt_retention_protects(yyjson_val *stack, bool only_deleted);

@@ -5,7 +5,6 @@
 
 #include "base/crc32c.h"
 #include "model/kinds/gitops/repository.h"
-#include "model/object/selector.h"
 #include "model/patch/three_way.h"
 #include "model/schema/format.h"
 
@@ -175,15 +174,6 @@ bool tt_placement_may_select(yyjson_val *placement, yyjson_val *object)
     struct tt_str group = tt_placed_group(tt_json_get_str(object, "apiVersion"));
     return tt_placement_lists_kind(placement, group, tt_json_get_str(object, "kind")) &&
            !tt_placed_is_local(object) && !is_managed_by(placement, object);
-}
-
-bool tt_placement_selects(struct tt_arena *arena, yyjson_val *placement, yyjson_val *object)
-{
-    const struct tt_label_selector *selector = NULL;
-    return tt_placement_may_select(placement, object) &&
-           tt_label_selector_ifrom(arena, tt_json_get(placement, "spec.selector"), &selector,
-                                   NULL) == TT_OK &&
-           tt_label_selector_imatch(selector, tt_json_get(object, "metadata.labels"));
 }
 
 const char *tt_placement_observed_key(struct tt_arena *arena, yyjson_val *object)

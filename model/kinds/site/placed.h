@@ -63,9 +63,6 @@ bool tt_placement_lists_kind(yyjson_val *placement, struct tt_str group, struct 
 /* Reports whether a Placement may select the object, regardless of its labels. That requires a
  * listed kind, and excludes the Stack that manages the Placement and tt_placed_is_local objects. */
 bool tt_placement_may_select(yyjson_val *placement, yyjson_val *object);
-/* Reports whether tt_placement_may_select holds and spec.selector matches the object's labels. A
- * missing or invalid selector matches nothing. Does not compare namespaces. */
-bool tt_placement_selects(struct tt_arena *arena, yyjson_val *placement, yyjson_val *object);
 /* Reports whether the object is one that every cluster creates itself: the ServiceAccount "default"
  * or the ConfigMap "kube-root-ca.crt". */
 bool tt_placed_is_builtin(struct tt_str kind, struct tt_str name);

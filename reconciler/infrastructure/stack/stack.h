@@ -80,6 +80,8 @@ struct stack_pass {
     struct stack_replacements *replacements;
     struct stack_placement *placements; /* among the resources (stack_readiness.h); may be NULL */
     bool has_read_placements;
+    uint64_t placement_steps;          /* spent on matching them with objects */
+    struct tt_map *retention;          /* owned; tt_retention_index of the Stack; may be NULL */
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
     struct tt_inventory_index rows;    /* its own inventory, by object */
     /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */
@@ -92,6 +94,9 @@ extern const char *const stack_step_names[]; /* indexed by enum stack_step */
 /* Formats a message in the pass's arena, and shortens it to TT_MESSAGE_SIZE, or to an eighth of
  * that for a Stack with more than 128 resources. Returns "" if the arena is full. */
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Returns the resource of an inventory row named "RESOURCE@OBJECT", which tracks a former object,
+ * or "" for any other row. The key in "RESOURCE[KEY]" may contain '@' too. */
+struct tt_str stack_former_of(struct tt_str row);
 /* Checks that the pass's transaction can hold another object and its internal records. Otherwise
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;

@@ -131,7 +131,7 @@ static bool has_lifted_protection(const struct stack_pass *stack, const struct t
     struct tt_inventory_entry recorded = {.ref = view->ref};
     yyjson_val *author = tt_json_get(view->root, "status.author");
     bool is_edited = author != NULL && yyjson_obj_get(author, "stack") == NULL;
-    tt_retention_apply(stack->view.root, &recorded);
+    tt_retention_apply(stack->retention, &recorded);
     return !is_edited && !recorded.is_protected && applied_protects(stack, view);
 }
 
@@ -645,7 +645,9 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     inputs = tt_fnv1a_str(inputs, tt_view_str(view, "status.author.username"));
     stack->writes = tt_round_begin(controller->writes, stack->pass, inputs);
     stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
+    stack->retention = tt_retention_index(view->root);
     int r = reconcile_view(stack, err);
+    tt_map_free(TT_TAKE(stack->retention));
     r = *stack->has_failed_read ? TT_TOO_LARGE(err, "the stack") : r;
     if (r == TT_OK) {
         tt_round_end(controller->writes, stack->pass, &stack->writes);

@@ -15,13 +15,26 @@
 /* An inventory entry to prune. */
 struct removal {
     struct tt_inventory_entry *entry; /* borrowed */
-    uint32_t dependents;              /* among the entries to prune */
-    bool is_done;                     /* in this pass or earlier */
-    bool is_kept;                     /* not deleted, and blocks nothing */
-    bool is_held;                     /* a kept entry depends on it */
-    bool is_urgent;                   /* it depends on a resource that is being torn down */
-    struct tt_str needed;             /* why it is not deleted, or "" */
+    uint32_t dependents;      /* among the entries to prune; for a former object, its chains */
+    bool is_done;             /* in this pass or earlier */
+    bool is_kept;             /* not deleted, and blocks nothing */
+    bool is_held;             /* a kept entry depends on it */
+    bool is_urgent;           /* it depends on a resource that is being torn down */
+    bool has_protecting_spec; /* in a rollback: its failed manifest protects a resource */
+    struct tt_str needed;     /* why it is not deleted, or "" */
 };
+
+struct tt_str stack_former_of(struct tt_str row)
+{
+    bool is_key = false;
+    for (size_t i = 0; i < row.len; i++) {
+        if (row.ptr[i] == '@' && !is_key) {
+            return tt_str_head(row, i);
+        }
+        is_key = row.ptr[i] == '[' || (is_key && row.ptr[i] != ']');
+    }
+    return TT_STR("");
+}
 
 /* Reports whether a resource of another name manages the object, so that only the row is
  * removed. */
@@ -36,11 +49,11 @@ static bool is_managed_elsewhere(const struct stack_pass *stack,
 static int check_reused(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
                         bool *ret_reused, struct tt_err *err)
 {
-    ptrdiff_t at = tt_str_find(entry->name, '@'); /* named by stack_up.c */
+    struct tt_str resource = stack_former_of(entry->name);
     struct tt_inventory_entry own = {.item = NULL};
-    int r = at > 0 ? tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id,
-                                      tt_str_head(entry->name, (size_t)at), &own, err)
-                   : TT_OK;
+    int r = resource.len > 0 ? tt_inventory_get(stack->pass->version, stack->world.arena,
+                                                &stack->id, resource, &own, err)
+                             : TT_OK;
     *ret_reused = r == TT_OK && own.item != NULL && tt_is_same_object(&own.ref, &entry->ref);
     return r;
 }
@@ -197,23 +210,32 @@ static bool has_protected(const struct stack_pass *stack, const struct tt_object
 
 /* Reports whether the entry is a nested Stack with a protected resource. Also checks the failed
  * spec, which may not have reached the nested Stack yet. */
-static bool holds_protected(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
+static bool holds_protected(const struct stack_pass *stack, const struct removal *removal,
                             yyjson_val *object)
 {
-    yyjson_val *item;
+    const struct tt_object_ref *ref = &removal->entry->ref;
+    return stack_is_stack(ref) &&
+           (removal->has_protecting_spec || tt_retention_protects(object, false) ||
+            has_protected(stack, ref, 0));
+}
+
+/* Sets has_protecting_spec in `count` entries, with one scan of the spec. */
+static void find_protecting_specs(const struct stack_pass *stack, struct removal *all, size_t count)
+{
+    yyjson_val *resources = tt_json_get(stack->view.root, "spec.resources"), *item;
+    struct tt_map *names = tt_map_new(yyjson_arr_size(resources) + 1, NULL);
     size_t i, n;
-    if (!tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) ||
-        !tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL)) {
-        return false;
-    }
-    yyjson_arr_foreach(tt_json_get(stack->view.root, "spec.resources"), i, n, item)
+    yyjson_arr_foreach(resources, i, n, item)
     {
-        if (tt_str_eq(tt_json_get_str(item, "name"), tt_name_without_key(entry->name)) &&
-            tt_retention_protects(yyjson_obj_get(item, "object"), false)) {
-            return true;
+        if (tt_retention_protects(yyjson_obj_get(item, "object"), false)) {
+            TT_IGNORE(tt_map_set(names, tt_json_get_str(item, "name"), item, NULL)); /* all fit */
         }
     }
-    return tt_retention_protects(object, false) || has_protected(stack, &entry->ref, 0);
+    for (i = 0; i < count; i++) {
+        all[i].has_protecting_spec =
+            tt_map_get(names, tt_name_without_key(all[i].entry->name)) != NULL;
+    }
+    tt_map_free(names);
 }
 
 /* ---- pruning one entry ---- */
@@ -221,13 +243,14 @@ static bool holds_protected(const struct stack_pass *stack, const struct tt_inve
 enum disposition { DELETED, RELEASED, KEPT };
 
 static enum disposition disposition_of(const struct stack_pass *stack,
-                                       const struct tt_inventory_entry *entry, yyjson_val *object)
+                                       const struct removal *removal, yyjson_val *object)
 {
+    const struct tt_inventory_entry *entry = removal->entry;
     bool was_adopted = (entry->flags & TT_INVENTORY_ADOPTED) != 0;
     if (entry->is_retained || retains_all(stack) || (stack->is_rollback && was_adopted)) {
         return RELEASED;
     }
-    if (!stack->is_rollback || !(entry->is_protected || holds_protected(stack, entry, object))) {
+    if (!stack->is_rollback || !(entry->is_protected || holds_protected(stack, removal, object))) {
         return DELETED;
     }
     return tt_view_is_deleting(&stack->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
@@ -275,7 +298,7 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
                                  "newest spec and may still need it");
         return TT_OK;
     }
-    enum disposition disposition = disposition_of(stack, entry, object);
+    enum disposition disposition = disposition_of(stack, removal, object);
     if (disposition == RELEASED) {
         return release(stack, entry, item, err);
     }
@@ -294,21 +317,58 @@ static int by_name(const void *name, const void *removal)
     return tt_str_cmp(*(const struct tt_str *)name, ((const struct removal *)removal)->entry->name);
 }
 
+/* A link in a chain of former objects. Whatever holds a link also holds the rest of the chain, so
+ * the work for a dependency does not grow with the number of former objects. */
+struct link {
+    uint32_t holders; /* dependents that enter the chain here, and the previous link if in use */
+    bool is_held;     /* by a kept entry */
+};
+
+/* An entry for a former object of a resource, named "RESOURCE@...". */
+struct former {
+    struct tt_str resource;
+    uint64_t revision; /* at which it was set aside */
+    struct removal *removal;
+    struct link to_older, to_newer;
+};
+
 /* The entries to prune, and their order. */
 struct pruning {
     struct removal *all; /* sorted by name */
     size_t count;
     struct removal **ready; /* queue of entries without remaining dependents */
     size_t ready_count;
+    struct former *formers; /* sorted by resource, then by revision */
+    size_t former_count;
 };
 
-/* Returns the index of the first entry whose name is not less than `name`. */
-static size_t lower_bound(const struct pruning *pruning, struct tt_str name)
+static int by_resource_and_revision(const void *a, const void *b)
 {
-    size_t low = 0, high = pruning->count;
+    const struct former *x = a, *y = b;
+    int order = tt_str_cmp(x->resource, y->resource);
+    return order != 0 ? order : (x->revision > y->revision) - (x->revision < y->revision);
+}
+
+static void index_formers(struct pruning *pruning)
+{
+    for (struct removal *one = pruning->all; one < pruning->all + pruning->count; one++) {
+        struct tt_str resource = stack_former_of(one->entry->name);
+        if (resource.len > 0) {
+            pruning->formers[pruning->former_count++] = (struct former){
+                .resource = resource, .revision = one->entry->item->mod_revision, .removal = one};
+        }
+    }
+    qsort(pruning->formers, pruning->former_count, sizeof *pruning->formers,
+          by_resource_and_revision);
+}
+
+/* Returns the index of the first former object that sorts after `key`. */
+static size_t upper_bound(const struct pruning *pruning, const struct former *key)
+{
+    size_t low = 0, high = pruning->former_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (by_name(&name, &pruning->all[middle]) > 0) {
+        if (by_resource_and_revision(key, &pruning->formers[middle]) >= 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -317,21 +377,43 @@ static size_t lower_bound(const struct pruning *pruning, struct tt_str name)
     return low;
 }
 
-/* Reports whether `entry`, which depends on the resource `name`, used the object of `other`: the
- * removed resource itself, or a former object of it ("name@..."). A dependency is set aside after a
- * removed dependent was last recorded and before a replaced one is set aside. Checking that keeps
- * rows from different specs from forming a cycle. */
-static bool has_used(const struct tt_inventory_entry *entry, struct tt_str name,
-                     const struct tt_inventory_entry *other)
+static void change_count(struct pruning *pruning, struct removal *needed, int change)
 {
-    if (other->name.len == name.len) {
-        return true;
+    needed->dependents += (uint32_t)change;
+    if (change < 0 && needed->dependents == 0) {
+        pruning->ready[pruning->ready_count++] = needed;
     }
-    bool is_older = other->item->mod_revision <= entry->item->mod_revision;
-    return other->name.ptr[name.len] == '@' && is_older == (tt_str_find(entry->name, '@') >= 0);
 }
 
-/* Adds `change` to the dependent count of each of the entry's dependencies. */
+/* Applies `change` to the former objects of the resource `name` that `removal` used. A dependency
+ * is set aside after a removed dependent was last recorded and before a replaced one is set aside.
+ * Checking that keeps rows from different specs from forming a cycle. */
+static void change_formers(struct pruning *pruning, const struct removal *removal,
+                           struct tt_str name, int change)
+{
+    const struct former key = {.resource = name, .revision = removal->entry->item->mod_revision};
+    bool used_older = stack_former_of(removal->entry->name).len > 0, is_changed = true;
+    ptrdiff_t step = used_older ? -1 : 1;
+    for (ptrdiff_t at = (ptrdiff_t)upper_bound(pruning, &key) - used_older;
+         at >= 0 && (size_t)at < pruning->former_count &&
+         tt_str_eq(pruning->formers[at].resource, name);
+         at += step) {
+        struct former *former = &pruning->formers[at];
+        struct link *link = used_older ? &former->to_older : &former->to_newer;
+        if (!is_changed && (!removal->is_kept || link->is_held)) {
+            break;
+        }
+        link->is_held |= removal->is_kept;
+        former->removal->is_held |= removal->is_kept;
+        link->holders += is_changed ? (uint32_t)change : 0;
+        is_changed = is_changed && link->holders == (change > 0 ? 1 : 0);
+        if (is_changed) {
+            change_count(pruning, former->removal, change);
+        }
+    }
+}
+
+/* Adds `change`, 1 or -1, to the dependent count of each of the entry's dependencies. */
 static void change_dependents(struct pruning *pruning, const struct removal *removal, int change)
 {
     yyjson_val *need;
@@ -339,18 +421,13 @@ static void change_dependents(struct pruning *pruning, const struct removal *rem
     yyjson_arr_foreach(removal->entry->needs, i, n, need)
     {
         struct tt_str name = tt_json_str_of(need);
-        for (size_t at = lower_bound(pruning, name);
-             at < pruning->count && tt_str_starts(pruning->all[at].entry->name, name); at++) {
-            struct removal *needed = &pruning->all[at];
-            if (!has_used(removal->entry, name, needed->entry)) {
-                continue;
-            }
-            needed->dependents += (uint32_t)change;
+        struct removal *needed =
+            bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
+        if (needed != NULL) {
             needed->is_held |= removal->is_kept;
-            if (change < 0 && needed->dependents == 0) {
-                pruning->ready[pruning->ready_count++] = needed;
-            }
+            change_count(pruning, needed, change);
         }
+        change_formers(pruning, removal, name, change);
     }
 }
 
@@ -361,9 +438,10 @@ static void report_removal(struct stack_pass *stack, const struct removal *remov
         .kind = removal->entry->kind,
         .ref = removal->entry->ref,
         .step = removal->is_kept ? STACK_READY : STACK_DELETING,
-        .message = removal->dependents > 0
-                       ? stack_printf(stack, "waiting for %u dependent(s)", removal->dependents)
-                       : removal->needed};
+        .message = removal->dependents == 0 ? removal->needed
+                   : stack_former_of(removal->entry->name).len > 0
+                       ? TT_STR("waiting for its dependent(s)")
+                       : stack_printf(stack, "waiting for %u dependent(s)", removal->dependents)};
 }
 
 /* Extends stack->states for the pruned entries, which follow the graph's resources. */
@@ -418,18 +496,23 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     size_t count = inventory.count + 1;
     *ret = (struct pruning){
         .all = tt_arena_alloc(stack->pass->arena, count * sizeof *ret->all),
-        .ready = tt_arena_alloc(stack->pass->arena, count * sizeof(struct removal *))};
-    if (ret->all == NULL || ret->ready == NULL) {
+        .ready = tt_arena_alloc(stack->pass->arena, count * sizeof(struct removal *)),
+        .formers = tt_arena_alloc(stack->pass->arena, count * sizeof *ret->formers)};
+    if (ret->all == NULL || ret->ready == NULL || ret->formers == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
     for (size_t i = 0; i < inventory.count; i++) { /* preserves the order by name */
         if (!is_current(stack, &inventory.items[i])) {
-            tt_retention_apply(stack->view.root, &inventory.items[i]);
+            tt_retention_apply(stack->retention, &inventory.items[i]);
             ret->all[ret->count++] =
                 (struct removal){.entry = &inventory.items[i], .needed = TT_STR("")};
         }
     }
     merge_duplicates(ret);
+    index_formers(ret);
+    if (stack->is_rollback) {
+        find_protecting_specs(stack, ret->all, ret->count);
+    }
     stack->awaits_parent = ret->count > 0 && has_undecided_parent(stack);
     bool has_managed = false;
     for (size_t i = 0; i < ret->count; i++) {

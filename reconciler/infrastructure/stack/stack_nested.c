@@ -325,7 +325,7 @@ static bool is_former(const struct stack_pass *stack, const struct tt_inventory_
     const struct tt_stack_id id = {entry->ref.ns, entry->ref.name};
     struct tt_inventory inventory = {0};
     bool is_found =
-        tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) && tt_str_find(entry->name, '@') >= 0;
+        tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) && stack_former_of(entry->name).len > 0;
     if (stack_is_stack(&entry->ref) && depth < STACK_NESTING_MAX &&
         tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != 0) {
         return true;

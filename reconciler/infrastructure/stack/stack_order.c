@@ -40,6 +40,7 @@ struct search {
     struct node **by_resource; /* by resource index; NULL without a row */
     size_t count;
     struct rank inputs, total;
+    struct tt_map *retention; /* owned; tt_retention_index of the planned Stack; may be NULL */
 };
 
 static int order_stack(struct ordering *ordering, struct stack_plan *plan, struct rank *rank,
@@ -70,8 +71,8 @@ static int add_deletion(struct search *search, const struct node *node, const st
 static bool may_delete(const struct search *search, struct tt_inventory_entry *entry)
 {
     const struct stack_pass *stack = search->ordering->stack;
-    tt_retention_apply(stack->view.root, entry);
-    tt_retention_apply(search->plan->root, entry);
+    tt_retention_apply(stack->retention, entry);
+    tt_retention_apply(search->retention, entry);
     return !entry->is_retained && !entry->is_protected &&
            !(stack->world.is_rollback && (entry->flags & TT_INVENTORY_ADOPTED)) &&
            (tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) || stack_is_stack(&entry->ref));
@@ -201,10 +202,12 @@ static int order_stack(struct ordering *ordering, struct stack_plan *plan, struc
                        struct tt_err *err)
 {
     struct search search = {.ordering = ordering, .plan = plan, .inputs = *rank, .total = *rank};
+    search.retention = tt_retention_index(plan->root);
     int r = read_nodes(&search, err);
     for (size_t i = 0; r == TT_OK && i < search.count; i++) {
         r = search.nodes[i].is_reached ? TT_OK : visit(&search, &search.nodes[i], err);
     }
+    tt_map_free(search.retention);
     *rank = search.total;
     return r;
 }

@@ -218,8 +218,8 @@ static int64_t flag_of(yyjson_mut_val *line)
 /* Writes the key of a line. The former object of a resource is listed as RESOURCE@OBJECT. */
 static struct tt_str key_of(yyjson_mut_val *line, struct tt_buf *key)
 {
-    struct tt_str rest = tt_json_mut_get_text(line, "resource"), resource = rest;
-    (void)tt_str_cut(&rest, '@', &resource); /* there may be no '@' */
+    struct tt_str row = tt_json_mut_get_text(line, "resource"), former = stack_former_of(row);
+    struct tt_str resource = former.len > 0 ? former : row;
     tt_buf_reset(key);
     tt_buf_printf(key, "%.*s/%.*s/%.*s", TT_STR_ARG(tt_json_mut_get_str(line, "stack")),
                   TT_STR_ARG(resource), TT_STR_ARG(tt_json_mut_get_text(line, "kind")));
