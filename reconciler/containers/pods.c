@@ -1,11 +1,15 @@
 /* Pod helpers shared by the container controllers. */
 #include "reconciler/containers/pods.h"
 
+#include "base/clock_filter.h"
 #include "lib/json/build.h"
+#include "model/object/selector.h"
 
 /* About three thousand years. Longer tolerations count as forever, because they would overflow in
  * nanoseconds. */
 #define TOLERATION_SECONDS_MAX INT64_C(100000000000)
+
+enum { REPLACE_DELAY_MS = 5000 }; /* minimum age of a finished pod before it is replaced */
 
 bool pod_is_active(const struct tt_view *pod)
 {
@@ -31,6 +35,27 @@ bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint
     }
     *ret_wait_ms = due - now_ms;
     return false;
+}
+
+uint64_t pod_age_ms(const struct tt_view *pod, uint64_t now_ms)
+{
+    uint64_t created_ms;
+    if (!tt_time_parse(tt_view_str(pod, "metadata.creationTimestamp"), &created_ms) ||
+        tt_time_is_future(created_ms, now_ms)) {
+        return UINT64_MAX;
+    }
+    return now_ms > created_ms ? now_ms - created_ms : 0;
+}
+
+int pod_delay_replacement(struct tt_pass *pass, const struct tt_item *pod, bool *ret_is_delayed,
+                          struct tt_err *err)
+{
+    struct tt_view view;
+    int r = tt_pass_peek(pass, pod, &view, err);
+    uint64_t age_ms = r == TT_OK ? pod_age_ms(&view, pass->now_ms) : UINT64_MAX;
+    *ret_is_delayed = age_ms < REPLACE_DELAY_MS;
+    tt_pass_requeue_after(pass, *ret_is_delayed ? REPLACE_DELAY_MS - age_ms : 0);
+    return r;
 }
 
 static bool tolerates(yyjson_val *toleration, yyjson_val *taint)
@@ -162,6 +187,33 @@ bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
     return tt_json_put_str(doc, entries, tt_str_c(name), value);
 }
 
+int workload_selector(struct tt_arena *arena, const struct tt_view *workload,
+                      const struct tt_label_selector **ret_selector, struct tt_err *err)
+{
+    yyjson_val *selector = tt_json_get(workload->root, "spec.selector");
+    if (workload->ref.group.len > 0) {
+        return tt_label_selector_ifrom(arena, selector, ret_selector, err);
+    }
+    /* A ReplicationController has a plain label map as its selector, without matchLabels. */
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *wrapped = TT_JSON_BUILD(doc, "{matchLabels: %}", TT_IN(selector));
+    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, ret_selector, err)
+                           : TT_FAIL(err, TT_ETOOLARGE, "read the selector: memory limit exceeded");
+}
+
+static int check_selected(struct tt_pass *pass, const struct tt_view *owner, yyjson_val *pod,
+                          struct tt_err *err)
+{
+    const struct tt_label_selector *selector = NULL;
+    int r = workload_selector(pass->arena, owner, &selector, err);
+    if (r != TT_OK || tt_label_selector_imatch(selector, tt_json_get(pod, "metadata.labels"))) {
+        return r;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "the labels of the new pod do not match spec.selector; check the selector and "
+                   "the mutating webhooks and policies for pods");
+}
+
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err)
 {
@@ -170,7 +222,7 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
     if (pod == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    int r = tt_pass_create(pass, kind, owner->ref.ns, pod, err);
+    int r = tt_reviewed_create(pass, owner, kind, pod, check_selected, err);
     if (r == TT_OK) {
         tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulCreate", "Created pod: %.*s",
                       TT_STR_ARG(tt_pass_written_name(pass)));

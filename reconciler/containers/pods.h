@@ -15,6 +15,13 @@ bool pod_is_active(const struct tt_view *pod);
  * *ret_wait_ms is the remaining time for a Ready pod that is not available yet, and otherwise 0. */
 bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint64_t now_ms,
                       uint64_t *ret_wait_ms);
+/* Returns the time since the pod's creation, or UINT64_MAX if the clock has jumped back since. */
+uint64_t pod_age_ms(const struct tt_view *pod, uint64_t now_ms);
+/* Reports whether a finished pod is too young to be deleted and replaced, and then requeues the
+ * key, so that a pod that fails immediately does not cause a hot loop. Invalidates the view of the
+ * last tt_pass_peek. */
+int pod_delay_replacement(struct tt_pass *pass, const struct tt_item *pod, bool *ret_is_delayed,
+                          struct tt_err *err) TT_MUST_USE;
 #define POD_TOLERATES_FOREVER UINT64_MAX
 /* The default toleration of not-ready and unreachable. */
 #define POD_DEFAULT_TOLERATION_MS UINT64_C(300000)
@@ -43,9 +50,15 @@ yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owne
  * "labels" or "annotations". Returns false if the arena is full. */
 bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
                         struct tt_str value);
+struct tt_label_selector;
+/* Builds the selector of a workload's spec.selector in the arena. */
+int workload_selector(struct tt_arena *arena, const struct tt_view *workload,
+                      const struct tt_label_selector **ret_selector,
+                      struct tt_err *err) TT_MUST_USE;
 /* Adds the creation of a pod to the pass and records an Event about its owner: SuccessfulCreate, or
  * FailedCreate for an error other than TT_EBUSY. A NULL pod means that the arena was full and
- * yields TT_ETOOLARGE without an Event. */
+ * yields TT_ETOOLARGE without an Event. Returns TT_EFORBIDDEN if admission rejects the pod, or if
+ * the owner's selector does not match the admitted pod. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of a pod, with its default grace period, to the pass and records a

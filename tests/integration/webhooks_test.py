@@ -394,6 +394,13 @@ class Webhooks(unittest.TestCase):
         patch(replicas=3)
         wait_for("the scaling", lambda: replicas() == [3])
 
+    def test_replica_set_with_a_mutated_template_is_not_created(self):
+        patch, replicas = self.mutated_deployment("loop", "/spec/template/metadata/annotations/by")
+        patch(template={"metadata": {"annotations": {"version": "2"}}})
+        events = "/api/v1/namespaces/loop/events"
+        wait_for("the Event", lambda: "changes its pod template" in self.call("GET", events).text)
+        self.assertEqual(len(replicas()), 1)
+
     def test_reverted_annotation_does_not_stall_a_rollout(self):
         patch, replicas = self.mutated_deployment("reverted", "/metadata/annotations/by")
         patch(template={"metadata": {"annotations": {"version": "2"}}},

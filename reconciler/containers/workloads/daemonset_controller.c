@@ -7,7 +7,6 @@
  *
  * With maxSurge, the new pod is created first and the old one is deleted when the new one is
  * available. Daemon pods tolerate the node condition taints. */
-#include "base/clock_filter.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/object/selector.h"
@@ -19,7 +18,6 @@
 enum {
     CHANGES_MAX = 50, /* creations, and also deletions, per pass */
     COUNT_MAX = 1 << 17,
-    REPLACE_DELAY_MS = 5000, /* minimum age of a finished pod before it is replaced */
     RETRY_MS = 5000,
 };
 
@@ -252,24 +250,11 @@ static bool is_new(const struct daemonset_pass *rec, const struct member *pod)
     return tt_str_eq(pod->hash, rec->revisions.newest.hash);
 }
 
-/* Deletes a finished pod once it is old enough, so that a pod that fails immediately does not cause
- * a hot loop. */
 static int delete_finished(struct daemonset_pass *rec, struct member *pod, struct tt_err *err)
 {
-    struct tt_view view;
-    uint64_t created_ms = 0;
-    int r = tt_pass_peek(rec->pass, pod->item, &view, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    /* Always present. */
-    (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"), &created_ms);
-    if (created_ms + REPLACE_DELAY_MS > rec->pass->now_ms &&
-        !tt_time_is_future(created_ms, rec->pass->now_ms)) {
-        rec->pass->requeue_after_ms = created_ms + REPLACE_DELAY_MS - rec->pass->now_ms;
-        return TT_OK;
-    }
-    return delete_pod(rec, pod, err);
+    bool is_delayed;
+    int r = pod_delay_replacement(rec->pass, pod->item, &is_delayed, err);
+    return r != TT_OK || is_delayed ? r : delete_pod(rec, pod, err);
 }
 
 /* Reports whether a node's second pod may stay: during a surge, it has one old and one new pod. */

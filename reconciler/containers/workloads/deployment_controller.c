@@ -118,11 +118,10 @@ static int64_t revision_of(const struct tt_view *set)
 }
 
 /* Returns a mutable copy of the owner's template without the pod-template-hash label. */
-static int template_of(struct deployment_pass *rec, const struct tt_view *owner,
-                       yyjson_mut_doc **ret_doc, struct tt_err *err)
+static int template_of(struct tt_pass *pass, yyjson_val *owner, yyjson_mut_doc **ret_doc,
+                       struct tt_err *err)
 {
-    int r =
-        tt_json_mutable(rec->pass->arena, tt_json_get(owner->root, "spec.template"), ret_doc, err);
+    int r = tt_json_mutable(pass->arena, tt_json_get(owner, "spec.template"), ret_doc, err);
     if (r == TT_OK) {
         yyjson_mut_val *labels =
             tt_json_mut_get(yyjson_mut_doc_get_root(*ret_doc), "metadata.labels");
@@ -131,14 +130,13 @@ static int template_of(struct deployment_pass *rec, const struct tt_view *owner,
     return r;
 }
 
-/* Sets *ret_same to whether the set's template produces the same pods as the Deployment's. They can
- * differ in form if different versions stored them. *completed caches the Deployment's side. */
-static int compare_template(struct deployment_pass *rec, const struct tt_view *set,
+/* Sets *ret_same to whether the set's template produces the same pods as `desired`. They can
+ * differ in form if different versions stored them. *completed caches the side of `desired`. */
+static int compare_template(struct tt_pass *pass, yyjson_mut_val *desired, yyjson_val *set,
                             yyjson_mut_val **completed, bool *ret_same, struct tt_err *err)
 {
     yyjson_mut_doc *doc;
-    yyjson_mut_val *desired = yyjson_mut_doc_get_root(rec->template_doc);
-    int r = template_of(rec, set, &doc, err);
+    int r = template_of(pass, set, &doc, err);
     if (r != TT_OK) {
         return r;
     }
@@ -149,11 +147,11 @@ static int compare_template(struct deployment_pass *rec, const struct tt_view *s
     }
     if (*completed == NULL) {
         *completed = tt_json_copy(doc, desired);
-        if (*completed == NULL || !tt_pod_template_complete(rec->pass->kinds, doc, *completed)) {
+        if (*completed == NULL || !tt_pod_template_complete(pass->kinds, doc, *completed)) {
             return TT_TOO_LARGE(err, "the pod template");
         }
     }
-    if (!tt_pod_template_complete(rec->pass->kinds, doc, template)) {
+    if (!tt_pod_template_complete(pass->kinds, doc, template)) {
         return TT_TOO_LARGE(err, "the pod template");
     }
     *ret_same = tt_json_equal(template, *completed);
@@ -168,13 +166,14 @@ static int find_new_set(struct deployment_pass *rec, struct tt_err *err)
     yyjson_mut_val *completed = NULL;
     int64_t found = INT64_MIN;
     rec->new_index = rec->set_count;
-    int r = template_of(rec, &rec->deployment, &rec->template_doc, err);
+    int r = template_of(rec->pass, rec->deployment.root, &rec->template_doc, err);
     for (size_t i = rec->set_count; r == TT_OK && i-- > 0;) {
         int64_t revision = revision_of(&rec->sets[i]);
         bool is_same = false;
         rec->revision_max = revision > rec->revision_max ? revision : rec->revision_max;
         if (revision >= found) {
-            r = compare_template(rec, &rec->sets[i], &completed, &is_same, err);
+            r = compare_template(rec->pass, yyjson_mut_doc_get_root(rec->template_doc),
+                                 rec->sets[i].root, &completed, &is_same, err);
         }
         if (is_same) {
             rec->new_index = i;
@@ -304,6 +303,23 @@ static void report_scaling(struct deployment_pass *rec, struct tt_str set, int64
                   TT_STR_ARG(set), (long long)from, (long long)to);
 }
 
+static int check_template(struct tt_pass *pass, const struct tt_view *deployment, yyjson_val *set,
+                          struct tt_err *err)
+{
+    yyjson_mut_doc *desired;
+    yyjson_mut_val *completed = NULL;
+    bool is_same = false;
+    int r = template_of(pass, deployment->root, &desired, err);
+    if (r == TT_OK) {
+        r = compare_template(pass, yyjson_mut_doc_get_root(desired), set, &completed, &is_same,
+                             err);
+    }
+    return r != TT_OK || is_same ? r
+                                 : TT_FAIL(err, TT_EFORBIDDEN,
+                                           "a mutating webhook changes its pod template; "
+                                           "mutate the Deployment or its pods instead");
+}
+
 static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct tt_err *err)
 {
     char hash[HASH_SIZE];
@@ -317,7 +333,7 @@ static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct 
     const struct tt_kind *kind =
         tt_kinds_kind(rec->pass->kinds, TT_STR("apps/v1"), TT_STR("ReplicaSet"));
     TT_ASSERT(kind != NULL);
-    int r = tt_pass_create(rec->pass, kind, rec->deployment.ref.ns, doc, err);
+    int r = tt_reviewed_create(rec->pass, &rec->deployment, kind, doc, check_template, err);
     if (r == TT_OK && replicas > 0) {
         report_scaling(rec, tt_pass_written_name(rec->pass), 0, replicas);
     } else if (r != TT_OK && r != TT_EBUSY) {

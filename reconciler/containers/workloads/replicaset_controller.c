@@ -4,14 +4,22 @@
  * missing pods (at most CREATE_MAX) or deletes the lowest-ranked surplus pods, and writes the
  * status. A terminating pod does not count, so its replacement starts immediately. All writes
  * commit against the set's own revision. If admission rejects pods, the ReplicaFailure condition
- * gives the reason and creation is retried every few seconds. */
+ * gives the reason and creation is retried every few seconds. If new pods keep failing, as when
+ * the node that the template names rejects them, creation backs off. */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 
+#include "base/intmath.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 
 enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000, SUFFIX_SIZE = 5 };
+enum {
+    FAILURE_WINDOW_MS = 3600 * 1000, /* failed pods that are older cause no backoff */
+    FAILURES_MIN = 3,                /* per missing pod, to start the backoff */
+    BACKOFF_MS_MIN = 2000,
+    BACKOFF_MS_MAX = 300 * 1000,
+};
 
 /* The data kept about one pod during a scan. */
 struct member {
@@ -28,6 +36,8 @@ struct replicaset_pass {
     int64_t ready;                            /* pods with condition Ready */
     int64_t available;                        /* pods ready for min_ready_seconds */
     int64_t min_ready_seconds;
+    int64_t failed;          /* owned pods that were created in FAILURE_WINDOW_MS and have failed */
+    uint64_t failed_age_ms;  /* of the youngest of them */
     struct tt_str rejection; /* why admission rejected a pod; "": no rejection */
     bool owners_changed;     /* pods were adopted or released: scale after the commit */
 };
@@ -64,6 +74,16 @@ static int add_member(struct replicaset_pass *rec, const struct tt_view *pod, st
     return TT_OK;
 }
 
+static void count_failure(struct replicaset_pass *rec, const struct tt_view *pod, bool is_owned)
+{
+    uint64_t age_ms = pod_age_ms(pod, rec->pass->now_ms);
+    if (is_owned && age_ms < FAILURE_WINDOW_MS && !tt_view_is_deleting(pod) &&
+        tt_str_eq_c(tt_view_str(pod, "status.phase"), "Failed")) {
+        rec->failed_age_ms = rec->failed == 0 ? age_ms : tt_u64_min(rec->failed_age_ms, age_ms);
+        rec->failed++;
+    }
+}
+
 static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct replicaset_pass *rec = ctx;
@@ -75,6 +95,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return TT_OK;
     }
     if (!pod_is_active(pod)) {
+        count_failure(rec, pod, owned);
         return TT_OK;
     }
     bool matches =
@@ -148,10 +169,30 @@ static int compare_rank(const void *left, const void *right)
     return tt_str_cmp(a->item->key, b->item->key);
 }
 
+/* Returns how long the creation of `missing` pods must wait. The delay counts from the creation of
+ * the youngest failed pod, so a pod that fails after it has run for a while is replaced at once. */
+static uint64_t backoff_ms(const struct replicaset_pass *rec, int64_t missing)
+{
+    int64_t failures = missing > 0 ? rec->failed / missing : 0;
+    if (failures < FAILURES_MIN) {
+        return 0;
+    }
+    uint64_t doublings = tt_u64_min((uint64_t)(failures - FAILURES_MIN), 16);
+    uint64_t delay_ms = tt_u64_min((uint64_t)BACKOFF_MS_MIN << doublings, BACKOFF_MS_MAX);
+    return delay_ms > rec->failed_age_ms ? delay_ms - rec->failed_age_ms : 0;
+}
+
 static int scale(struct replicaset_pass *rec, struct tt_err *err)
 {
     int64_t desired = tt_view_i64(&rec->set, "spec.replicas", 1);
     int64_t missing = desired - (int64_t)rec->pod_count;
+    uint64_t wait_ms = backoff_ms(rec, missing);
+    if (wait_ms > 0) {
+        tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "BackOff",
+                      "Back-off creating pods, because recent pods have failed");
+        tt_pass_requeue_after(rec->pass, wait_ms);
+        return TT_OK;
+    }
     int r = TT_OK;
     for (int64_t i = 0; r == TT_OK && i < missing; i++) {
         if (i == CREATE_MAX) {
@@ -229,31 +270,12 @@ static int write_status(struct replicaset_pass *rec, struct tt_err *err)
     return tt_pass_update_status(rec->pass, &rec->set, &object, err);
 }
 
-/* A ReplicationController has a plain label map as its selector, without matchLabels. */
-static bool is_replication_controller(const struct tt_view *set)
-{
-    return set->ref.group.len == 0;
-}
-
-static int read_selector(struct replicaset_pass *rec, struct tt_err *err)
-{
-    struct tt_arena *arena = rec->pass->arena;
-    yyjson_val *selector = tt_json_get(rec->set.root, "spec.selector");
-    if (!is_replication_controller(&rec->set)) {
-        return tt_label_selector_ifrom(arena, selector, &rec->selector, err);
-    }
-    yyjson_mut_doc *doc = tt_json_new(arena);
-    yyjson_mut_val *wrapped = TT_JSON_BUILD(doc, "{matchLabels: %}", TT_IN(selector));
-    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, &rec->selector, err)
-                           : TT_FAIL(err, TT_ETOOLARGE, "read the selector: memory limit exceeded");
-}
-
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
     struct replicaset_pass rec = {.pass = pass, .set = *view};
     rec.min_ready_seconds = tt_view_i64(&rec.set, "spec.minReadySeconds", 0);
-    int r = read_selector(&rec, err);
+    int r = workload_selector(pass->arena, view, &rec.selector, err);
     if (r == TT_OK) {
         r = tt_controller_each_owned(self, pass, &rec.set, claim_pod, &rec, err);
     }

@@ -152,7 +152,7 @@ static int create_claim(const struct statefulset_pass *rec, yyjson_val *template
         ok = ok && put_metadata_entry(doc, "labels", yyjson_get_str(key), tt_json_str_of(value));
     }
     ok = ok && retention_init_claim(&rec->retention, doc);
-    int r = ok ? tt_pass_create(rec->pass, kind, rec->set.ref.ns, doc, err)
+    int r = ok ? tt_reviewed_create(rec->pass, &rec->set, kind, doc, NULL, err)
                : TT_FAIL(err, TT_ETOOLARGE, "create claim: memory limit exceeded");
     if (r != TT_OK && r != TT_EBUSY) {
         tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
@@ -315,6 +315,13 @@ static int delete_pod(struct statefulset_pass *rec, struct member *pod, struct t
     return r;
 }
 
+static int delete_finished(struct statefulset_pass *rec, struct member *pod, struct tt_err *err)
+{
+    bool is_delayed;
+    int r = pod_delay_replacement(rec->pass, pod->item, &is_delayed, err);
+    return r != TT_OK || is_delayed ? r : delete_pod(rec, pod, err);
+}
+
 /* Counts a pod whose deletion is blocked as unhealthy, so that an update does not skip it. */
 static bool is_healthy(const struct member *pod)
 {
@@ -355,7 +362,7 @@ static int scale_up(struct statefulset_pass *rec, struct tt_err *err)
             rec->changes++;
             r = create_if_free(rec, rec->first + (int64_t)i, err);
         } else if (pod->is_finished && !pod->is_deleting) {
-            r = delete_pod(rec, pod, err);
+            r = delete_finished(rec, pod, err);
         } else if (pod->is_unscheduled && !pod->is_deleting) {
             r = recreate_claims(rec, pod, err);
         }

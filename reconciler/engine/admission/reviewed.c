@@ -119,6 +119,33 @@ static bool needs_review(const struct tt_pass *pass, const struct tt_view *view,
            (operation == TT_REVIEW_UPDATE && policies_match(pass, &webhooks->mutating, &review));
 }
 
+int tt_reviewed_create(struct tt_pass *pass, const struct tt_view *owner,
+                       const struct tt_kind *kind, yyjson_mut_doc *doc, tt_created_check_fn *check,
+                       struct tt_err *err)
+{
+    size_t write_count = pass->write_count, side_write_count = pass->side_write_count;
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
+    memcpy(side_writes, pass->side_writes, sizeof side_writes);
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_pass_create(pass, kind, owner->ref.ns, doc, &why);
+    if (r == TT_OK && check != NULL && !pass->is_pending) {
+        yyjson_doc *admitted;
+        r = tt_json_read(pass->arena, pass->writes[write_count].json, &admitted, &why);
+        if (r == TT_OK) {
+            r = check(pass, owner, yyjson_doc_get_root(admitted), &why);
+        }
+        if (r != TT_OK) {
+            tt_pass_truncate(pass, write_count);
+            pass->side_write_count = side_write_count; /* such as the charge to a quota */
+            memcpy(pass->side_writes, side_writes, sizeof side_writes);
+        }
+    }
+    bool is_limit = r == TT_EBUSY || r == TT_ETOOLARGE || r == TT_ENOSPACE;
+    return r == TT_OK ? TT_OK
+                      : TT_FAIL(err, is_limit ? r : TT_EFORBIDDEN, "%s", tt_err_cause(&why));
+}
+
 int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
 {
     struct tt_round *round = pass->round;

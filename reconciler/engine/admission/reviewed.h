@@ -1,5 +1,5 @@
-/* Submits the deletions and updates that a controller makes on its own behalf to the admission
- * policies and webhooks, in rounds (round.h).
+/* Submits the writes that a controller makes on its own behalf to the admission policies and
+ * webhooks. Deletions and updates are submitted in rounds (round.h).
  *
  * A write is *blocked* if admission denies it, if a webhook call fails, or if it waits for a later
  * pass of the round. A blocked write is not an error: the pass continues, and its key is requeued.
@@ -18,6 +18,16 @@
  * of this file require that. The declaration must set reconcile_object, and no finalizer. */
 struct tt_controller *tt_reviewed_controller_new(const struct tt_controller *declaration);
 
+/* Fails if `owner` would not recognize `admitted`, its new object in the form to be stored. The
+ * controller would create such an object again in every pass. */
+typedef int tt_created_check_fn(struct tt_pass *pass, const struct tt_view *owner,
+                                yyjson_val *admitted, struct tt_err *err);
+/* Calls tt_pass_create in the namespace of `owner`, and discards the write if `check`, which may be
+ * NULL, fails. Returns TT_EFORBIDDEN and the cause for every rejection, whatever status a policy or
+ * webhook chose, and for a failed webhook call. */
+int tt_reviewed_create(struct tt_pass *pass, const struct tt_view *owner,
+                       const struct tt_kind *kind, yyjson_mut_doc *doc, tt_created_check_fn *check,
+                       struct tt_err *err) TT_MUST_USE;
 /* Reviews the deletion of an existing object. Returns TT_ECONFLICT and the reason for a denial, and
  * TT_EPENDING if the object must wait for another pass. */
 int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view,

@@ -1,5 +1,5 @@
-/* Tests that the deletions and updates of workload controllers pass admission policies. The test
- * acts as the nodes. */
+/* Tests how workload controllers handle writes that admission policies deny or mutate, and pods
+ * that nodes reject. The test acts as the nodes. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "api/admission/review.h"
@@ -47,7 +47,9 @@ static bool step(struct world *world, size_t i)
     assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
     tt_reviews_begin(&reviews, &webhooks);
     pass->reviews = &reviews;
-    int r = tt_controller_reconcile(world->controllers[i], pass, key, NULL);
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
     assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0));
     if (r == TT_EBUSY || pass->requeue_after_ms > 0) {
         uint64_t due_ms = world->now_ms + (r == TT_EBUSY ? 0 : pass->requeue_after_ms);
@@ -122,6 +124,19 @@ static void enforce(struct world *world, const char *operation, const char *reso
            SPEC("'policyName':'x','validationActions':['Deny']"));
 }
 
+/* Creates a policy that replaces the value at `pointer` in new objects. */
+static void mutate(struct world *world, const char *resource, const char *pointer)
+{
+    TT_AUTO_FREE char *policy = tt_xasprintf(
+        SPEC("'matchConstraints':{'resourceRules':[{'apiGroups':['*'],'apiVersions':['*'],"
+             "'operations':['CREATE'],'resources':['%s']}]},'reinvocationPolicy':'Never',"
+             "'mutations':[{'patchType':'JSONPatch','jsonPatch':{'expression':"
+             "'[JSONPatch{op: \\'replace\\', path: \\'%s\\', value: \\'other\\'}]'}}]"),
+        resource, pointer);
+    create(world, ADMISSION "/v1", "MutatingAdmissionPolicy", "", policy);
+    create(world, ADMISSION "/v1", "MutatingAdmissionPolicyBinding", "", SPEC("'policyName':'x'"));
+}
+
 /* Removes the policy's binding, and runs the controllers until they have noticed. */
 static void lift(struct world *world)
 {
@@ -167,7 +182,7 @@ static int collect_name(void *ctx, const struct tt_view *view, struct tt_err *er
     return TT_OK;
 }
 
-static void start_pods(struct world *world)
+static void set_pod_statuses(struct world *world, const char *status)
 {
     const struct tt_object_ref all = world_ref("", "pods", NS, "");
     TT_AUTO(tt_pass) pass = world_pass(world);
@@ -175,11 +190,33 @@ static void start_pods(struct world *world)
     tt_buf_init(&names, 1 << 16);
     assert_int_equal(tt_pass_each(pass, &all, collect_name, &names, NULL), 0);
     for (size_t at = 0; at < names.len; at += strlen(names.ptr + at) + 1) {
-        set_field(world, world_ref("", "pods", NS, names.ptr + at), "status",
-                  "{'phase':'Running','conditions':[{'type':'Ready','status':'True',"
-                  "'lastTransitionTime':'2023-11-14T22:13:20Z'}]}");
+        set_field(world, world_ref("", "pods", NS, names.ptr + at), "status", status);
     }
     run(world, 1);
+}
+
+static void start_pods(struct world *world)
+{
+    set_pod_statuses(world, "{'phase':'Running','conditions':[{'type':'Ready','status':'True',"
+                            "'lastTransitionTime':'2023-11-14T22:13:20Z'}]}");
+}
+
+/* Fails all pods once per second. */
+static void fail_pods(struct world *world, int seconds)
+{
+    for (int i = 0; i < seconds; i++) {
+        set_pod_statuses(world, "{'phase':'Failed'}");
+    }
+}
+
+static size_t count_events(struct world *world, const char *text)
+{
+    size_t found = 0;
+    struct tt_str rest = tt_buf_view(&world->events);
+    for (ptrdiff_t at; (at = tt_str_find_str(rest, tt_str_c(text))) >= 0; found++) {
+        rest = tt_str_skip(rest, (size_t)at + 1);
+    }
+    return found;
 }
 
 static void set_image(struct world *world, const char *resource)
@@ -198,12 +235,8 @@ static void denied_deletion_is_reported_and_backs_off(void **state)
     set_field(world, world_ref("apps", "replicasets", NS, "x"), "spec.replicas", "0");
     run(world, 60);
     assert_int_equal(pods(world), 1);
-    size_t attempts = 0;
-    struct tt_str rest = tt_buf_view(&world->events);
-    const struct tt_str event = TT_STR("ReplicaSet/x Warning FailedDelete Error deleting pods/x-");
-    for (ptrdiff_t at; (at = tt_str_find_str(rest, event)) >= 0; attempts++) {
-        rest = tt_str_skip(rest, (size_t)at + 1);
-    }
+    size_t attempts =
+        count_events(world, "ReplicaSet/x Warning FailedDelete Error deleting pods/x-");
     assert_int_equal(attempts, 5); /* after 0, 2, 6, 14 and 30 seconds */
     lift(world);
     assert_int_equal(pods(world), 0);
@@ -364,6 +397,60 @@ static void cron_job_does_not_replace_a_denied_job(void **state)
     assert_true(world_has_event(world, "CronJob/x Normal SuccessfulDelete"));
 }
 
+/* A policy denies with 422 by default, and a webhook with 400. */
+static void denied_pod_does_not_freeze_the_status(void **state)
+{
+    struct world *world = *state;
+    enforce(world, "CREATE", "pods", "false");
+    create(world, "apps/v1", "Deployment", NS, SPEC(TEMPLATE));
+    create(world, "apps/v1", "StatefulSet", NS, SPEC(TEMPLATE));
+    create(world, "batch/v1", "Job", NS, SPEC("'activeDeadlineSeconds':3," JOB_TEMPLATE));
+    run(world, 10);
+    assert_int_equal(count(world, "apps", "deployments", "ReplicaFailure"), 1);
+    assert_int_equal(count(world, "apps", "statefulsets", "observedGeneration"), 1);
+    assert_int_equal(count(world, "batch", "jobs", "DeadlineExceeded"), 1);
+    lift(world);
+    assert_int_equal(pods(world), 2);
+}
+
+static void pod_that_leaves_the_selector_is_not_created(void **state)
+{
+    struct world *world = *state;
+    mutate(world, "pods", "/metadata/labels/app");
+    create(world, "v1", "ResourceQuota", NS, SPEC("'hard':{'pods':'9'}"));
+    set_field(world, world_ref("", "resourcequotas", NS, "x"), "status",
+              "{'hard':{'pods':'9'},'used':{'pods':'0'}}");
+    create(world, "apps/v1", "ReplicaSet", NS, SPEC(TEMPLATE));
+    run(world, 10);
+    assert_int_equal(pods(world), 0);
+    assert_int_equal(count(world, "apps", "replicasets", "do not match spec.selector"), 1);
+    assert_int_equal(count(world, "", "resourcequotas", "'used':{'pods':'0'}"), 1);
+}
+
+static void replica_set_backs_off_while_new_pods_fail(void **state)
+{
+    struct world *world = *state;
+    create(world, "apps/v1", "ReplicaSet", NS, SPEC(TEMPLATE));
+    run(world, 1);
+    fail_pods(world, 40);
+    assert_int_equal(pods(world), 7); /* three at once, then after 2, 4, 8 and 16 seconds */
+    assert_true(world_has_event(world, "ReplicaSet/x Warning BackOff"));
+    run(world, 30);
+    assert_int_equal(pods(world), 8);
+    run(world, 70);
+    fail_pods(world, 1); /* the pod is older than the delay */
+    assert_int_equal(pods(world), 9);
+}
+
+static void stateful_set_delays_the_replacement_of_a_young_pod(void **state)
+{
+    struct world *world = *state;
+    create(world, "apps/v1", "StatefulSet", NS, SPEC(TEMPLATE));
+    run(world, 1);
+    fail_pods(world, 12);
+    assert_int_equal(count_events(world, "SuccessfulCreate"), 3);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -380,6 +467,10 @@ int main(void)
         TEST(job_stays_active_while_its_pod_is_denied),
         TEST(expiry_of_a_job_passes_admission),
         TEST(cron_job_does_not_replace_a_denied_job),
+        TEST(denied_pod_does_not_freeze_the_status),
+        TEST(pod_that_leaves_the_selector_is_not_created),
+        TEST(replica_set_backs_off_while_new_pods_fail),
+        TEST(stateful_set_delays_the_replacement_of_a_young_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -697,7 +697,7 @@ static void pod_creation_failure_is_reported(void **state)
     struct tt_err err;
     tt_err_init(&err);
     struct tt_controller *sets = world->controllers[1];
-    assert_int_equal(tt_controller_reconcile(sets, pass, TT_STR("default/bad"), &err), TT_EINVALID);
+    assert_int_equal(tt_controller_reconcile(sets, pass, TT_STR("default/bad"), &err), TT_OK);
     assert_int_equal(pass->event_count, 1);
     assert_string_equal(pass->events[0].reason, "FailedCreate");
     assert_true(pass->events[0].warning);
