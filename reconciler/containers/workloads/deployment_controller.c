@@ -14,12 +14,11 @@
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"
-#include "model/kinds/core/normalize.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/rollout.h"
+#include "reconciler/containers/workloads/template.h"
 
-#define HASH_LABEL     "pod-template-hash"
 #define REVISION_LABEL "deployment.kubernetes.io/revision"
 
 /* The Deployment's size when the set was last scaled. A different value indicates a scaling
@@ -36,7 +35,7 @@ static const char *const own_annotations[] = {
     MAX_ANNOTATION,
 };
 
-enum { SETS_MAX = 256, HASH_SIZE = 11 };
+enum { SETS_MAX = 256, HASH_SIZE = 11, RETRY_MS = 5000 };
 
 struct deployment_pass {
     const struct tt_controller *controller; /* borrowed */
@@ -45,6 +44,7 @@ struct deployment_pass {
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
     bool adopted;                             /* a set was adopted: continue after the commit */
     bool is_blocked;                          /* admission blocks the scaling of a set */
+    bool is_rejected;                         /* admission rejects the new set */
     yyjson_mut_doc *template_doc;             /* the Deployment's template, mutable */
     struct tt_view sets[SETS_MAX];            /* owned sets, oldest first */
     size_t set_count;
@@ -117,47 +117,6 @@ static int64_t revision_of(const struct tt_view *set)
     return revision < INT64_MAX ? revision : INT64_MAX - 1; /* callers add 1 */
 }
 
-/* Returns a mutable copy of the owner's template without the pod-template-hash label. */
-static int template_of(struct tt_pass *pass, yyjson_val *owner, yyjson_mut_doc **ret_doc,
-                       struct tt_err *err)
-{
-    int r = tt_json_mutable(pass->arena, tt_json_get(owner, "spec.template"), ret_doc, err);
-    if (r == TT_OK) {
-        yyjson_mut_val *labels =
-            tt_json_mut_get(yyjson_mut_doc_get_root(*ret_doc), "metadata.labels");
-        (void)tt_json_remove(labels, TT_STR(HASH_LABEL)); /* absent on the Deployment itself */
-    }
-    return r;
-}
-
-/* Sets *ret_same to whether the set's template produces the same pods as `desired`. They can
- * differ in form if different versions stored them. *completed caches the side of `desired`. */
-static int compare_template(struct tt_pass *pass, yyjson_mut_val *desired, yyjson_val *set,
-                            yyjson_mut_val **completed, bool *ret_same, struct tt_err *err)
-{
-    yyjson_mut_doc *doc;
-    int r = template_of(pass, set, &doc, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    yyjson_mut_val *template = yyjson_mut_doc_get_root(doc);
-    *ret_same = tt_json_equal(template, desired);
-    if (*ret_same) {
-        return TT_OK;
-    }
-    if (*completed == NULL) {
-        *completed = tt_json_copy(doc, desired);
-        if (*completed == NULL || !tt_pod_template_complete(pass->kinds, doc, *completed)) {
-            return TT_TOO_LARGE(err, "the pod template");
-        }
-    }
-    if (!tt_pod_template_complete(pass->kinds, doc, template)) {
-        return TT_TOO_LARGE(err, "the pod template");
-    }
-    *ret_same = tt_json_equal(template, *completed);
-    return TT_OK;
-}
-
 /* Finds the set with the Deployment's template. Of several, the one with the highest revision has
  * the pods. The search starts at the youngest set, which usually makes other comparisons
  * unnecessary. */
@@ -166,13 +125,13 @@ static int find_new_set(struct deployment_pass *rec, struct tt_err *err)
     yyjson_mut_val *completed = NULL;
     int64_t found = INT64_MIN;
     rec->new_index = rec->set_count;
-    int r = template_of(rec->pass, rec->deployment.root, &rec->template_doc, err);
+    int r = template_copy(rec->pass, rec->deployment.root, &rec->template_doc, err);
     for (size_t i = rec->set_count; r == TT_OK && i-- > 0;) {
         int64_t revision = revision_of(&rec->sets[i]);
         bool is_same = false;
         rec->revision_max = revision > rec->revision_max ? revision : rec->revision_max;
         if (revision >= found) {
-            r = compare_template(rec->pass, yyjson_mut_doc_get_root(rec->template_doc),
+            r = template_compare(rec->pass, yyjson_mut_doc_get_root(rec->template_doc),
                                  rec->sets[i].root, &completed, &is_same, err);
         }
         if (is_same) {
@@ -303,23 +262,6 @@ static void report_scaling(struct deployment_pass *rec, struct tt_str set, int64
                   TT_STR_ARG(set), (long long)from, (long long)to);
 }
 
-static int check_template(struct tt_pass *pass, const struct tt_view *deployment, yyjson_val *set,
-                          struct tt_err *err)
-{
-    yyjson_mut_doc *desired;
-    yyjson_mut_val *completed = NULL;
-    bool is_same = false;
-    int r = template_of(pass, deployment->root, &desired, err);
-    if (r == TT_OK) {
-        r = compare_template(pass, yyjson_mut_doc_get_root(desired), set, &completed, &is_same,
-                             err);
-    }
-    return r != TT_OK || is_same ? r
-                                 : TT_FAIL(err, TT_EFORBIDDEN,
-                                           "a mutating webhook changes its pod template; "
-                                           "mutate the Deployment or its pods instead");
-}
-
 static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct tt_err *err)
 {
     char hash[HASH_SIZE];
@@ -333,12 +275,18 @@ static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct 
     const struct tt_kind *kind =
         tt_kinds_kind(rec->pass->kinds, TT_STR("apps/v1"), TT_STR("ReplicaSet"));
     TT_ASSERT(kind != NULL);
-    int r = tt_reviewed_create(rec->pass, &rec->deployment, kind, doc, check_template, err);
+    int r = tt_reviewed_create(rec->pass, &rec->deployment, kind, doc, template_check_set, err);
     if (r == TT_OK && replicas > 0) {
         report_scaling(rec, tt_pass_written_name(rec->pass), 0, replicas);
     } else if (r != TT_OK && r != TT_EBUSY) {
         tt_pass_event(rec->pass, &rec->deployment, TT_EVENT_WARNING, "ReplicaSetCreateError",
                       "Failed to create new replica set: %s", tt_err_cause(err));
+    }
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
+        rec->is_rejected = rec->is_blocked = true;
+        tt_pass_requeue_after(rec->pass, RETRY_MS);
+        tt_err_init(err);
+        return TT_OK;
     }
     return r;
 }
@@ -565,6 +513,13 @@ static bool is_deadline_exceeded(struct deployment_pass *rec, struct tt_str mess
     return true;
 }
 
+static const char *progress_reason(bool is_complete, bool is_late)
+{
+    return is_complete ? "NewReplicaSetAvailable"
+           : is_late   ? "ProgressDeadlineExceeded"
+                       : "ReplicaSetUpdated";
+}
+
 static bool put_conditions(struct deployment_pass *rec, struct tt_object *object,
                            const struct counts *counts)
 {
@@ -588,15 +543,17 @@ static bool put_conditions(struct deployment_pass *rec, struct tt_object *object
     bool late = !complete && is_deadline_exceeded(rec, tt_str_c(text));
     struct tt_condition progressing = {.type = "Progressing",
                                        .status = late ? "False" : "True",
-                                       .reason = complete ? "NewReplicaSetAvailable"
-                                                 : late   ? "ProgressDeadlineExceeded"
-                                                          : "ReplicaSetUpdated",
+                                       .reason = progress_reason(complete, late),
                                        .message = tt_str_c(text)};
     if (rec->limits.paused && !complete) {
         progressing.status = "Unknown";
         progressing.reason = "DeploymentPaused";
     }
-    if (starts_rollout(rec)) {
+    if (rec->is_rejected) { /* the cause may differ in each attempt, and each write causes a pass */
+        progressing.status = "False";
+        progressing.reason = "ReplicaSetCreateError";
+        progressing.message = TT_STR("Failed to create new replica set; see the Events.");
+    } else if (starts_rollout(rec)) {
         /* Renews lastUpdateTime, from which the deadline counts, even if the counts are equal. */
         (void)tt_json_remove(tt_object_condition(object, "Progressing"), TT_STR("message"));
     }

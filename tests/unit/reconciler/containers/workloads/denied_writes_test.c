@@ -413,6 +413,23 @@ static void denied_pod_does_not_freeze_the_status(void **state)
     assert_int_equal(pods(world), 2);
 }
 
+static void denied_set_is_reported_and_keeps_the_old_pods(void **state)
+{
+    struct world *world = *state;
+    create(world, "apps/v1", "Deployment", NS,
+           SPEC("'strategy':{'rollingUpdate':{'maxUnavailable':1}}," TEMPLATE));
+    run(world, 1);
+    enforce(world, "CREATE", "replicasets", "false");
+    set_image(world, "deployments");
+    run(world, 20);
+    assert_int_equal(count(world, "apps", "deployments", "ReplicaSetCreateError"), 1);
+    assert_in_range(count_events(world, "ReplicaSetCreateError"), 4, 7);
+    assert_int_equal(pods(world), 1);
+    lift(world);
+    assert_int_equal(count(world, "apps", "deployments", "ReplicaSetCreateError"), 0);
+    assert_int_equal(count(world, "", "pods", "i:2"), 1);
+}
+
 static void pod_that_leaves_the_selector_is_not_created(void **state)
 {
     struct world *world = *state;
@@ -468,6 +485,7 @@ int main(void)
         TEST(expiry_of_a_job_passes_admission),
         TEST(cron_job_does_not_replace_a_denied_job),
         TEST(denied_pod_does_not_freeze_the_status),
+        TEST(denied_set_is_reported_and_keeps_the_old_pods),
         TEST(pod_that_leaves_the_selector_is_not_created),
         TEST(replica_set_backs_off_while_new_pods_fail),
         TEST(stateful_set_delays_the_replacement_of_a_young_pod),
