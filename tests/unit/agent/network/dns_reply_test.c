@@ -250,9 +250,44 @@ static void malformed_query_is_ignored(void **state)
     assert_int_equal(dns_reply(fixture->services, TT_STR(""), 512, &out), DNS_IGNORED);
 }
 
+/* Relays a response in which the name of the last record is a chain of `pointer_count` pointers. */
+static enum dns_outcome relay_chain(size_t pointer_count)
+{
+    enum { DATA_SIZE = 1000 };
+    TT_AUTO_BUF struct tt_buf response;
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&response, 65535);
+    tt_buf_init(&out, 65535);
+    tt_buf_str(&response, TT_STR("\0\0\x81\x80\0\1\0\2\0\0\0\0\1q\0\0\1\0\1"));
+    tt_buf_str(&response, TT_STR("\0\0\x0a\0\1\0\0\0\5\x03\xe8")); /* a NULL record */
+    size_t end = response.len + DATA_SIZE, target = 12;
+    for (size_t i = 1; response.len <= end; i++) {
+        size_t at = response.len;
+        size_t next = i < pointer_count || at == end ? target : at; /* unused data forms cycles */
+        tt_buf_char(&response, (char)(0xc0 | next >> 8));
+        tt_buf_char(&response, (char)(next & 255));
+        target = i < pointer_count ? at : target;
+    }
+    tt_buf_str(&response, TT_STR("\0\1\0\1\0\0\0\5\0\4\1\2\3\4"));
+    struct tt_str query = TT_STR("\0\0\1\0\0\1\0\0\0\0\0\0\1q\0\0\1\0\1");
+    enum dns_outcome outcome = dns_reply_alias(query, tt_buf_view(&response), 0, &out);
+    response.ptr[2] = 1; /* the same message as a query */
+    assert_int_equal(dns_reply(NULL, tt_buf_view(&response), 0, &out),
+                     outcome == DNS_RESOLVED ? DNS_EXTERNAL : DNS_IGNORED);
+    return outcome;
+}
+
+static void long_chains_of_compression_pointers_are_rejected(void **state)
+{
+    (void)state;
+    assert_int_equal(relay_chain(100), DNS_RESOLVED);
+    assert_int_equal(relay_chain(200), DNS_IGNORED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_chains_of_compression_pointers_are_rejected),
         cmocka_unit_test_setup_teardown(srv_and_ptr_records_resolve, set_up, tear_down),
         cmocka_unit_test_setup_teardown(service_and_pod_names_resolve, set_up, tear_down),
         cmocka_unit_test_setup_teardown(unknown_names_return_nxdomain, set_up, tear_down),
