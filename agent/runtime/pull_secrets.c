@@ -3,11 +3,18 @@
  * the image name wins. */
 #include "agent/runtime/pull_secrets.h"
 
+enum {
+    TEXT_SIZE_MAX = 2 << 20, /* base64 of all Secrets of a pod; they are parsed on the loop */
+    ARENA_CHUNK = 16 << 10,
+    ARENA_MAX = 64 << 20,
+};
+
 struct search {
-    struct tt_arena *arena; /* the caller's; holds all strings */
-    struct tt_str image;    /* image name, including the registry */
-    size_t best;            /* length of the best match so far */
-    struct rt_auth *auth;   /* the caller's; credentials of the best match */
+    struct tt_arena *arena;       /* holds all strings until the search ends */
+    size_t text_size;             /* base64 seen so far */
+    struct tt_str image;          /* image name, including the registry */
+    size_t best;                  /* length of the best match so far */
+    struct tt_str user, password; /* of the best match */
 };
 
 /* Returns the image name with its registry, which defaults to docker.io. */
@@ -38,9 +45,9 @@ static struct tt_str registry_of(struct tt_str key)
                : key;
 }
 
-static const char *copy(const struct search *search, struct tt_str text)
+static const char *copy(struct tt_arena *arena, struct tt_str text)
 {
-    return tt_arena_strndup(search->arena, text.ptr != NULL ? text.ptr : "", text.len);
+    return tt_arena_strndup(arena, text.ptr != NULL ? text.ptr : "", text.len);
 }
 
 /* Decodes base64. Returns TT_STR_NONE if it is invalid or the arena is full. */
@@ -68,8 +75,8 @@ static void consider(struct search *search, struct tt_str key, yyjson_val *entry
         }
     }
     search->best = registry.len;
-    search->auth->user = copy(search, user);
-    search->auth->password = copy(search, password);
+    search->user = user;
+    search->password = password;
 }
 
 static void search_secret(struct search *search, yyjson_val *secret)
@@ -77,7 +84,9 @@ static void search_secret(struct search *search, yyjson_val *secret)
     yyjson_val *data = yyjson_obj_get(secret, "data");
     yyjson_val *config = yyjson_obj_get(data, ".dockerconfigjson");
     yyjson_val *old = yyjson_obj_get(data, ".dockercfg");
-    struct tt_str text = decode(search, tt_json_str_of(config != NULL ? config : old));
+    struct tt_str base64 = tt_json_str_of(config != NULL ? config : old);
+    search->text_size += base64.len;
+    struct tt_str text = search->text_size <= TEXT_SIZE_MAX ? decode(search, base64) : TT_STR_NONE;
     yyjson_doc *doc = NULL;
     size_t index;
     size_t count;
@@ -105,8 +114,10 @@ int pull_secrets_find(const struct env_context *context, const char *image, stru
     if (yyjson_arr_size(list) == 0) {
         return TT_OK;
     }
-    tt_arena_hold_secret(arena);
-    struct search search = {.arena = arena, .image = full_name(arena, image), .auth = ret_auth};
+    /* The caller keeps its arena during the pull, so that arena receives only the result. */
+    TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    tt_arena_hold_secret(scratch);
+    struct search search = {.arena = scratch, .image = full_name(scratch, image)};
     yyjson_arr_foreach(list, index, count, item)
     {
         const struct ref_query query = {
@@ -118,7 +129,17 @@ int pull_secrets_find(const struct env_context *context, const char *image, stru
         }
         search_secret(&search, secret);
     }
-    return TT_OK;
+    if (search.text_size > TEXT_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod's imagePullSecrets exceed 1.5 MiB in total");
+    }
+    if (search.best == 0) {
+        return TT_OK;
+    }
+    tt_arena_hold_secret(arena);
+    *ret_auth = (struct rt_auth){copy(arena, search.user), copy(arena, search.password)};
+    return ret_auth->user != NULL && ret_auth->password != NULL
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the registry credential");
 }
 
 enum rt_image_policy pull_policy(const struct pod_container *container)

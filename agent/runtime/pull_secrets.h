@@ -11,7 +11,8 @@
 #include "agent/pod/env.h"
 
 /* Finds the registry credentials for `image` in the pod's imagePullSecrets; the longest matching
- * registry prefix wins. Succeeds with ret_auth->user NULL if none matches. */
+ * registry prefix wins. Succeeds with ret_auth->user NULL if none matches. Returns
+ * TT_ETOOLARGE if the Secrets' registry configurations exceed 1.5 MiB in total. */
 int pull_secrets_find(const struct env_context *context, const char *image, struct tt_arena *arena,
                       struct rt_auth *ret_auth, struct tt_err *err) TT_MUST_USE;
 /* Returns the container's imagePullPolicy. As in Kubernetes, the default is Always for a :latest or

@@ -94,9 +94,50 @@ static void malformed_secrets_are_skipped(void **state)
     tt_arena_free(f.arena);
 }
 
+/* Searches `count` references to a Secret of 900 kB, with an arena that cannot hold its content. */
+static int find_in_large_secrets(int count)
+{
+    TT_AUTO(tt_arena) objects = tt_arena_new(4096, 64 << 20);
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 64 << 10);
+    TT_AUTO_FREE char *config = tt_xasprintf(
+        "{\"a.b\":{\"username\":\"u\",\"password\":\"p\",\"email\":\"%900000s\"}}", "");
+    TT_AUTO_FREE char *base64 = tt_xcalloc(2, strlen(config));
+    (void)tt_base64_encode(config, strlen(config), base64);
+    TT_AUTO_FREE char *json = tt_xasprintf("{\"data\":{\".dockercfg\":\"%s\"}}", base64);
+    TT_AUTO_FREE char *pod_json = tt_xasprintf(
+        "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},\"spec\":{"
+        "\"imagePullSecrets\":[{\"name\":\"s\"}%s],\"containers\":[{\"name\":\"c\"}]}}",
+        count > 1 ? ",{\"name\":\"t\"}" : "");
+    yyjson_doc *doc = NULL;
+    struct pod *pod = NULL;
+    struct rt_auth auth;
+    assert_int_equal(tt_json_read(objects, tt_str_c(json), &doc, NULL), TT_OK);
+    assert_int_equal(pod_new(tt_str_c(pod_json), &pod, NULL), TT_OK);
+    struct fixture f = {.secret = yyjson_doc_get_root(doc)};
+    const struct env_context context = {.pod = pod, .refs = {get, &f}};
+    int r = pull_secrets_find(&context, "a.b/c", arena, &auth, NULL);
+    pod_unref(pod);
+    assert_true(r != TT_OK || (auth.user != NULL && strcmp(auth.password, "p") == 0));
+    return r;
+}
+
+static void only_the_credentials_are_kept(void **state)
+{
+    (void)state;
+    assert_int_equal(find_in_large_secrets(1), TT_OK);
+}
+
+static void total_size_of_secrets_is_limited(void **state)
+{
+    (void)state;
+    assert_int_equal(find_in_large_secrets(2), TT_ETOOLARGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_credentials_are_kept),
+        cmocka_unit_test(total_size_of_secrets_is_limited),
         cmocka_unit_test(longest_registry_prefix_wins),
         cmocka_unit_test(malformed_secrets_are_skipped),
     };
