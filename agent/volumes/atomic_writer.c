@@ -227,11 +227,11 @@ int atomic_writer_commit(const char *directory, const struct atomic_writer_file 
     if (r == TT_OK) {
         r = link_to(directory, DATA_LINK, name, err);
     }
-    if (r == TT_OK) {
-        r = link_top(directory, files, count, err);
+    if (r != TT_OK) {
+        TT_IGNORE(tt_dir_remove_tree(data, NULL)); /* or each failed version would remain */
+        return r;
     }
-    if (r == TT_OK) {
-        remove_stale(directory, name, files, count);
-    }
+    r = link_top(directory, files, count, err);
+    remove_stale(directory, name, files, count);
     return r;
 }

@@ -7,6 +7,7 @@
 #include "model/kinds/core/secret_versions.h"
 
 enum { FILE_MODE = 0644, TOKEN_MODE = 0600, GROUP_READS = 0040 };
+enum { BLOCK_WORK = 4096 / 16 }; /* the page or disk block of a file or directory */
 
 struct collector {
     const struct env_context *context; /* borrowed */
@@ -16,6 +17,21 @@ struct collector {
     unsigned mode;  /* default file mode */
     unsigned group; /* the pod's fsGroup; 0 = none */
 };
+
+/* Charges one block for each component of `path`, because a small file occupies much more than its
+ * content, and the node's memory for it is not charged to the pod. */
+static int charge_path(struct collector *collector, struct tt_str path, struct tt_err *err)
+{
+    uint64_t blocks = 1;
+    for (size_t i = 0; i < path.len; i++) {
+        blocks += path.ptr[i] == '/';
+    }
+    return budget_spend(collector->context->budget, blocks * BLOCK_WORK, NULL) == TT_OK
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "the pod's volume files exceed 16 MiB, counting 4 KiB for each file and "
+                         "directory");
+}
 
 static int add_file(struct collector *collector, struct tt_str path, struct tt_str bytes,
                     unsigned mode, struct tt_err *err)
@@ -27,7 +43,7 @@ static int add_file(struct collector *collector, struct tt_str path, struct tt_s
     mode |= collector->group > 0 ? GROUP_READS : 0;
     collector->files[collector->count++] =
         (struct atomic_writer_file){copy, bytes, mode, collector->group, 0};
-    return TT_OK;
+    return charge_path(collector, path, err);
 }
 
 static unsigned mode_of(yyjson_val *object, const char *name, unsigned fallback)

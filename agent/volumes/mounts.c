@@ -20,7 +20,8 @@
 #include "base/file.h"
 
 enum {
-    LOOKUP_WORK = 4, /* cost of checking one volume for a mount */
+    LOOKUP_WORK = 4,        /* cost of checking one volume for a mount */
+    CREATED_DEPTH_MAX = 16, /* of a new subPath; in a tmpfs, the agent is charged for its memory */
     PRIVATE_MODE = 0700,
     MESSAGE_MODE = 0666, /* writable by any container user */
     HOSTS_MODE = 0644,
@@ -437,6 +438,15 @@ static int bind_fd(int fd, const char *target, struct tt_err *err)
     return r;
 }
 
+static bool may_create(const struct mount_part *part)
+{
+    size_t depth = 1;
+    for (const char *path = part->sub_path; *path != '\0'; path++) {
+        depth += *path == '/';
+    }
+    return part->may_create && depth <= CREATED_DEPTH_MAX;
+}
+
 static int apply_part(const struct mount_part *part, struct tt_err *err)
 {
     struct stat st;
@@ -451,7 +461,7 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
     }
     int fd = open_beneath(directory, part->sub_path);
     int failed = fd < 0 ? errno : 0;
-    if (failed == ENOENT && part->may_create) {
+    if (failed == ENOENT && may_create(part)) {
         failed = fstat(directory, &st) == 0
                      ? create_beneath(directory, part->sub_path, st.st_mode & 07777)
                      : errno;

@@ -34,7 +34,8 @@ enum {
     PROJECTED_MODE = 0755,
     NODE_MOUNTS_MAX = 512,      /* per pod; Linux allows 100,000 for the node */
     MOUNT_WORK = 8,             /* cost of checking one volume for a mount */
-    SECRET_SIZE_MAX = 32 << 20, /* per volume; fits old and new content */
+    SECRET_SIZE_MAX = 32 << 20, /* per volume and per pod; fits old and new content */
+    INODE_SIZE = 1024,          /* kernel memory of a file in a tmpfs */
 };
 
 enum item_kind { ITEM_PROJECTED, ITEM_EMPTY, ITEM_HOST_PATH, ITEM_CLAIM };
@@ -56,6 +57,7 @@ struct volumes {
     struct item *items;                /* in the arena, in spec order */
     size_t item_count;                 /* at most spec.volumes */
     size_t applied_count;              /* the items before the one at which applying continues */
+    bool is_memory_full;               /* volumes with secrets keep their content */
     bool is_in_lane;                   /* images may be changed */
     const char **log_directories;      /* in the arena; absolute, one per container */
     size_t log_count;                  /* at most the pod's containers */
@@ -522,8 +524,32 @@ static int apply_empty(const struct item *item, struct tt_err *err)
     return r;
 }
 
-static int apply_projected(const struct item *item, struct tt_err *err)
+/* Returns the memory that the pod's volumes with secrets occupy. It includes the replaced files
+ * that containers keep open, which the kernel charges to the agent. */
+static uint64_t secret_memory(const struct volumes *plan)
 {
+    uint64_t size = 0;
+    struct stat pod, own;
+    struct statvfs fs;
+    if (stat(plan->directory, &pod) != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < plan->item_count; i++) {
+        const struct item *item = &plan->items[i];
+        if (item->kind == ITEM_PROJECTED && item->in_memory && stat(item->directory, &own) == 0 &&
+            own.st_dev != pod.st_dev && statvfs(item->directory, &fs) == 0) {
+            size +=
+                (fs.f_blocks - fs.f_bfree) * fs.f_frsize + (fs.f_files - fs.f_ffree) * INODE_SIZE;
+        }
+    }
+    return size;
+}
+
+static int apply_projected(const struct volumes *plan, const struct item *item, struct tt_err *err)
+{
+    if (plan->is_memory_full && item->in_memory && atomic_writer_has_content(item->directory)) {
+        return TT_OK;
+    }
     if (item->unknown != NULL) {
         if (atomic_writer_has_content(item->directory)) {
             return TT_OK;
@@ -552,7 +578,7 @@ static int apply_item(struct volumes *plan, const struct item *item, struct tt_e
     int r;
     switch (item->kind) {
     case ITEM_PROJECTED:
-        r = apply_projected(item, err);
+        r = apply_projected(plan, item, err);
         break;
     case ITEM_EMPTY:
         r = apply_empty(item, err);
@@ -571,6 +597,9 @@ static int apply_item(struct volumes *plan, const struct item *item, struct tt_e
 int volumes_apply(struct volumes *plan, struct tt_err *err)
 {
     int r = tt_dir_create(plan->directory, PRIVATE_MODE, err);
+    if (plan->applied_count == 0) {
+        plan->is_memory_full = secret_memory(plan) > SECRET_SIZE_MAX;
+    }
     while (r == TT_OK && plan->applied_count < plan->item_count) {
         r = apply_item(plan, &plan->items[plan->applied_count], err);
         plan->applied_count += r == TT_OK;
@@ -590,6 +619,12 @@ int volumes_refresh(struct volumes *plan, struct tt_err *err)
         }
         plan->applied_count++;
         r = volumes_apply(plan, err);
+    }
+    if (r == TT_OK && plan->is_memory_full) {
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "the pod's volumes with Secrets and tokens occupy more than %d MiB: close "
+                       "the replaced files or restart the pod",
+                       SECRET_SIZE_MAX >> 20);
     }
     return r;
 }

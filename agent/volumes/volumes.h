@@ -50,7 +50,8 @@ TT_DEFINE_AUTO(volumes)
  * function again, which continues with the next volume. */
 int volumes_apply(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Works like volumes_apply, but skips the provisioned volumes that are not mounted, so that it
- * never waits for the lane of files.h. */
+ * never waits for the lane of files.h. While the pod's volumes with secrets exceed their memory
+ * limit, both functions keep their content, and this one returns TT_ENOSPACE. */
 int volumes_refresh(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Creates or mounts the volume at which volumes_apply has stopped. Run it in the lane. */
 int volumes_provision(struct volumes *plan, struct tt_err *err) TT_MUST_USE;

@@ -293,9 +293,19 @@ static void dns_config_extends_or_replaces_node_resolver(void **state)
     assert_string_equal(dns->servers[0], "10.96.0.10");
 }
 
+static void deep_subpath_is_not_created(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO_FREE char *first = tt_xasprintf("%s/a", f->host);
+    assert_int_equal(plan(f, ",\"subPath\":\"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q\"", ""), TT_OK);
+    assert_int_equal(mounts_apply(&f->parts, &f->err), TT_ENOTFOUND);
+    assert_false(tt_path_exists(first));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(deep_subpath_is_not_created, setup, teardown),
         cmocka_unit_test_setup_teardown(subpath_is_created_bound_and_outlives_pod, setup, teardown),
         cmocka_unit_test_setup_teardown(mounts_below_subpath_stay_mounted, setup, teardown),
         cmocka_unit_test_setup_teardown(symlink_cannot_escape_volume, setup, teardown),
