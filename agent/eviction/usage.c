@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volumes/collect.h"
 #include "agent/volumes/volumes.h"
 #include "model/schema/quantity.h"
 
@@ -136,7 +137,7 @@ static int64_t size_limit(yyjson_val *volume)
     return has_limit && bytes > 0 ? bytes : 0;
 }
 
-/* Adds the emptyDir volumes on disk, logs and messages to usage->files. */
+/* Adds the emptyDir and generated volumes on disk, logs and messages to usage->files. */
 static void measure_files(struct pod_usage *usage, const char *root, struct usage_walk *walk)
 {
     const struct pod *pod = usage->pod;
@@ -145,7 +146,8 @@ static void measure_files(struct pod_usage *usage, const char *root, struct usag
     yyjson_val *volume;
     yyjson_arr_foreach(yyjson_obj_get(pod->spec, "volumes"), index, count, volume)
     {
-        if (is_on_disk(volume) &&
+        bool is_generated = collect_source(volume) != NULL && !collect_is_secret(volume);
+        if ((is_on_disk(volume) || is_generated) &&
             volumes_path(root, pod, tt_json_get_str(volume, "name"), dir, NULL) == TT_OK) {
             int64_t bytes = add_tree(usage, dir, walk), limit = size_limit(volume);
             usage->full_volume = limit > 0 && bytes > limit ? volume : usage->full_volume;

@@ -26,7 +26,7 @@ struct runtime_directory {
 };
 struct pod_usage {
     struct pod *pod;
-    struct disk_usage files;                     /* emptyDir volumes on disk, logs, messages */
+    struct disk_usage files;                     /* own volumes on disk, logs, messages */
     struct disk_usage layers;                    /* writable layers and runtime directories */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
@@ -50,10 +50,10 @@ struct usage_scan {
     size_t entries_max;   /* directory entries per namespace */
     const atomic_bool *cancel;
 };
-/* Adds each pod's emptyDir volumes on disk, logs and messages to `files` and its selected runtime
- * directories to `layers`, and sets `full_volume` if a volume exceeds its sizeLimit. Once a
- * namespace has reached `entries_max`, its remaining trees count as at least USAGE_UNMEASURED.
- * Returns early once `cancel` is set. */
+/* Adds each pod's emptyDir and generated volumes on disk, logs and messages to `files` and its
+ * selected runtime directories to `layers`, and sets `full_volume` if a volume exceeds its
+ * sizeLimit. Once a namespace has reached `entries_max`, its remaining trees count as at least
+ * USAGE_UNMEASURED. Returns early once `cancel` is set. */
 void usage_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan);
 /* Reports whether the measured usage exceeds an emptyDir's sizeLimit or the ephemeral-storage limit
  * of the pod or of a container, and if so writes which one to `message`. Ignores deleted files,

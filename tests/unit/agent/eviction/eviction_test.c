@@ -326,9 +326,32 @@ static void a_scan_of_volumes_reads_limited_entries_per_namespace(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void generated_volumes_on_disk_count_toward_the_pod(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX";
+    const atomic_bool cancel = false;
+    struct pod_usage usage = {.pod = NULL};
+    (void)state;
+    assert_int_equal(
+        pod_new(TT_STR("{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},"
+                       "\"spec\":{\"containers\":[{\"name\":\"a\"}],\"volumes\":["
+                       "{\"name\":\"m\",\"configMap\":{}},"
+                       "{\"name\":\"s\",\"secret\":{}}]}}"),
+                &usage.pod, NULL),
+        TT_OK);
+    assert_non_null(mkdtemp(root));
+    fill_directory(root, "../pods/u/volumes/m");
+    fill_directory(root, "../pods/u/volumes/s");
+    usage_measure(&usage, 1, &(struct usage_scan){root, "", SIZE_MAX, &cancel});
+    assert_int_equal(usage.files.bytes / MI, 1);
+    usage_fini(&usage);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(generated_volumes_on_disk_count_toward_the_pod),
         cmocka_unit_test(a_scan_of_volumes_reads_limited_entries_per_namespace),
         cmocka_unit_test(a_scan_reads_limited_entries_per_namespace),
         cmocka_unit_test(defaults_tolerate_a_large_disk_that_is_nearly_full),
