@@ -280,6 +280,18 @@ bool has_labels(yyjson_val *labels, yyjson_val *selector)
     return true;
 }
 
+int service_selector(struct tt_arena *arena, const struct tt_view *service,
+                     const struct tt_label_selector **ret_selector, struct tt_err *err)
+{
+    yyjson_val *labels = tt_json_get(service->root, "spec.selector");
+    if (yyjson_obj_size(labels) == 0 || yyjson_obj_size(labels) > TT_SELECTOR_TERMS_MAX) {
+        return tt_label_selector_from(arena, NULL, ret_selector, err);
+    }
+    yyjson_mut_val *wrapped = TT_JSON_BUILD(tt_json_new(arena), "{matchLabels: %}", TT_IN(labels));
+    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, ret_selector, err)
+                           : TT_TOO_LARGE(err, "the Service's selector");
+}
+
 int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str protocol)
 {
     size_t i;

@@ -6,6 +6,7 @@
 #ifndef RECONCILER_CONTAINERS_PODS_H
 #define RECONCILER_CONTAINERS_PODS_H
 
+#include "model/object/selector.h"
 #include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
 
@@ -69,6 +70,10 @@ int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct t
 /* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. A missing label
  * never matches, even if the entry's value is empty. */
 bool has_labels(yyjson_val *labels, yyjson_val *selector);
+/* Parses a Service's spec.selector into the arena. A selector that is empty, or has more entries
+ * than a pod can have labels, matches nothing. */
+int service_selector(struct tt_arena *arena, const struct tt_view *service,
+                     const struct tt_label_selector **ret_selector, struct tt_err *err) TT_MUST_USE;
 /* Returns the containerPort of the first port in the pod's spec.containers with this name and
  * protocol, or 0 if it has none. */
 int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str protocol);

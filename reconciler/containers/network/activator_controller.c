@@ -12,6 +12,7 @@
 #include "model/cost/scaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
+#include "reconciler/containers/pods.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 
@@ -24,7 +25,6 @@
 enum {
     OBJECTS_MAX = 1 << 20,
     TARGETS_MAX = 16, /* per Service */
-    LABELS_MAX = 256, /* of a pod; comparing more would take quadratic time */
     IDLE_S = 300,
     HOLD_S = 100, /* Linux clients give up after 127 s */
     SECONDS_MIN = 3,
@@ -54,6 +54,7 @@ struct target {
 struct activator_pass {
     struct tt_pass *pass;
     const struct tt_view *service;
+    const struct tt_label_selector *selector; /* of the Service, in the arena */
     yyjson_mut_doc *doc;
     struct tt_view activator;
     struct target targets[TARGETS_MAX];
@@ -69,28 +70,12 @@ static int too_large(struct tt_err *err)
 
 /* ---- targets ---- */
 
-static bool selects(const struct tt_view *service, const struct tt_view *workload)
-{
-    size_t i, count;
-    yyjson_val *key, *value, *selector = tt_json_get(service->root, "spec.selector");
-    yyjson_val *labels = tt_json_get(workload->root, "spec.template.metadata.labels");
-    if (yyjson_obj_size(selector) > LABELS_MAX || yyjson_obj_size(labels) > LABELS_MAX) {
-        return false;
-    }
-    yyjson_obj_foreach(selector, i, count, key, value)
-    {
-        if (!tt_json_iequal(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
-            return false;
-        }
-    }
-    return yyjson_obj_size(selector) > 0;
-}
-
 static int collect_target(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct activator_pass *rec = ctx;
     if (rec->target_count == TARGETS_MAX || tt_view_is_deleting(view) ||
-        !selects(rec->service, view)) {
+        !tt_label_selector_imatch(rec->selector,
+                                  tt_json_get(view->root, "spec.template.metadata.labels"))) {
         return TT_OK;
     }
     struct target *target = &rec->targets[rec->target_count++];
@@ -167,7 +152,7 @@ static int find_targets(struct activator_pass *rec, struct tt_err *err)
 {
     static const char *const kinds[][2] = {{"Deployment", "deployments"},
                                            {"StatefulSet", "statefulsets"}};
-    int r = TT_OK;
+    int r = service_selector(rec->pass->arena, rec->service, &rec->selector, err);
     for (size_t i = 0; r == TT_OK && i < sizeof kinds / sizeof kinds[0]; i++) {
         const struct tt_object_ref workloads = {TT_STR("apps"), tt_str_c(kinds[i][1]),
                                                 rec->service->ref.ns, TT_STR("")};

@@ -39,8 +39,9 @@ struct group {
 struct endpoint_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view service;
-    yyjson_val *selector; /* a non-empty object */
-    yyjson_val *ports;    /* only the first TT_SERVICE_PORTS_MAX are used */
+    yyjson_val *selector;                   /* a non-empty object */
+    const struct tt_label_selector *parsed; /* of `selector`, in the arena */
+    yyjson_val *ports;                      /* only the first TT_SERVICE_PORTS_MAX are used */
     yyjson_mut_doc *doc;
     struct group groups[GROUPS_MAX]; /* by port numbers */
     size_t group_count;              /* at least 1 */
@@ -48,22 +49,6 @@ struct endpoint_pass {
 };
 
 /* ---- pods ---- */
-
-static bool selects(yyjson_val *selector, yyjson_val *labels)
-{
-    size_t index;
-    size_t count;
-    yyjson_val *key;
-    yyjson_val *value;
-    yyjson_obj_foreach(selector, index, count, key, value)
-    {
-        yyjson_val *label = yyjson_obj_getn(labels, yyjson_get_str(key), yyjson_get_len(key));
-        if (!tt_str_eq(tt_json_str_of(label), tt_json_str_of(value))) {
-            return false;
-        }
-    }
-    return true;
-}
 
 /* A Service port whose target is a name. */
 struct named_port {
@@ -161,7 +146,8 @@ static int visit_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     struct endpoint_pass *rec = ctx;
     int64_t numbers[TT_SERVICE_PORTS_MAX] = {0};
     struct tt_str phase = tt_view_str(pod, "status.phase");
-    if (pod->root == NULL || !selects(rec->selector, tt_json_get(pod->root, "metadata.labels")) ||
+    if (pod->root == NULL ||
+        !tt_label_selector_imatch(rec->parsed, tt_json_get(pod->root, "metadata.labels")) ||
         tt_view_str(pod, "status.podIP").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
         tt_str_eq_c(phase, "Failed") || rec->count == ENDPOINTS_MAX) {
         return TT_OK;
@@ -194,7 +180,8 @@ static int collect_endpoints(struct endpoint_pass *rec, struct tt_err *err)
     }
     const struct tt_pass_search search = {
         .prefix = &pods, .needle = tt_str_c(pair), .each = visit_pod, .ctx = rec};
-    return tt_pass_search(rec->pass, &search, err);
+    int r = service_selector(rec->pass->arena, &rec->service, &rec->parsed, err);
+    return r == TT_OK ? tt_pass_search(rec->pass, &search, err) : r;
 }
 
 /* ---- writing ---- */

@@ -199,6 +199,21 @@ static void last_port_that_the_api_accepts_has_endpoints(void **state)
     assert_slices(world, "10.244.0.9:8080 ready, ");
 }
 
+static void require_empty_label(struct tt_object *service)
+{
+    assert_true(tt_json_set_str(service->doc, service->root, "spec.selector.canary", TT_STR("")));
+}
+
+/* Otherwise, each of tens of thousands of such entries would be looked up in each pod. */
+static void empty_selector_value_does_not_match_a_missing_label(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    world_edit(world, world_ref("", "services", "default", "web"), require_empty_label);
+    world_settle(world);
+    assert_slices(world, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +226,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(selector_change_applies_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(empty_selector_value_does_not_match_a_missing_label, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
