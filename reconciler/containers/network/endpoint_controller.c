@@ -6,7 +6,12 @@
  *
  * A pod change enqueues the Services whose first selector pair the pod has or had. Slices are owned
  * by their Service and deleted with it. For a Service without a selector, users write slices or
- * Endpoints; Endpoints are mirrored to slices (mirror.h). */
+ * Endpoints; Endpoints are mirrored to slices (mirror.h).
+ *
+ * A pod's address is reused by other namespaces, so it must not remain in a slice. A pass deletes
+ * the slices that it no longer maintains, and removes outdated addresses even if it cannot store
+ * the complete update. */
+#include "base/cidr.h"
 #include "lib/json/build.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
@@ -15,6 +20,7 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     SERVICES_MAX = 1 << 20,
@@ -22,9 +28,12 @@ enum {
     GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
     TERM_MAX = 1024,
     NAME_MAX_SIZE = 254,
-    NAME_KEPT = 200 /* prefix of the Service name in a slice name */
+    SUFFIX_SIZE = 6, /* of a slice name: five characters of the uid, and the group */
+    NAME_KEPT = 200  /* prefix of the Service name in a slice name */
 };
-#define SLICE_GROUP "discovery.k8s.io"
+#define SLICE_GROUP   "discovery.k8s.io"
+#define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
+#define MANAGER       "endpointslice-controller.k8s.io"
 
 struct endpoint_controller {
     struct tt_controller base; /* first member */
@@ -39,13 +48,14 @@ struct group {
 struct endpoint_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view service;
-    yyjson_val *selector;                   /* a non-empty object */
+    yyjson_val *selector; /* a non-empty object; NULL: the Service selects no pods */
     const struct tt_label_selector *parsed; /* of `selector`, in the arena */
     yyjson_val *ports;                      /* only the first TT_SERVICE_PORTS_MAX are used */
     yyjson_mut_doc *doc;
-    struct group groups[GROUPS_MAX]; /* by port numbers */
-    size_t group_count;              /* at least 1 */
-    size_t count;                    /* endpoints in all groups */
+    struct group groups[GROUPS_MAX];   /* by port numbers */
+    size_t group_count;                /* at least 1 */
+    size_t count;                      /* endpoints in all groups */
+    uint32_t addresses[ENDPOINTS_MAX]; /* of those endpoints */
 };
 
 /* ---- pods ---- */
@@ -161,7 +171,7 @@ static int visit_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         yyjson_is_true(tt_json_get(rec->service.root, "spec.publishNotReadyAddresses"));
     bool is_ready =
         publishes || (tt_view_condition_true(pod, "Ready", NULL) && !tt_view_is_deleting(pod));
-    rec->count++;
+    TT_IGNORE(tt_ipv4_parse(tt_view_str(pod, "status.podIP"), &rec->addresses[rec->count++]));
     return add_endpoint(rec, group, pod, is_ready)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
@@ -218,17 +228,30 @@ static yyjson_mut_val *metadata_of(const struct endpoint_pass *rec, struct tt_st
     yyjson_mut_val *metadata =
         TT_JSON_BUILD(rec->doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
     yyjson_mut_val *labels = yyjson_mut_obj(rec->doc);
-    if (metadata == NULL || labels == NULL || !is_slice) {
-        return metadata;
-    }
-    return tt_json_put_str(rec->doc, labels, TT_STR("kubernetes.io/service-name"),
-                           service->ref.name) &&
-                   tt_json_put_str(rec->doc, labels,
-                                   TT_STR("endpointslice.kubernetes.io/managed-by"),
-                                   TT_STR("endpointslice-controller.k8s.io")) &&
-                   tt_json_put(rec->doc, metadata, TT_STR("labels"), labels)
+    bool ok = is_slice
+                  ? tt_json_put_str(rec->doc, labels, TT_STR("kubernetes.io/service-name"),
+                                    service->ref.name) &&
+                        tt_json_put_str(rec->doc, labels, TT_STR(MANAGER_LABEL), TT_STR(MANAGER))
+                  : tt_json_put_str(rec->doc, labels, TT_STR(ENDPOINTS_MANAGER_LABEL),
+                                    TT_STR(ENDPOINTS_MANAGER));
+    return ok && metadata != NULL && tt_json_put(rec->doc, metadata, TT_STR("labels"), labels)
                ? metadata
                : NULL;
+}
+
+/* Writes a slice or the Endpoints. For a Service that is being deleted, only updates them, because
+ * the garbage collector may be waiting for their deletion. */
+static int write_dependent(const struct endpoint_pass *rec, const struct tt_object_ref *ref,
+                           yyjson_mut_val *root, const char *const members[2], struct tt_err *err)
+{
+    if (tt_view_is_deleting(&rec->service)) {
+        struct tt_view present;
+        int r = tt_pass_get(rec->pass, ref, &present, err);
+        if (r != TT_OK || present.item == NULL) {
+            return r;
+        }
+    }
+    return write_derived(rec->pass, ref, root, members, err);
 }
 
 /* Builds a slice name from the Service's name and uid. The uid avoids collisions with slices
@@ -253,7 +276,7 @@ static int write_slice(struct endpoint_pass *rec, size_t i, struct tt_err *err)
             TT_JSON_BUILD(rec->doc, "{metadata: %, addressType: %, endpoints: %, ports: %}",
                           TT_IN(metadata_of(rec, ref.name, true)), TT_IN("IPv4"),
                           TT_IN(group->slice), TT_IN(ports_of(rec, group)));
-        return write_derived(rec->pass, &ref, root, members, err);
+        return write_dependent(rec, &ref, root, members, err);
     }
     struct tt_view old;
     int r = tt_pass_get(rec->pass, &ref, &old, err);
@@ -278,38 +301,161 @@ static int write_endpoints(struct endpoint_pass *rec, struct tt_err *err)
     }
     yyjson_mut_val *root = TT_JSON_BUILD(rec->doc, "{metadata: %, subsets: %}",
                                          TT_IN(metadata_of(rec, ref.name, false)), TT_IN(subsets));
-    return write_derived(rec->pass, &ref, root, members, err);
+    return write_dependent(rec, &ref, root, members, err);
 }
 
-static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
-                             const struct tt_view *view, struct tt_err *err)
+/* Writes all objects of a Service with a selector. Fails if the store would reject the writes. */
+static int write_all(struct endpoint_pass *rec, struct tt_err *err)
 {
-    struct endpoint_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
-    (void)self; /* its index only selects the Services to enqueue */
-    TT_ASSERT(rec != NULL);
-    *rec = (struct endpoint_pass){
-        .pass = pass, .service = *view, .group_count = 1, .doc = tt_json_new(pass->arena)};
-    rec->selector = tt_json_get(rec->service.root, "spec.selector");
-    rec->ports = tt_json_get(rec->service.root, "spec.ports");
-    if (tt_str_eq_c(tt_view_str(&rec->service, "spec.type"), "ExternalName")) {
-        return TT_OK;
+    struct tt_pass *pass = rec->pass;
+    int r = write_endpoints(rec, err);
+    for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
+        r = write_slice(rec, i, err);
     }
-    if (yyjson_obj_size(rec->selector) == 0) { /* users manage its endpoints */
-        return mirror_endpoints(pass, &rec->service, err);
+    /* Removes slices mirrored before it had a selector. */
+    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err);
+    if ((r != TT_OK && r != TT_EBUSY) || pass->write_count == 0) {
+        return r;
     }
+    struct tt_bytes *command = NULL;
+    int encoded = tt_pass_encode(pass, TT_STR("endpoint"), &command, err);
+    if (encoded == TT_EFORBIDDEN || encoded == TT_ENOSPACE) {
+        pass_capacity_report(pass, err);
+    }
+    if (encoded != TT_OK) {
+        return encoded;
+    }
+    tt_bytes_unref(command);
+    return r == TT_OK ? tt_pass_rely(pass, &rec->service, err) : r;
+}
+
+/* ---- outdated addresses ---- */
+
+/* Calls `visit` for the slices that this controller wrote for any Service of this name. */
+static int each_slice(struct endpoint_pass *rec,
+                      int (*visit)(struct endpoint_pass *rec, const struct tt_view *slice,
+                                   struct tt_err *err),
+                      struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(SLICE_GROUP), TT_STR("endpointslices"),
+                                      rec->service.ref.ns,
+                                      tt_str_head(rec->service.ref.name, NAME_KEPT)};
+    TT_AUTO_BUF struct tt_buf prefix;
+    TT_AUTO_BUF struct tt_buf end;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_buf_init(&prefix, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&end, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_object(&prefix, &ref, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_buf_printf(&end, "%.*s.", TT_STR_ARG(tt_buf_view(&prefix))); /* '.' follows '-' */
+    tt_buf_c(&prefix, "-");
+    r = tt_scan_new(rec->pass->version, tt_buf_view(&prefix), tt_buf_view(&end), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_view slice = {.root = NULL};
+        if (item->key.len != prefix.len + SUFFIX_SIZE) {
+            continue;
+        }
+        r = tt_pass_peek(rec->pass, item, &slice, err);
+        yyjson_val *labels = tt_json_get(slice.root, "metadata.labels");
+        if (r == TT_OK && yyjson_equals_str(yyjson_obj_get(labels, MANAGER_LABEL), MANAGER)) {
+            r = visit(rec, &slice, err);
+        }
+    }
+    return r;
+}
+
+/* Deletes a slice if the Service has no selector, or if it belonged to an earlier Service. */
+static int delete_if_abandoned(struct endpoint_pass *rec, const struct tt_view *slice,
+                               struct tt_err *err)
+{
+    for (size_t i = 0; rec->selector != NULL && i < GROUPS_MAX; i++) {
+        char name[NAME_MAX_SIZE];
+        slice_name(rec, i, name);
+        if (tt_str_eq_c(slice->ref.name, name)) {
+            return TT_OK;
+        }
+    }
+    return tt_pass_delete(rec->pass, slice, -1, err);
+}
+
+static bool is_selected(const struct endpoint_pass *rec, yyjson_mut_val *endpoint)
+{
+    yyjson_mut_val *text = yyjson_mut_arr_get_first(yyjson_mut_obj_get(endpoint, "addresses"));
+    uint32_t address;
+    size_t i = 0;
+    if (!tt_ipv4_parse(tt_json_mut_str_of(text), &address)) {
+        return false;
+    }
+    while (i < rec->count && rec->addresses[i] != address) {
+        i++;
+    }
+    return i < rec->count;
+}
+
+/* Removes the endpoints whose address no selected pod has. No limit rejects a smaller object. */
+static int prune_slice(struct endpoint_pass *rec, const struct tt_view *slice, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(rec->pass, slice, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_arr_iter at = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(object.root, "endpoints"));
+    for (yyjson_mut_val *endpoint; (endpoint = yyjson_mut_arr_iter_next(&at)) != NULL;) {
+        if (!is_selected(rec, endpoint)) {
+            tt_json_remove_item(&at);
+        }
+    }
+    return tt_pass_update(rec->pass, slice, &object, TT_PART_MAIN, err);
+}
+
+/* ---- the pass ---- */
+
+static int sync_endpoints(struct endpoint_pass *rec, struct tt_err *err)
+{
     for (size_t i = 0; i < GROUPS_MAX; i++) {
         rec->groups[i].slice = yyjson_mut_arr(rec->doc);
         rec->groups[i].ready = yyjson_mut_arr(rec->doc);
         rec->groups[i].not_ready = yyjson_mut_arr(rec->doc);
     }
     int r = collect_endpoints(rec, err);
-    r = r != TT_OK ? r : write_endpoints(rec, err);
-    for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
-        r = write_slice(rec, i, err);
+    if (r != TT_OK) {
+        return r;
     }
-    /* Removes slices mirrored before it had a selector. */
-    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err);
-    return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &rec->service, err) : r;
+    r = write_all(rec, err);
+    if (r == TT_OK || r == TT_EBUSY) {
+        return r;
+    }
+    tt_pass_discard(rec->pass); /* only the addresses and the Service's key remain valid */
+    (void)each_slice(rec, prune_slice, NULL); /* the next pass fails with `r` again, and retries */
+    return rec->pass->write_count > 0 ? TT_EBUSY : r;
+}
+
+static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
+                             const struct tt_view *view, struct tt_err *err)
+{
+    struct endpoint_pass rec = {
+        .pass = pass, .service = *view, .group_count = 1, .doc = tt_json_new(pass->arena)};
+    yyjson_val *selector = tt_json_get(view->root, "spec.selector");
+    bool is_alias = tt_str_eq_c(tt_view_str(view, "spec.type"), "ExternalName");
+    (void)self;                 /* its index only selects the Services to enqueue */
+    pass->is_essential = false; /* a Service's deletion does not wait for this controller */
+    rec.selector = is_alias || yyjson_obj_size(selector) == 0 ? NULL : selector;
+    rec.ports = tt_json_get(view->root, "spec.ports");
+    int r = each_slice(&rec, delete_if_abandoned, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (pass->write_count > 0) {
+        return TT_FAIL(err, TT_EBUSY, "reconciling continues after the deletion commits");
+    }
+    if (rec.selector != NULL) {
+        return sync_endpoints(&rec, err);
+    }
+    /* Users manage its endpoints. */
+    return is_alias || tt_view_is_deleting(view) ? TT_OK : mirror_endpoints(pass, view, err);
 }
 
 /* ---- observing ---- */
@@ -404,6 +550,7 @@ static const struct tt_controller declaration = {
     .resource = {.plural = "services"},
     .observe = observe_endpoints,
     .reconcile_object = reconcile_service,
+    .reconciles_deleting = true, /* nodes route a Service until it is removed */
     .skips_webhooks = true,
     .reset = reset_endpoints,
     .free = free_endpoints,

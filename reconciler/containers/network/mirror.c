@@ -111,8 +111,9 @@ static bool is_mirrored(const struct tt_view *endpoints)
         return false;
     }
     yyjson_val *labels = tt_json_get(endpoints->root, "metadata.labels");
-    /* Written with slices by the endpoints controller. */
+    /* Written with slices by the endpoints controller. An orphan deletion leaves only the label. */
     return endpoints->item != NULL && !tt_view_is_deleting(endpoints) &&
+           !yyjson_equals_str(yyjson_obj_get(labels, ENDPOINTS_MANAGER_LABEL), ENDPOINTS_MANAGER) &&
            !tt_str_eq_c(tt_json_str_of(yyjson_obj_get(labels, SKIP_LABEL)), "true") &&
            !(tt_view_controller(endpoints, &kind, &name, &uid) && tt_str_eq_c(kind, "Service"));
 }

@@ -9,6 +9,10 @@
 
 #include "reconciler/engine/pass.h"
 
+/* Marks the Endpoints that the endpoints controller created. Source: Kubernetes 1.33. */
+#define ENDPOINTS_MANAGER_LABEL "endpoints.kubernetes.io/managed-by"
+#define ENDPOINTS_MANAGER       "endpoint-controller"
+
 /* Adds writes for the EndpointSlices that mirror the first eight subsets of the Service's Endpoints
  * (one slice of up to 1000 addresses per subset and IP family), and deletes obsolete mirror slices.
  * Deletes all mirror slices if the Service has a selector or is default/kubernetes, or if the

@@ -214,6 +214,88 @@ static void empty_selector_value_does_not_match_a_missing_label(void **state)
     assert_slices(world, "");
 }
 
+#define WEB world_ref("", "services", "default", "web")
+
+static void add_two_pods(struct world *world)
+{
+    add_pod(world, "a", "front", 8080, "10.244.0.2");
+    add_pod(world, "b", "front", 8080, "10.244.0.3");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, 10.244.0.3:8080 ready, ");
+}
+
+static void remove_selector(struct tt_object *service)
+{
+    assert_true(tt_json_remove_path(service->root, "spec.selector"));
+}
+
+static void slices_are_deleted_with_the_selector(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_edit(world, WEB, remove_selector);
+    world_settle(world);
+    assert_slices(world, "");
+}
+
+static void add_finalizer(struct tt_object *service)
+{
+    assert_true(tt_json_set(service->doc, service->root, "metadata.finalizers",
+                            TT_JSON_BUILD(service->doc, "[%]", TT_IN("example.com/stay"))));
+}
+
+static void terminating_service_updates_but_creates_no_slices(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_edit(world, WEB, add_finalizer);
+    world_delete(world, WEB);
+    remove_pod(world, "b");
+    add_pod(world, "c", "front", 9090, "10.244.0.4");
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, ");
+}
+
+static void remove_owners(struct tt_object *object)
+{
+    assert_true(tt_json_remove_path(object->root, "metadata.ownerReferences"));
+}
+
+static void orphaned_endpoints_do_not_serve_a_new_service(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_edit(world, world_ref("", "endpoints", "default", "web"), remove_owners);
+    world_delete(world, WEB);
+    remove_pod(world, "b");
+    world_create(world, "v1", "Service", "default", web);
+    world_settle(world);
+    assert_slices(world, "10.244.0.2:8080 ready, ");
+    world_edit(world, WEB, remove_selector);
+    world_settle(world);
+    assert_slices(world, "");
+}
+
+/* The Endpoints repeat the field for each set of port numbers, and become too large. */
+static void enlarge_port(struct tt_object *service)
+{
+    static char text[600 << 10];
+    yyjson_mut_val *port = yyjson_mut_arr_get_first(tt_json_mut_get(service->root, "spec.ports"));
+    memset(text, 'x', sizeof text);
+    assert_true(tt_json_set_str(service->doc, port, "appProtocol", tt_str(text, sizeof text)));
+}
+
+static void rejected_update_still_removes_addresses(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_edit(world, WEB, enlarge_port);
+    add_pod(world, "c", "front", 9090, "10.244.0.4");
+    remove_pod(world, "b");
+    assert_true(world_step(world, 0));
+    assert_slices(world, "10.244.0.2:8080 ready, ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -229,6 +311,12 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(empty_selector_value_does_not_match_a_missing_label, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(slices_are_deleted_with_the_selector, setup, teardown),
+        cmocka_unit_test_setup_teardown(terminating_service_updates_but_creates_no_slices, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(orphaned_endpoints_do_not_serve_a_new_service, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(rejected_update_still_removes_addresses, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
