@@ -309,7 +309,7 @@ static int evict(struct node_pass *rec, const struct tt_view *pod, struct tt_err
         return TT_OK;
     }
     int r = tt_pass_delete(rec->pass, pod, -1, err);
-    if (r == TT_OK) {
+    if (r == TT_OK && rec->pass->write_count > rec->evicted) { /* unless the pod is protected */
         rec->evicted++;
         tt_pass_event(rec->pass, pod, TT_EVENT_NORMAL, "TaintManagerEviction",
                       "Marking for deletion Pod %.*s/%.*s", TT_STR_ARG(pod->ref.ns),

@@ -1,6 +1,7 @@
 /* Tests that the pods of one namespace cannot keep the node controller from serving the others. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
+#include "model/stack/inventory.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/nodes/nodes.h"
 
@@ -24,7 +25,7 @@ static void reconcile_missing(struct world *world, const char *contested)
         world_observe(world);
         struct tt_pass *pass = world_pass_for(world, 0, key);
         int r = tt_controller_reconcile(world->controllers[0], pass, key, NULL);
-        assert_true(r == TT_OK || r == TT_EBUSY);
+        assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0));
         for (size_t k = 0; k < pass->write_count; k++) {
             if (tt_str_find_str(pass->writes[k].key, tt_str_c(contested)) >= 0) {
                 tt_pass_truncate(pass, 0);
@@ -59,6 +60,34 @@ static void changing_pods_do_not_block_eviction(void **state)
     assert_evicted_despite(1, "/attacker/");
 }
 
+static void protected_pods_do_not_block_eviction(void **state)
+{
+    (void)state;
+    struct world *world = world_new();
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 256);
+    tt_buf_c(&row, "{\"kind\":\"Pod\",\"group\":\"\",\"resource\":\"pods\","
+                   "\"namespace\":\"attacker\",\"name\":\"p\",\"protect\":true}");
+    assert_int_equal(
+        tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), TT_STR("attacker.s.p"), &row, NULL), TT_OK);
+    world_commit(world, pass);
+    world_add(world, tt_node_controller_new());
+    world_create(world, "v1", "Node", "",
+                 "{\"metadata\":{\"name\":\"gone\"},\"spec\":{\"taints\":["
+                 "{\"key\":\"k\",\"effect\":\"NoExecute\"}]}}");
+    world_create(world, "v1", "Pod", "attacker",
+                 "{\"metadata\":{\"name\":\"p\",\"annotations\":{"
+                 "\"" TT_STACK_ANNOTATION "\":\"attacker/s\"}},\"spec\":{\"nodeName\":\"gone\","
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
+    add_bound_pod(world, "default", 0, "");
+    reconcile_missing(world, "/none/");
+    assert_true(world_has_event(world, "Pod/p Warning DeletionBlocked"));
+    assert_false(world_has_event(world, "Pod/p Normal TaintManagerEviction"));
+    assert_true(world_has_event(world, "Pod/p0 Normal TaintManagerEviction"));
+    world_free(world);
+}
+
 static void missing_nodes_leave_room_for_real_ones(void **state)
 {
     (void)state;
@@ -79,6 +108,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pods_with_finalizers_do_not_block_eviction),
         cmocka_unit_test(changing_pods_do_not_block_eviction),
+        cmocka_unit_test(protected_pods_do_not_block_eviction),
         cmocka_unit_test(missing_nodes_leave_room_for_real_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
