@@ -491,6 +491,13 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     }
     *rec = (struct daemonset_pass){.pass = pass, .set = *view};
     rec->template = (struct tt_view){.root = tt_json_get(rec->set.root, "spec.template")};
+    if (affinity_cost(&rec->template) > AFFINITY_COST_MAX) { /* it is evaluated for each node */
+        tt_pass_event(pass, view, TT_EVENT_WARNING, "FailedPlacement",
+                      "The pod template has more than %d tolerations, node affinity terms and "
+                      "requirements; give the nodes a common label and select that",
+                      (int)AFFINITY_COST_MAX);
+        return TT_OK;
+    }
     int r = tt_label_selector_ifrom(pass->arena, tt_json_get(rec->set.root, "spec.selector"),
                                     &rec->selector, err);
     return r == TT_OK ? sync_set(self, rec, err) : r;

@@ -685,6 +685,30 @@ static void failed_daemon_pod_from_the_future_is_replaced(void **state)
     assert_int_equal(tally_pods(world).ready, 1);
 }
 
+static void add_many_tolerations(struct tt_object *set)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(set->doc);
+    for (int i = 0; i < 513; i++) {
+        assert_true(
+            yyjson_mut_obj_add_str(set->doc, yyjson_mut_arr_add_obj(set->doc, list), "key", "k"));
+    }
+    assert_true(tt_json_set(set->doc, set->root, "spec.template.spec.tolerations", list));
+}
+
+static void daemon_set_with_too_many_constraints_is_left_unchanged(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n1", "");
+    world_create(world, "apps/v1", "DaemonSet", NS,
+                 "{\"metadata\":{\"name\":\"d\"},\"spec\":{" TEMPLATE "}}");
+    settle_all(world);
+    world_edit(world, world_ref("apps", "daemonsets", NS, "d"), add_many_tolerations);
+    add_node(world, "n2", "");
+    settle_all(world);
+    assert_true(world_has_event(world, "DaemonSet/d Warning FailedPlacement"));
+    assert_int_equal(tally_pods(world).count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -715,6 +739,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(budget_limits_evictions, setup, teardown),
         cmocka_unit_test_setup_teardown(budget_expects_the_replicas_of_a_deployment, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(daemon_set_with_too_many_constraints_is_left_unchanged,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
