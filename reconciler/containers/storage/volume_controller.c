@@ -60,10 +60,11 @@ struct usage { /* the volumes that name a claim in one namespace */
     size_t count, released_count;
 };
 struct volume_pass {
-    struct tt_pass *pass;           /* borrowed */
-    struct claim *claims;           /* in the arena */
-    struct volume *volumes;         /* in the arena */
-    struct volume *unclaimed;       /* volumes that name no claim, in name order */
+    struct tt_pass *pass;     /* borrowed */
+    struct tt_arena *lists;   /* owned; apart from the pass's arena, which two tenants could fill */
+    struct claim *claims;     /* in `lists` */
+    struct volume *volumes;   /* in `lists` */
+    struct volume *unclaimed; /* volumes that name no claim, in name order */
     struct volume **last_unclaimed; /* tail of `unclaimed` */
     struct claim **last_claim;      /* tail of `claims` */
     struct volume **last_volume;    /* tail of `volumes` */
@@ -73,22 +74,21 @@ struct volume_pass {
     struct tt_map *searched;        /* owned; the namespaces whose pods are in `users` */
     struct tt_map *usage;           /* owned; namespace to struct usage */
     struct usage overflow;          /* of the namespaces that do not fit in `usage` */
-    bool is_full;                   /* the arena is full, so the lists are incomplete */
+    bool is_full;                   /* `lists` is full, so the lists are incomplete */
 };
 
 /* ---- reading ---- */
 
 static struct tt_str copy(struct volume_pass *rec, struct tt_str text)
 {
-    const char *kept = tt_arena_strndup(rec->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *kept = tt_arena_strndup(rec->lists, text.len > 0 ? text.ptr : "", text.len);
     rec->is_full |= kept == NULL;
     return kept != NULL ? tt_str(kept, text.len) : TT_STR("");
 }
 
 static struct tt_str join(struct volume_pass *rec, struct tt_str ns, struct tt_str name)
 {
-    const char *key =
-        tt_arena_printf(rec->pass->arena, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    const char *key = tt_arena_printf(rec->lists, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
     rec->is_full |= key == NULL;
     return key != NULL ? tt_str_c(key) : TT_STR("");
 }
@@ -99,7 +99,7 @@ static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err
     if (tt_map_get(rec->users, key) != NULL) {
         return TT_OK;
     }
-    uint64_t *oldest = tt_arena_alloc(rec->pass->arena, sizeof *oldest);
+    uint64_t *oldest = tt_arena_alloc(rec->lists, sizeof *oldest);
     if (oldest == NULL) {
         return TT_TOO_LARGE(err, "the volume list");
     }
@@ -110,7 +110,7 @@ static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err
 static int collect_claim(void *ctx, const struct claim *found, struct tt_err *err)
 {
     struct volume_pass *rec = ctx;
-    struct claim *claim = tt_arena_alloc(rec->pass->arena, sizeof *claim);
+    struct claim *claim = tt_arena_alloc(rec->lists, sizeof *claim);
     if (claim == NULL) {
         return TT_TOO_LARGE(err, "the volume list");
     }
@@ -137,7 +137,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     struct volume_pass *rec = ctx;
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_str claim = tt_json_get_str(spec, "claimRef.name");
-    struct volume *volume = tt_arena_alloc(rec->pass->arena, sizeof *volume);
+    struct volume *volume = tt_arena_alloc(rec->lists, sizeof *volume);
     if (volume == NULL) {
         return TT_TOO_LARGE(err, "the volume list");
     }
@@ -464,10 +464,7 @@ static int drop_finalizer(struct tt_pass *pass, const struct tt_item *item, cons
     struct tt_object object;
     int r = tt_pass_view(pass, item, &view, err);
     r = r == TT_OK ? tt_pass_edit(pass, &view, &object, err) : r;
-    if (r != TT_OK) {
-        return r;
-    }
-    return tt_pass_remove_finalizer(pass, &view, &object, finalizer, err);
+    return r == TT_OK ? tt_pass_remove_finalizer(pass, &view, &object, finalizer, err) : r;
 }
 
 static int finalize_claim(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
@@ -731,6 +728,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                              struct tt_err *err)
 {
     struct volume_pass rec = {.pass = pass,
+                              .lists = tt_arena_new(64 << 10, (size_t)OBJECTS_MAX << 10),
                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
                               .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
@@ -747,6 +745,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     tt_map_free(rec.users);
     tt_map_free(rec.searched);
     tt_map_free(rec.usage);
+    tt_arena_free(rec.lists);
     return r;
 }
 

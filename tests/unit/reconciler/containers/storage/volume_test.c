@@ -335,6 +335,12 @@ static void many_claims_do_not_block_other_namespaces(void **state)
     world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
+    /* Memory for each claim or volume would let enough of them fail every pass. */
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, TT_STR("*/all"), NULL),
+                     TT_OK);
+    assert_in_range(tt_arena_used(pass->arena), 0, 128 << 10);
+    tt_pass_free(pass);
     world_free(world);
 }
 
