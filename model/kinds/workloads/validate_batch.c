@@ -4,6 +4,7 @@
 #include "model/schema/validation.h"
 
 enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000, SUCCESS_RULES_MAX = 20 };
+enum { FAILURE_RULES_MAX = 20, EXIT_CODES_MAX = 255, PATTERNS_MAX = 20 };
 
 static bool put_default(struct rule_default *ctx, yyjson_mut_val *spec, const char *name,
                         yyjson_mut_val *value)
@@ -121,6 +122,35 @@ static void check_success_policy(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+static void check_count(struct rule_check *ctx, yyjson_mut_val *parent, const char *name,
+                        size_t count_max, const struct tt_field_path *path)
+{
+    size_t count = yyjson_mut_arr_size(tt_json_mut_get(parent, name));
+    if (count > count_max) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, name, "Too many: %zu: must have at most %zu items",
+                   count, count_max);
+    }
+}
+
+/* Limits the size of a new Job's failure policy, which is matched against each failed container. */
+static void check_failure_policy(struct rule_check *ctx, yyjson_mut_val *spec,
+                                 const struct tt_field_path *path)
+{
+    struct tt_field_path list = {.parent = path, .name = TT_STR("podFailurePolicy.rules")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *rule;
+    size_t count;
+    if (ctx->old != NULL) {
+        return; /* the field is immutable */
+    }
+    check_count(ctx, spec, "podFailurePolicy.rules", FAILURE_RULES_MAX, path);
+    yyjson_mut_arr_foreach(tt_json_mut_get(spec, "podFailurePolicy.rules"), here.index, count, rule)
+    {
+        check_count(ctx, rule, "onExitCodes.values", EXIT_CODES_MAX, &here);
+        check_count(ctx, rule, "onPodConditions", PATTERNS_MAX, &here);
+    }
+}
+
 /* Validates the selector, which is generated unless manualSelector is set. */
 static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
                            const struct tt_field_path *path)
@@ -141,6 +171,7 @@ static void validate_job(struct rule_check *ctx, yyjson_mut_val *val,
     check_restart(ctx, spec, &here);
     check_indexed(ctx, spec, &here);
     check_success_policy(ctx, spec, &here);
+    check_failure_policy(ctx, spec, &here);
     check_selector(ctx, spec, &here);
     if (yyjson_mut_obj_get(spec, "podFailurePolicy") != NULL &&
         !tt_str_eq_c(tt_json_mut_get_str(spec, "template.spec.restartPolicy"), "Never")) {

@@ -297,6 +297,46 @@ static void a_job_has_to_select_its_own_pods_and_no_others(void **state)
     tt_pass_free(pass);
 }
 
+/* Returns the result of creating a Job whose failure policy has lists of these sizes. */
+static int create_with_policy(struct world *world, int rules, int codes, int patterns)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf json;
+    yyjson_mut_doc *doc;
+    tt_buf_init(&json, 1 << 16);
+    tt_buf_c(&json,
+             "{\"metadata\":{\"name\":\"work\"},\"spec\":{\"template\":{\"spec\":{"
+             "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}},"
+             "\"podFailurePolicy\":{\"rules\":[{\"action\":\"Count\",\"onExitCodes\":{"
+             "\"operator\":\"In\",\"values\":[1");
+    for (int i = 2; i <= codes; i++) {
+        tt_buf_printf(&json, ",%d", i);
+    }
+    tt_buf_c(&json, "]}}");
+    for (int i = 1; i < rules; i++) {
+        tt_buf_c(&json, ",{\"action\":\"Count\",\"onPodConditions\":[{\"type\":\"a\"}");
+        for (int k = 1; k < patterns; k++) {
+            tt_buf_c(&json, ",{\"type\":\"a\"}");
+        }
+        tt_buf_c(&json, "]}");
+    }
+    tt_buf_c(&json, "]}}}");
+    assert_int_equal(
+        tt_json_parse(pass->arena, tt_buf_view(&json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
+        TT_OK);
+    return tt_pass_create(pass, tt_kinds_kind(pass->kinds, TT_STR("batch/v1"), TT_STR("Job")),
+                          TT_STR(NS), doc, NULL);
+}
+
+static void pod_failure_policy_is_limited(void **state)
+{
+    world_create(*state, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"" NS "\"}}");
+    assert_int_equal(create_with_policy(*state, 20, 255, 20), TT_OK);
+    assert_int_equal(create_with_policy(*state, 21, 255, 20), TT_EINVALID);
+    assert_int_equal(create_with_policy(*state, 20, 256, 20), TT_EINVALID);
+    assert_int_equal(create_with_policy(*state, 20, 255, 21), TT_EINVALID);
+}
+
 static size_t count_jobs(struct world *world)
 {
     struct tt_version *version = tt_store_version(world->store);
@@ -473,6 +513,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test(index_sets_round_trip),
         cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_failure_policy_is_limited, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
