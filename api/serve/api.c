@@ -86,6 +86,7 @@ static void on_turn(uv_prepare_t *handle)
     }
     update_interest(worker);
     clear_scratch(worker);
+    api_rbac_release_previous(worker);
     if (worker->requests_open > 0) {
         set_idle(worker, false);
     }
@@ -318,6 +319,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     api_bearers_fini(&worker->bearers);
     api_signing_keys_free(worker->signing_keys);
     api_reviews_fini(worker);
+    api_rbac_release_previous(worker);
     tt_rbac_unref(worker->rbac);
     api_pools_free(worker);
     tt_free(worker->names);

@@ -126,14 +126,24 @@ const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker)
 {
     struct api_rbac_cache *cache = &worker->api->rbac_cache;
     uint64_t revision = atomic_load_explicit(&cache->revision, memory_order_acquire);
-    if (!worker->rbac || tt_rbac_revision(worker->rbac) != revision) {
-        (void)pthread_mutex_lock(&cache->lock);
-        struct tt_rbac *newest = tt_rbac_ref(cache->newest);
-        (void)pthread_mutex_unlock(&cache->lock);
-        tt_rbac_unref(worker->rbac);
-        worker->rbac = newest;
+    if (worker->rbac != NULL && tt_rbac_revision(worker->rbac) == revision) {
+        return worker->rbac;
     }
+    if (worker->previous_rbac != NULL) {
+        /* Both indexes may be in use. Requests that wait for the newest must be woken again. */
+        tt_poke_fire(&worker->published);
+        return worker->rbac;
+    }
+    worker->previous_rbac = worker->rbac;
+    (void)pthread_mutex_lock(&cache->lock);
+    worker->rbac = tt_rbac_ref(cache->newest);
+    (void)pthread_mutex_unlock(&cache->lock);
     return worker->rbac;
+}
+
+void api_rbac_release_previous(struct tt_api_worker *worker)
+{
+    tt_rbac_unref(TT_TAKE(worker->previous_rbac));
 }
 
 size_t api_rbac_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RBAC_ROWS_MAX])

@@ -51,9 +51,12 @@ bool api_rbac_covers(const struct tt_version *version, uint64_t revision);
  * local store version. */
 bool api_rbac_is_current(struct tt_api *api);
 
-/* Returns the newest RBAC index (compiled roles and bindings), borrowed until the worker handles
- * its next request. */
+/* Returns the worker's RBAC index (compiled roles and bindings), borrowed until the end of the loop
+ * iteration. The worker switches to the newest index at most once per iteration. */
 const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
+/* Releases the index that the worker replaced in this loop iteration, if any. Call it only when no
+ * handler is running. */
+void api_rbac_release_previous(struct tt_api_worker *worker);
 /* Suspends the request and returns true if rq->uses_rbac is set and the RBAC index lacks a change
  * of the store snapshot `version`; `resume` later continues with the same version, unless the
  * request loses its permission, is throttled or times out after API_WRITE_WAIT_MS. Returns false if

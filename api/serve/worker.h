@@ -131,6 +131,7 @@ struct tt_api_worker {
     unsigned handles_open;                   /* turn, tick, uncork and holds */
     void (*closed)(void *ctx);               /* stop callback; NULL before stop and after it ran */
     void *closed_ctx;
+    struct tt_rbac *previous_rbac; /* reference to the index that `rbac` replaced; may be NULL */
 };
 
 /* Writes size bytes of system randomness, at most API_RANDOM_SIZE, for uids and names. The
