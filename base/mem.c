@@ -10,6 +10,24 @@
 #include "base/intmath.h"
 #include "base/large.h"
 
+/* AddressSanitizer sees only whole chunks, so an arena tells it which bytes are allocated. GCC
+ * announces the sanitizer with a macro, and Clang with a feature. */
+#if defined(__SANITIZE_ADDRESS__)
+#define ARENA_SANITIZED 1
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define ARENA_SANITIZED 1
+#endif
+#endif
+
+#ifdef ARENA_SANITIZED
+#include <sanitizer/asan_interface.h>
+#else
+#define ARENA_SANITIZED                      0
+#define ASAN_POISON_MEMORY_REGION(p, size)   ((void)0)
+#define ASAN_UNPOISON_MEMORY_REGION(p, size) ((void)0)
+#endif
+
 /* Happy path: tt_x* functions never return NULL, and arenas bump a pointer through chunks. Large
  * blocks come from base/large.h instead of the thread's heap if the process enables it.
  * Failure modes: a daemon that runs out of memory aborts immediately and recovers from its log,
@@ -189,6 +207,7 @@ static struct arena_chunk *chunk_new(size_t cap)
     chunk->next = NULL;
     chunk->cap = cap;
     chunk->used = 0;
+    ASAN_POISON_MEMORY_REGION(chunk->bytes, cap);
     return chunk;
 }
 
@@ -221,6 +240,7 @@ static void wipe_secret(struct tt_arena *arena)
 {
     struct arena_chunk *first = arena->holds_secret ? arena->chunks : NULL;
     for (struct arena_chunk *chunk = first; chunk; chunk = chunk->next) {
+        ASAN_UNPOISON_MEMORY_REGION(chunk->bytes, chunk->used); /* the padding */
         explicit_bzero(chunk->bytes, chunk->used);
     }
     arena->holds_secret = false;
@@ -252,7 +272,9 @@ void tt_arena_reset(struct tt_arena *arena)
     }
     if (kept) {
         kept->next = NULL;
-        kept->used = 0;
+        /* Reusing the chunk would make a stale pointer valid again, and hide its use. */
+        kept->used = ARENA_SANITIZED ? kept->cap : 0;
+        ASAN_POISON_MEMORY_REGION(kept->bytes, kept->cap);
     }
     arena->chunks = kept;
     arena->used = 0;
@@ -282,6 +304,7 @@ void *tt_arena_alloc(struct tt_arena *arena, size_t size)
     chunk->used += rounded;
     arena->used = total;
     TT_ASSERT(chunk->used <= chunk->cap);
+    ASAN_UNPOISON_MEMORY_REGION(p, size);
     return p;
 }
 

@@ -6,6 +6,10 @@
 
 #include <cmocka.h>
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#endif
+
 static void arena_memory_is_aligned_and_separate(void **state)
 {
     (void)state; /* no fixture */
@@ -39,7 +43,12 @@ static void reset_restores_full_capacity(void **state)
     assert_non_null(tt_arena_alloc(arena, 128));
     tt_arena_reset(arena);
     assert_int_equal(tt_arena_used(arena), 0);
-    assert_ptr_equal(tt_arena_alloc(arena, 64), first); /* the retained chunk */
+    void *again = tt_arena_alloc(arena, 64);
+#ifdef __SANITIZE_ADDRESS__
+    assert_ptr_not_equal(again, first);
+#else
+    assert_ptr_equal(again, first); /* the retained chunk */
+#endif
     assert_non_null(tt_arena_alloc(arena, 192));
 }
 
@@ -54,8 +63,27 @@ static void a_secret_is_overwritten_by_the_reset(void **state)
     tt_arena_hold_secret(arena);
     assert_non_null(tt_arena_alloc(arena, 100)); /* outside the retained chunk */
     tt_arena_reset(arena);
-    assert_ptr_equal(tt_arena_alloc(arena, 64), secret);
-    assert_memory_equal(secret, nothing, 64);
+#ifdef __SANITIZE_ADDRESS__
+    ASAN_UNPOISON_MEMORY_REGION(secret, 64);
+#endif
+    assert_memory_equal(secret, nothing, 64); /* in the retained chunk */
+}
+
+static void sanitizer_sees_overruns_and_stale_allocations(void **state)
+{
+    (void)state; /* no fixture */
+#ifdef __SANITIZE_ADDRESS__
+    TT_AUTO(tt_arena) arena = tt_arena_new(64, 4096);
+    char *text = tt_arena_alloc(arena, 5);
+    assert_false(__asan_address_is_poisoned(text + 4));
+    assert_true(__asan_address_is_poisoned(text + 5));
+    tt_arena_reset(arena);
+    assert_non_null(tt_arena_alloc(arena, 5));
+    assert_true(__asan_address_is_poisoned(text));
+#else
+    print_message("skipped: needs a build with AddressSanitizer\n");
+    skip();
+#endif
 }
 
 static void arena_text_is_copied_and_terminated(void **state)
@@ -110,6 +138,7 @@ int main(void)
         cmocka_unit_test(arena_enforces_its_maximum),
         cmocka_unit_test(reset_restores_full_capacity),
         cmocka_unit_test(a_secret_is_overwritten_by_the_reset),
+        cmocka_unit_test(sanitizer_sees_overruns_and_stale_allocations),
         cmocka_unit_test(arena_text_is_copied_and_terminated),
         cmocka_unit_test(bounded_allocation_enforces_its_bound),
         cmocka_unit_test(fault_injection_fails_nth_allocation),
