@@ -37,7 +37,8 @@ static bool add_variables(yyjson_mut_doc *doc, yyjson_mut_val *details, yyjson_v
     bool ok = texts != NULL;
     yyjson_obj_foreach(variables, i, count, key, value)
     {
-        ok = ok && tt_json_put(doc, texts, tt_json_str_of(key), text_of(doc, value));
+        /* The names are unique, and tt_json_put would search the earlier ones for each. */
+        ok = ok && yyjson_mut_obj_add(texts, yyjson_val_mut_copy(doc, key), text_of(doc, value));
     }
     return ok && tt_json_put(doc, details, TT_STR(VARIABLES), texts) &&
            add_truncated_flag(doc, details, VARIABLES "Details", false);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/clock.h"
 #include "model/execution/journal.h"
 
 /* An Execution with the input [7]. */
@@ -178,6 +179,28 @@ static void finished_executions_are_cold(void **state)
     assert_false(tt_journal_is_cold(TT_STR("t/executions/1.u.state"), TT_STR("{}")));
 }
 
+/* A search for each name among the earlier ones would take minutes. */
+static void many_variables_are_converted_in_linear_time(void **state)
+{
+    enum { COUNT = 150000 };
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 27);
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *event = NULL;
+    (void)state;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_buf_c(&text, "{\"details\":{\"assignedVariables\":{");
+    for (int i = 0; i < COUNT; i++) {
+        tt_buf_printf(&text, "\"v%06d\":1%s", i, i + 1 < COUNT ? "," : "}}}");
+    }
+    assert_int_equal(tt_json_read(arena, tt_buf_view(&text), &event, NULL), TT_OK);
+    uint64_t began_ns = tt_clock_thread_ns();
+    yyjson_mut_val *details =
+        tt_journal_event_details(tt_json_new(arena), yyjson_doc_get_root(event), true);
+    assert_in_range((tt_clock_thread_ns() - began_ns) / 1000000, 0, 10000);
+    assert_int_equal(yyjson_mut_obj_size(tt_json_mut_get(details, "assignedVariables")), COUNT);
+    assert_true(tt_str_eq_c(tt_json_mut_get_str(details, "assignedVariables.v000007"), "1"));
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
@@ -185,6 +208,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_history_is_read_page_by_page, setup, teardown),
         cmocka_unit_test_setup_teardown(initial_input_is_read_from_the_object, setup, teardown),
         cmocka_unit_test_setup_teardown(legacy_rows_are_returned_unchanged, setup, teardown),
+        cmocka_unit_test(many_variables_are_converted_in_linear_time),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }
