@@ -158,7 +158,7 @@ struct tt_asl_outcome {
     /* The progress of this step's distributed Maps by ID, as in an Execution's status.mapRuns, but
      * with startTime in Unix milliseconds. NULL: none. */
     yyjson_mut_val *map_runs;
-    size_t spent; /* evaluation budget that the step used */
+    size_t spent; /* units of work that the step used, including those to load its state */
 };
 
 /* The arguments common to every step of an execution. */

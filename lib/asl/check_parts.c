@@ -5,6 +5,7 @@
 #include "lib/json/members.h"
 
 enum { SECONDS_MAX = 99999999, DELAY_MAX = 31622399 };
+enum { ERROR_NAMES_MAX = 1000 }; /* per Retry or Catch list; each failure scans them all */
 
 bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *name)
 {
@@ -340,7 +341,7 @@ static void check_catcher_field(struct asl_check *c, const struct asl_location *
 static void check_handlers(struct asl_check *c, const struct asl_location *loc,
                            yyjson_mut_val *list, bool is_retry)
 {
-    size_t i, count, m, members;
+    size_t i, count, m, members, names = 0;
     yyjson_mut_val *handler, *key, *val;
     if (!yyjson_mut_is_arr(list)) {
         asl_report(c, loc, "must be a list");
@@ -359,6 +360,10 @@ static void check_handlers(struct asl_check *c, const struct asl_location *loc,
         if (!is_retry && tt_json_member(handler, TT_STR("Next")) == NULL) {
             asl_report(c, &here, "the field Next is missing");
         }
+        names += yyjson_mut_arr_size(tt_json_member(handler, TT_STR("ErrorEquals")));
+    }
+    if (names > ERROR_NAMES_MAX) {
+        asl_report_strict(c, loc, "must have at most 1000 error names in total");
     }
 }
 

@@ -57,7 +57,7 @@ size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth)
     /* Each item counts its trailing delimiter. */
     size_t total = yyjson_mut_is_raw(val)            ? yyjson_mut_get_len(val)
                    : yyjson_mut_is_str(val)          ? yyjson_mut_get_len(val) + 2
-                   : !unsafe_yyjson_is_ctn(val)      ? 4
+                   : !yyjson_mut_is_ctn(val)         ? 4
                    : unsafe_yyjson_get_len(val) == 0 ? 2
                                                      : 1;
     if (depth > ASL_DEPTH_MAX) {

@@ -68,7 +68,8 @@ yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
  * exhausted. */
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);
 /* Estimates the size of `val` as JSON in bytes, ignoring escapes. Returns more than `size_max` if
- * the value is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
+ * the value is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. NULL, the
+ * result of a failed allocation, counts as null. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);
 /* Returns `val` as JSON in the arena, for use in a message, elided to at most `size_max` bytes.
  * Returns a placeholder text for a value above 1 MiB, and "" if the arena is full. */

@@ -37,6 +37,13 @@ bool asl_is(const struct asl_thread *t, const char *type)
     return tt_str_eq_c(tt_json_mut_str_of(tt_json_member(t->state, TT_STR("Type"))), type);
 }
 
+size_t asl_find_state(struct asl_thread *t)
+{
+    yyjson_mut_val *states = tt_json_member(t->machine, TT_STR("States"));
+    t->state = tt_json_member(states, t->at);
+    return yyjson_mut_obj_size(states) / ASL_SCANNED_PER_UNIT;
+}
+
 /* ---- threads ---- */
 
 struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *parent, size_t index)

@@ -117,6 +117,7 @@ struct asl_execution {
     struct asl_list events;            /* this step's struct tt_asl_event */
     size_t events_size;                /* estimated bytes of events */
     size_t spent;                      /* evaluation budget that this step has used */
+    size_t load_cost;                  /* reported with `spent`, but never defers work */
     bool is_deferred;                  /* a step limit deferred work to the next step */
     struct asl_list tasks;             /* this step's struct tt_asl_task */
     struct asl_list cancelled;         /* this step's task numbers (uint64_t) */
@@ -132,6 +133,9 @@ void *asl_alloc(struct asl_execution *x, size_t size);
 /* Reports whether the current state of `t`, a branch of a workflow execution, has the Type
  * `type`. */
 bool asl_is(const struct asl_thread *t, const char *type);
+/* Sets t->state to the state named t->at, or to NULL if there is none. Returns the cost of the
+ * search in units of the budget. */
+size_t asl_find_state(struct asl_thread *t);
 
 /* Reports whether the thread waits for a task: that of a Task state, or a Map Run's request. */
 static inline bool asl_has_task(const struct asl_thread *t)

@@ -406,8 +406,11 @@ void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
 
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e)
 {
+    if (!asl_has_failed(e)) {
+        x->is_full = true; /* a value is missing without an error only if its allocation failed */
+        return;
+    }
     struct tt_str cause = report_eval(x, t, e);
-    TT_ASSERT(asl_has_failed(e) || x->is_full);
     if (asl_retry(x, t, e->error)) {
         return;
     }

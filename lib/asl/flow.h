@@ -55,7 +55,7 @@ void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
 /* Fails the current state with the evaluation error recorded in `e`, applying its Retry and Catch
- * rules. States.Runtime is never retried or caught. */
+ * rules. States.Runtime is never retried or caught. Sets is_full if `e` holds no error. */
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e);
 
 /* Ends the whole execution with the terminal `status` and emits its event, such as ExecutionFailed.

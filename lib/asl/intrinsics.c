@@ -233,8 +233,7 @@ static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *
     struct tt_str separators = tt_json_mut_str_of(args->items[1]);
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     size_t begin = 0;
-    if (separators.len > 0 &&
-        !asl_spend(e, text.len * (1 + separators.len / ASL_SCANNED_PER_UNIT))) {
+    if (!asl_spend(e, text.len * (1 + separators.len / ASL_SCANNED_PER_UNIT))) {
         return NULL;
     }
     for (size_t i = 0, size; i <= text.len && out != NULL; i += size) {

@@ -139,6 +139,8 @@ void asl_map_run_start(struct asl_execution *x, struct asl_thread *t, struct asl
         run->results[i].files = yyjson_mut_arr(x->doc);
     }
     tt_err_init(&err);
+    x->spent += yyjson_mut_arr_size(run->headers) * /* each name is compared with the others */
+                tt_json_compare_cost(run->headers, SIZE_MAX) / ASL_SCANNED_PER_UNIT;
     if (asl_dataset_check_headers(run->headers, &err) != TT_OK) {
         run->error = TT_STR("States.ItemReaderFailed");
         run->cause = tt_str_c(tt_arena_printf(x->arena, "%s", tt_err_cause(&err)));

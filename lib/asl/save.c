@@ -219,7 +219,7 @@ static bool read_attempts(struct asl_execution *x, yyjson_mut_val *saved, struct
 static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
 {
     t->at = tt_json_mut_get_str(saved, "at");
-    t->state = tt_json_member(tt_json_member(t->machine, TT_STR("States")), t->at);
+    x->load_cost += asl_find_state(t);
     t->input = tt_json_member(saved, TT_STR("input"));
     t->input = t->input != NULL ? t->input : x->input;
     t->item = tt_json_member(saved, TT_STR("item"));
@@ -255,6 +255,9 @@ static bool read_threads(struct asl_execution *x, yyjson_mut_val *list)
         bool has_parent = i > 0 && parent < i && threads != NULL;
         if (threads == NULL || (i > 0 && (!has_parent || threads[parent]->phase != ASL_FANOUT))) {
             return false;
+        }
+        if (has_parent && asl_is(threads[parent], "Parallel")) {
+            x->load_cost += index / ASL_SCANNED_PER_UNIT; /* the thread looks up its branch */
         }
         threads[i] = asl_thread_new(x, has_parent ? threads[parent] : NULL, index);
         if (threads[i] == NULL || !read_thread(x, saved, threads[i])) {

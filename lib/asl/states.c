@@ -8,7 +8,7 @@
 void asl_enter(struct asl_execution *x, struct asl_thread *t)
 {
     yyjson_mut_val *details = asl_details(x);
-    t->state = tt_json_member(tt_json_member(t->machine, TT_STR("States")), t->at);
+    x->spent += asl_find_state(t);
     t->entered_ms = x->run->env.now_ms;
     TT_ASSERT(t->state != NULL); /* guaranteed by validation */
     asl_put_str(x, details, "name", t->at);

@@ -204,12 +204,14 @@ static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, stru
 {
     run_ready_threads(x);
     struct tt_asl_outcome out = {.state = TT_STR("")};
-    save(x, &out);
+    if (!x->is_full) { /* otherwise the threads can be incomplete */
+        save(x, &out);
+    }
     if (x->is_full) {
         return TT_FAIL(err, TT_ETOOLARGE, "the execution step exceeds the memory limit");
     }
     out.status = x->status;
-    out.spent = x->spent;
+    out.spent = x->spent + x->load_cost;
     out.map_runs = x->map_runs;
     out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;
     out.error = x->root->error;
