@@ -13,15 +13,16 @@
 
 #include "base/buf.h"
 #include "base/elided.h"
+#include "reconciler/provider/dns_wire.h"
 
-enum { LINE_SIZE_MAX = 16 << 10, TXT_PART_MAX = 255, FUDGE_S = 300 };
-/* libldns copies a message, the request's MAC and the key's name into a buffer of 64 KiB to compute
- * a signature, and aborts the process if they do not fit. */
+enum { LINE_SIZE_MAX = 16 << 10, TXT_PART_MAX = 255 };
+/* libldns copies a message, the request's MAC and the key's name into a buffer of 64 KiB to verify
+ * a signature, and aborts the process if they do not fit. A request needs the room for its own. */
 enum { SIGNED_SIZE_MAX = DNS_MESSAGE_SIZE_MAX - 512 };
 
 void dns_message_free(struct dns_message *message)
 {
-    LDNS_FREE(message->bytes);
+    tt_free(message->bytes);
     ldns_rdf_deep_free(message->mac);
     *message = (struct dns_message){.bytes = NULL};
 }
@@ -40,7 +41,7 @@ int dns_full_name(const struct dns_record_set *set, char out[DNS_NAME_SIZE], str
     } else {
         size = snprintf(out, DNS_NAME_SIZE, "%s.%s%s", set->name, set->zone, dot);
     }
-    return size > 0 && size < DNS_NAME_SIZE
+    return size > 0 && size < LDNS_MAX_DOMAINLEN /* the wire format takes one more byte */
                ? TT_OK
                : TT_FAIL(err, TT_EINVALID, "the name %s is too long", set->name);
 }
@@ -141,76 +142,28 @@ static int check_type(const struct dns_record_set *set, ldns_rr_type *ret, struc
     return *ret != 0 ? TT_OK : TT_FAIL(err, TT_EINVALID, "%s is not a record type", set->type);
 }
 
-/* Reports whether libldns can sign with the key. It leaks memory whenever signing fails. */
-static bool is_usable(const struct dns_key *key)
-{
-    static const char *const algorithms[] = {
-        "hmac-md5",
-        "hmac-md5.sig-alg.reg.int",
-        "hmac-sha1",
-        "hmac-sha256",
-        "hmac-sha512",
-#if LDNS_REVISION > 0x010803 /* misspelled in earlier versions */
-        "hmac-sha384",
-#endif
-    };
-    bool is_known = false;
-    for (size_t i = 0; i < sizeof algorithms / sizeof algorithms[0]; i++) {
-        is_known = is_known || tt_str_eq_nocase(tt_str_c(key->algorithm), tt_str_c(algorithms[i]));
-    }
-    ldns_rdf *name = ldns_dname_new_frm_str(key->name);
-    ldns_rdf *secret = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_B64, key->secret);
-    bool is_valid = name != NULL && secret != NULL && ldns_rdf_size(secret) > 0;
-    ldns_rdf_deep_free(name);
-    ldns_rdf_deep_free(secret);
-    return is_known && is_valid;
-}
-
-static bool is_too_large(const ldns_pkt *packet)
-{
-    uint8_t *bytes = NULL;
-    size_t size = 0;
-    ldns_status status = ldns_pkt2wire(&bytes, packet, &size);
-    LDNS_FREE(bytes);
-    return status != LDNS_STATUS_OK || size > SIGNED_SIZE_MAX;
-}
-
-/* Signs and serializes the packet. Always frees it. */
+/* Serializes and signs the packet. Always frees it. */
 static int finish(ldns_pkt *packet, const struct dns_record_set *set, const struct dns_key *key,
                   struct dns_message *ret_message, struct tt_err *err)
 {
-    struct dns_message message = {.set = set, .key = key};
-    if (is_too_large(packet)) {
-        ldns_pkt_free(packet);
+    TT_AUTO_BUF struct tt_buf wire;
+    tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
+    ldns_pkt_set_random_id(packet);
+    struct dns_message message = {.set = set, .key = key, .id = ldns_pkt_id(packet)};
+    dns_wire_write(packet, &wire);
+    ldns_pkt_free(packet);
+    if (!tt_buf_ok(&wire) || wire.len > SIGNED_SIZE_MAX) {
         return TT_FAIL(err, TT_EINVALID,
                        "the old and new records of %s do not fit in one DNS message: use fewer or "
                        "shorter values",
                        set->name);
     }
-    ldns_pkt_set_random_id(packet);
-    message.id = ldns_pkt_id(packet);
-    ldns_status status = LDNS_STATUS_OK;
-    if (key->name != NULL) {
-        char algorithm[64];
-        (void)snprintf(algorithm, sizeof algorithm, "%s%s", key->algorithm,
-                       strcasecmp(key->algorithm, "hmac-md5") == 0 ? ".sig-alg.reg.int." : ".");
-        status = is_usable(key)
-                     ? ldns_pkt_tsig_sign(packet, key->name, key->secret, FUDGE_S, algorithm, NULL)
-                     : LDNS_STATUS_CRYPTO_TSIG_ERR;
+    if (key->name != NULL && (message.mac = dns_wire_sign(key, &wire)) == NULL) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "cannot build the DNS message (check the key's secret and algorithm)");
     }
-    if (status == LDNS_STATUS_OK) {
-        status = ldns_pkt2wire(&message.bytes, packet, &message.size);
-    }
-    if (status == LDNS_STATUS_OK && key->name != NULL) {
-        message.mac = ldns_rdf_clone(ldns_rr_rdf(ldns_pkt_tsig(packet), 3)); /* RFC 8945, 4.2 */
-    }
-    ldns_pkt_free(packet);
-    if (status != LDNS_STATUS_OK || message.size > DNS_MESSAGE_SIZE_MAX) {
-        dns_message_free(&message);
-        return TT_FAIL(err, TT_EINVALID, "cannot build the DNS message%s: %s",
-                       key->name != NULL ? " (check the key's secret and algorithm)" : "",
-                       ldns_get_errorstr_by_id(status));
-    }
+    message.bytes = memcpy(tt_xmalloc(wire.len), wire.ptr, wire.len);
+    message.size = wire.len;
     *ret_message = message;
     return TT_OK;
 }
@@ -345,6 +298,13 @@ static size_t sort_unique(struct tt_str *texts, size_t count)
     return kept;
 }
 
+/* Compares names in linear time; ldns_dname_compare is quadratic in the number of labels. */
+static bool is_same_name(const ldns_rdf *a, const ldns_rdf *b)
+{
+    return tt_str_eq_nocase(tt_str((const char *)ldns_rdf_data(a), ldns_rdf_size(a)),
+                            tt_str((const char *)ldns_rdf_data(b), ldns_rdf_size(b)));
+}
+
 /* Reads the values of the records in `list` that have this name and type. */
 static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type type,
                        struct tt_arena *arena, struct dns_response *response, struct tt_err *err)
@@ -357,7 +317,7 @@ static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type 
     size_t found = 0;
     for (size_t i = 0; fits && i < count; i++) {
         const ldns_rr *rr = ldns_rr_list_rr(list, i);
-        if (ldns_rr_get_type(rr) == type && ldns_dname_compare(ldns_rr_owner(rr), owner) == 0) {
+        if (ldns_rr_get_type(rr) == type && is_same_name(ldns_rr_owner(rr), owner)) {
             fits = found < DNS_VALUES_MAX && write_value(rr, arena, &response->values[found]) &&
                    write_rdata(rr, arena, &response->rdata[found]);
             found++;
@@ -477,12 +437,16 @@ int dns_response(const struct dns_message *request, struct tt_str bytes, struct 
     ldns_pkt *packet = NULL;
     char name[DNS_NAME_SIZE];
     struct dns_response response = {.outcome = DNS_DONE};
+    int r = dns_wire_check(bytes, err);
+    if (r != TT_OK) {
+        return r;
+    }
     ldns_status status = ldns_wire2pkt(&packet, (const uint8_t *)bytes.ptr, bytes.len);
     if (status != LDNS_STATUS_OK) {
         return TT_FAIL(err, TT_EPROTO, "cannot parse the name server's response: %s",
                        ldns_get_errorstr_by_id(status));
     }
-    int r = check_response(request, bytes, packet, err);
+    r = check_response(request, bytes, packet, err);
     if (r == TT_OK) {
         read_code(ldns_pkt_get_rcode(packet), request, arena, &response);
         r = dns_full_name(set, name, err);

@@ -30,7 +30,7 @@ struct dns_key {
 struct dns_message {
     const struct dns_record_set *set; /* borrowed; also used to parse the response */
     const struct dns_key *key;        /* borrowed; also verifies the response */
-    uint8_t *bytes;                   /* allocated by libldns */
+    uint8_t *bytes;                   /* owned */
     size_t size;
     uint16_t id; /* the response must match it */
     void *mac;   /* TSIG MAC, covered by the response's; from libldns */

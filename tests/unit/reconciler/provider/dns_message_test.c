@@ -7,6 +7,9 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <ldns/ldns.h>
+
+#include "base/clock.h"
 
 static const struct dns_key no_key = {.name = NULL};
 static const struct dns_key signing_key = {"tutti", "hmac-sha256", "c2VjcmV0"};
@@ -138,7 +141,7 @@ static void unsigned_response_to_a_signed_query_is_rejected(void **state)
     dns_message_free(&plain);
 }
 
-/* The zone is appended to each relative name, and the targets of SRV records are not compressed. */
+/* The zone is appended to each relative name, and the names in values are not compressed. */
 static void oversized_update_is_not_signed(void **state)
 {
     struct fixture *f = *state;
@@ -155,6 +158,27 @@ static void oversized_update_is_not_signed(void **state)
     set.zone = zone;
     assert_int_equal(dns_update(&set, &none, &signing_key, &message, &f->err), TT_EINVALID);
     assert_non_null(strstr(tt_err_cause(&f->err), "do not fit in one DNS message"));
+}
+
+/* This takes milliseconds, and many seconds with the name compression of libldns. */
+static void names_with_many_labels_are_written_quickly(void **state)
+{
+    struct fixture *f = *state;
+    char labels[121] = "";
+    struct tt_str values[128];
+    for (size_t i = 0; i < sizeof labels - 1; i++) {
+        labels[i] = i % 2 == 0 ? 'a' : '.';
+    }
+    for (int i = 0; i < 128; i++) {
+        values[i] = tt_str_c(tt_arena_printf(f->arena, "%s%d", labels, i));
+    }
+    struct dns_record_set set = set_of("NS", values, 128), none = set_of("NS", NULL, 0);
+    struct dns_message message;
+    set.zone = labels;
+    uint64_t began_ns = tt_clock_thread_ns();
+    assert_int_equal(dns_update(&set, &none, &signing_key, &message, &f->err), TT_OK);
+    assert_true(tt_clock_thread_ns() - began_ns < UINT64_C(2000000000));
+    dns_message_free(&message);
 }
 
 /* The signature has an unknown algorithm, for which LeakSanitizer checks the cleanup. */
@@ -188,6 +212,118 @@ static void forged_signature_is_rejected_at_any_size(void **state)
     dns_message_free(&query);
 }
 
+/* ---- responses that are expensive to parse ---- */
+
+enum { ANSWER_COUNT_AT = 6, ADDITIONAL_COUNT_AT = 10, HEADER_SIZE = 12, RECORD_SIZE = 11 };
+enum { TYPE_A = 1, TYPE_NULL = 10, TYPE_MX = 15, TYPE_TXT = 16, TYPE_HIP = 55, TYPE_TSIG = 250 };
+#define ROOT TT_STR("\0")
+
+static void put_u16(struct tt_buf *wire, size_t value)
+{
+    tt_buf_char(wire, (char)(value >> 8));
+    tt_buf_char(wire, (char)value);
+}
+
+static void begin_response(struct tt_buf *wire)
+{
+    tt_buf_reset(wire);
+    tt_buf_str(wire, TT_STR("\0\0\x84\0\0\0\0\0\0\0\0\0"));
+}
+
+/* Appends a record, and counts it in the header field at the offset `count_at`. */
+static void put_record(struct tt_buf *wire, size_t count_at, struct tt_str owner, size_t type,
+                       struct tt_str data)
+{
+    wire->ptr[count_at + 1]++;
+    tt_buf_str(wire, owner);
+    put_u16(wire, type);
+    tt_buf_str(wire, TT_STR("\0\1\0\0\0\0"));
+    put_u16(wire, data.len);
+    tt_buf_str(wire, data);
+}
+
+static int parse(struct fixture *f, const struct tt_buf *wire)
+{
+    struct dns_record_set set = set_of("A", NULL, 0);
+    const struct dns_message query = {.set = &set, .key = &no_key};
+    struct dns_response response;
+    tt_err_init(&f->err);
+    return dns_response(&query, tt_buf_view(wire), f->arena, &response, &f->err);
+}
+
+static void signature_must_be_the_last_record(void **state)
+{
+    TT_AUTO_BUF struct tt_buf wire;
+    tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
+    begin_response(&wire);
+    put_record(&wire, ADDITIONAL_COUNT_AT, ROOT, TYPE_TSIG, ROOT);
+    assert_int_equal(parse(*state, &wire), TT_OK);
+    put_record(&wire, ADDITIONAL_COUNT_AT, ROOT, TYPE_TSIG, ROOT);
+    put_record(&wire, ADDITIONAL_COUNT_AT, ROOT, TYPE_TSIG, ROOT);
+    assert_int_equal(parse(*state, &wire), TT_EPROTO);
+}
+
+/* Begins a response with a record that holds `count` compression pointers, each to the previous
+ * one. Returns a name that points to the last. */
+static struct tt_str begin_chain(struct fixture *f, struct tt_buf *wire, size_t count)
+{
+    TT_AUTO_BUF struct tt_buf chain;
+    tt_buf_init(&chain, DNS_MESSAGE_SIZE_MAX);
+    put_u16(&chain, 0);
+    for (size_t i = 0; i <= count; i++) {
+        put_u16(&chain, 0xc000 + HEADER_SIZE + RECORD_SIZE + 2 * i);
+    }
+    begin_response(wire);
+    put_record(wire, ANSWER_COUNT_AT, ROOT, TYPE_NULL, tt_buf_view(&chain));
+    return tt_str(tt_arena_strndup(f->arena, chain.ptr + chain.len - 2, 2), 2);
+}
+
+static void compression_pointers_of_a_name_are_limited(void **state)
+{
+    TT_AUTO_BUF struct tt_buf wire;
+    tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
+    for (size_t count = 100; count <= 200; count += 100) {
+        int code = count == 100 ? TT_OK : TT_EPROTO;
+        struct tt_str name = begin_chain(*state, &wire, count);
+        put_record(&wire, ANSWER_COUNT_AT, name, TYPE_A, TT_STR("abcd"));
+        assert_int_equal(parse(*state, &wire), code);
+        name = begin_chain(*state, &wire, count);
+        const char data[] = {0, 0, 0, 0, name.ptr[0], name.ptr[1]};
+        put_record(&wire, ANSWER_COUNT_AT, ROOT, TYPE_MX, tt_str(data + 2, 4));
+        assert_int_equal(parse(*state, &wire), code);
+        (void)begin_chain(*state, &wire, count);
+        put_record(&wire, ANSWER_COUNT_AT, ROOT, TYPE_HIP, tt_str(data, 6));
+        assert_int_equal(parse(*state, &wire), TT_EPROTO);
+    }
+}
+
+static void strings_are_limited(void **state)
+{
+    static const char empty_strings[257];
+    TT_AUTO_BUF struct tt_buf wire;
+    tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
+    for (size_t count = 256; count <= 257; count++) {
+        begin_response(&wire);
+        put_record(&wire, ANSWER_COUNT_AT, ROOT, TYPE_TXT, tt_str(empty_strings, count));
+        assert_int_equal(parse(*state, &wire), count == 256 ? TT_OK : TT_EPROTO);
+    }
+    begin_response(&wire);
+    for (size_t count = 1; count <= 16; count++) {
+        put_record(&wire, ANSWER_COUNT_AT, ROOT, TYPE_TXT, tt_str(empty_strings, 256));
+        assert_int_equal(parse(*state, &wire), count < 16 ? TT_OK : TT_EPROTO);
+    }
+}
+
+/* libldns would read the next record from the surplus data, which has not been checked. */
+static void record_with_surplus_data_is_rejected(void **state)
+{
+    TT_AUTO_BUF struct tt_buf wire;
+    tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
+    begin_response(&wire);
+    put_record(&wire, ANSWER_COUNT_AT, ROOT, TYPE_A, TT_STR("abcde"));
+    assert_int_equal(parse(*state, &wire), TT_EPROTO);
+}
+
 /* LeakSanitizer checks the cleanup after an invalid key. */
 static void only_valid_keys_sign(void **state)
 {
@@ -198,6 +334,7 @@ static void only_valid_keys_sign(void **state)
     } cases[] = {
         {{"tutti", "hmac-md5", "c2VjcmV0"}, TT_OK},
         {{"tutti.", "HMAC-SHA1", "c2Vj\ncmV0"}, TT_OK},
+        {{"Tutti", "hmac-sha256", "c2VjcmV0"}, TT_OK},
         {{"tutti", "hmac-sha512", "c2VjcmU="}, TT_OK},
         {{"tutti", "hmac-sha356", "c2VjcmV0"}, TT_EINVALID},
         {{"tutti", "hmac-sha256", "not base64!"}, TT_EINVALID},
@@ -208,6 +345,13 @@ static void only_valid_keys_sign(void **state)
         struct dns_message query = {.bytes = NULL};
         tt_err_init(&f->err);
         assert_int_equal(dns_query(&set, &cases[i].key, &query, &f->err), cases[i].code);
+        if (cases[i].code == TT_OK) {
+            ldns_pkt *packet = NULL;
+            assert_int_equal(ldns_wire2pkt(&packet, query.bytes, query.size), LDNS_STATUS_OK);
+            assert_true(ldns_pkt_tsig_verify(packet, query.bytes, query.size, cases[i].key.name,
+                                             cases[i].key.secret, NULL));
+            ldns_pkt_free(packet);
+        }
         dns_message_free(&query);
     }
 }
@@ -222,7 +366,12 @@ int main(void)
         TEST(unrelated_response_is_rejected),
         TEST(unsigned_response_to_a_signed_query_is_rejected),
         TEST(oversized_update_is_not_signed),
+        TEST(names_with_many_labels_are_written_quickly),
         TEST(forged_signature_is_rejected_at_any_size),
+        TEST(signature_must_be_the_last_record),
+        TEST(compression_pointers_of_a_name_are_limited),
+        TEST(strings_are_limited),
+        TEST(record_with_surplus_data_is_rejected),
         TEST(only_valid_keys_sign),
     };
 #undef TEST
