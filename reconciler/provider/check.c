@@ -27,7 +27,8 @@ enum {
 
 struct check_effector {
     struct tt_web_effector web;
-    struct tt_share_pool *shares; /* owned; one unit per pending probe */
+    struct tt_share_pool *shares;      /* owned; one unit per pending probe */
+    struct tt_dial_resolver *resolver; /* owned */
 };
 struct work;
 struct target {
@@ -148,6 +149,8 @@ static void probe(struct target *target)
         yyjson_obj_get(target->server, "port") != NULL ? target->server : work->call->request;
     const struct tt_probe_request request = {.loop = work->effector->web.base.loop,
                                              .web = work->effector->web.client,
+                                             .resolver = work->effector->resolver,
+                                             .tenant = work->call->ns,
                                              .host = tt_json_get_str(target->server, "address"),
                                              .port = (uint16_t)tt_json_get_i64(where, "port", 1),
                                              .path = tt_json_get_str(where, "path"),
@@ -254,6 +257,7 @@ static void free_effector(struct tt_effector *base)
 {
     struct check_effector *self = TT_CONTAINER_OF(base, struct check_effector, web.base);
     tt_share_pool_free(self->shares);
+    tt_dial_resolver_free(self->resolver);
     tt_free(self);
 }
 
@@ -262,6 +266,7 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
     struct check_effector *self = TT_NEW(struct check_effector);
     (void)env; /* the effector has no settings */
     self->shares = tt_share_pool_new(REQUESTS_MAX);
+    self->resolver = tt_dial_resolver_new();
     self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
     self->web.base = (struct tt_effector){.class = class,
                                           .running_max = RUNNING_MAX,

@@ -20,6 +20,10 @@ enum { RUNNING_MAX = 64, SHARE_MAX = 16, STARTS_PER_S = 500, READ_SIZE = 4096, D
 enum { PREFIX_SIZE = 2 }; /* length prefix of a message over TCP */
 enum state { DIALLING, REQUESTING, CLOSING };
 
+struct dns_effector {
+    struct tt_effector base;
+    struct tt_dial_resolver *resolver; /* owned */
+};
 struct work {
     struct tt_effect_call *call;    /* the dispatcher's, until tt_effect_done */
     struct tt_sm sm;                /* enum state */
@@ -278,9 +282,12 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
     work->socket.data = work;
     r = read_request(work);
     if (r == TT_OK) {
+        const struct dns_effector *dns = TT_CONTAINER_OF(self, struct dns_effector, base);
         const struct tt_dial_request dial = {.server = tt_json_get_str(call->request, "server"),
                                              .port = DNS_PORT,
                                              .socket = &work->socket,
+                                             .resolver = dns->resolver,
+                                             .tenant = call->ns,
                                              .done = dialled,
                                              .ctx = work};
         r = tt_dial_start(self->loop, &dial, &work->dial, &work->err);
@@ -298,15 +305,24 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
                          TT_STR_ARG(tt_json_get_str(call->request, "server"))));
 }
 
+static void free_effector(struct tt_effector *base)
+{
+    struct dns_effector *self = TT_CONTAINER_OF(base, struct dns_effector, base);
+    tt_dial_resolver_free(self->resolver);
+    tt_free(self);
+}
+
 struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domain_env *env)
 {
-    struct tt_effector *self = TT_NEW(struct tt_effector);
+    struct dns_effector *self = TT_NEW(struct dns_effector);
     (void)env; /* the effector has no settings */
-    *self = (struct tt_effector){.class = class,
-                                 .running_max = RUNNING_MAX,
-                                 .namespace_max = SHARE_MAX,
-                                 .starts_per_s = STARTS_PER_S,
-                                 .start = start,
-                                 .cancel = cancel};
-    return self;
+    self->resolver = tt_dial_resolver_new();
+    self->base = (struct tt_effector){.class = class,
+                                      .running_max = RUNNING_MAX,
+                                      .namespace_max = SHARE_MAX,
+                                      .starts_per_s = STARTS_PER_S,
+                                      .start = start,
+                                      .cancel = cancel,
+                                      .free = free_effector};
+    return &self->base;
 }

@@ -52,6 +52,8 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
     const struct tt_dial_request dial = {.server = request->host,
                                          .port = request->port,
                                          .socket = &probe->socket,
+                                         .resolver = request->resolver,
+                                         .tenant = request->tenant,
                                          .done = connected,
                                          .ctx = probe};
     int r = uv_tcp_init(tt_loop_uv(request->loop), &probe->socket);

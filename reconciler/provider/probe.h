@@ -8,12 +8,15 @@
 #define RECONCILER_PROVIDER_PROBE_H
 
 #include "lib/curl/client.h"
+#include "lib/curl/dial.h"
 
 struct tt_probe;
 struct tt_probe_request {
-    struct tt_loop *loop;      /* borrowed */
-    struct tt_web_client *web; /* borrowed; for HTTP probes */
-    struct tt_str host;        /* an IP address or host name */
+    struct tt_loop *loop;              /* borrowed */
+    struct tt_web_client *web;         /* borrowed; for HTTP probes */
+    struct tt_dial_resolver *resolver; /* borrowed; for TCP probes */
+    struct tt_str tenant;              /* for `resolver` */
+    struct tt_str host;                /* an IP address or host name */
     uint16_t port;
     struct tt_str path; /* HTTP path and query; "": a TCP probe */
     /* Called once, asynchronously; why is NULL on success. */
