@@ -24,6 +24,7 @@
 enum {
     CONNECT_MS_MAX = 10000,
     HEADERS_SIZE_MAX = 64 << 10, /* per response */
+    HEADER_SIZE_MIN = 64,        /* charged per line, because curl allocates an entry for each */
     METHOD_SIZE_MAX = 16,
     URL_SIZE_MAX = 8 << 10,
     CACHED_CONNECTIONS_MAX = 64,
@@ -469,7 +470,7 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
     struct tt_web_call *call = ctx;
     (void)bytes;
     (void)one;
-    call->headers_size += size;
+    call->headers_size += size > HEADER_SIZE_MIN ? size : HEADER_SIZE_MIN;
     if (call->headers_size > HEADERS_SIZE_MAX) {
         reject(call, TT_ETOOLARGE, "the response headers exceed the size limit");
         return 0;

@@ -7,9 +7,9 @@
 #include "base/buf.h"
 #include "base/elide.h"
 #include "base/mem.h"
-#include "lib/curl/dial.h"
 
-enum { URL_SIZE_MAX = 4096, RESPONSE_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
+enum { URL_SIZE_MAX = 4096, WHY_SIZE = 200 };
+enum { RESPONSE_SIZE_MAX = 10 << 10 }; /* as in Kubernetes, the rest is not read */
 
 struct tt_probe {
     void (*done)(void *ctx, const char *why);
@@ -71,10 +71,11 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
 static void responded(void *ctx, const struct tt_web_result *end)
 {
     struct tt_probe *probe = ctx;
-    bool is_good = end->code == TT_OK && end->status >= 200 && end->status < 400;
+    bool has_status = end->code == TT_OK || (end->is_too_large && end->status != 0);
+    bool is_good = has_status && end->status >= 200 && end->status < 400;
     (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u",
                    end->status);
-    probe->done(probe->ctx, is_good ? NULL : end->code != TT_OK ? end->message : probe->why);
+    probe->done(probe->ctx, is_good ? NULL : has_status ? probe->why : end->message);
     tt_free(probe);
 }
 
