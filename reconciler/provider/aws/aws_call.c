@@ -19,7 +19,8 @@ enum {
     SHARE_MAX = 64,
     STARTS_PER_S = 500,
     RESPONSE_SIZE_MAX = 1 << 20, /* XML is larger than the result that it becomes */
-    RESPONSES_SIZE_MAX = 32 << 20,
+    /* A slow response holds its reservation, so one namespace must not be able to take all. */
+    RESPONSES_SIZE_MAX = 2 * SHARE_MAX * RESPONSE_SIZE_MAX,
     BODY_SIZE_MAX = 2 << 20,
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 24 << 20,
