@@ -107,8 +107,9 @@ int tt_authorize_aws_account(struct tt_admission *admission, struct tt_str ns, s
 /* Checks that admission->subject, which must not be NULL, has the verb "place" on each site in
  * spec.siteNames (on all sites if it lists none or more than 64), and may get all Secrets in the
  * namespace, and all Stacks if spec.kinds includes Stack. spec.overrides also requires update on
- * the placed kinds, and the permissions for the first of serviceAccountName, definition and
- * resources that each override sets. Does not check read access to other delivered objects. */
+ * the placed kinds, and the permissions for the serviceAccountName or else the definition that each
+ * override sets. Checks neither the resources of a Stack (tt_authorize_delivered) nor read access
+ * to other delivered objects. */
 int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
                            struct tt_err *err) TT_MUST_USE;
 /* Authorizes acting as the ServiceAccount `name`, which requires permission to impersonate it or to

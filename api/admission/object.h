@@ -46,7 +46,7 @@ struct tt_admission {
     /* Additional writes of the transaction; in the arena. */
     struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t extra_op_count;  /* pending extra_ops are treated as stored */
-    size_t grant_work;      /* spent on checking the roles and bindings of this request */
+    size_t grant_work;      /* spent on the roles, bindings and overrides of this request */
     uint64_t *scanned_size; /* borrowed; counts the bytes that scans read; may be NULL */
 };
 

@@ -249,8 +249,11 @@ static int write_status(struct namespace_pass *rec, const struct tt_view *ns, st
 static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
-    /* Admission of Roles and RoleBindings writes this row. */
+    /* Admission of Roles, RoleBindings and StateMachineAliases writes these rows. */
     int r = tt_pass_remove_row(rec->pass, TT_STR("rbac-growth"), rec->name, err);
+    if (r == TT_OK) {
+        r = tt_pass_remove_row(rec->pass, TT_STR("workflow-aliases"), rec->name, err);
+    }
     if (r == TT_OK) {
         r = tt_pass_edit(rec->pass, ns, &object, err);
     }

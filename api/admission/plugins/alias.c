@@ -3,7 +3,7 @@
  * randomness, so admission stays a pure function and the choice is recorded in the object.
  *
  *   write an alias   → its versions must exist (their rows are compared), and the row
- *                      t/workflow/aliases is written
+ *                      t/workflow-aliases/NAMESPACE is written
  *   delete a version → no alias may route to it, and that row must be unchanged
  *
  * As a result, concurrent requests cannot leave an alias without its version. */
@@ -105,7 +105,7 @@ static int record_change(struct tt_admission *admission, const struct tt_object 
     if (!tt_json_set_str(alias->doc, alias->root, "status.updateTime", tt_str(now, size))) {
         return too_large(err);
     }
-    int r = admission_alias_row_key(admission, &put.key, err);
+    int r = admission_alias_row_key(admission, tt_object_namespace(alias), &put.key, err);
     return r == TT_OK ? tt_admission_add_op(admission, &put, err) : r;
 }
 

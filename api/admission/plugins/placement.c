@@ -7,7 +7,7 @@
 int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
                            struct tt_err *err)
 {
-    return admission_placement_authorize(admission, placement, tt_authorize_stack_spec, err);
+    return admission_placement_authorize(admission, placement, NULL, err);
 }
 
 static int placement_delete(struct tt_admission *admission, struct tt_object *placement,

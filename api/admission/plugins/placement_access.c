@@ -18,6 +18,11 @@
 #include "model/patch/three_way.h"
 
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
+enum {
+    UNVALIDATED_KINDS_MAX = 64, /* validation has a lower limit, but runs later */
+    SPEC_WORK = 250000,         /* added to grant_work for each Stack spec in an override */
+    SPECS_WORK_MAX = 4 * SPEC_WORK,
+};
 
 static bool has_kind(const struct tt_object *placement, struct tt_str group, struct tt_str name)
 {
@@ -103,7 +108,9 @@ static int authorize_old_sites(struct tt_admission *admission, const struct tt_o
                          admission_title(old, admission->arena));
 }
 
-/* Rejects an override that is forbidden whatever it is applied to. */
+/* Rejects an override that is forbidden whatever it is applied to. A small Stack spec can expand to
+ * thousands of resources, including further Placements, so a request checks only a few specs and no
+ * nested ones. The controller authorizes the results of all overrides. */
 static int authorize_patch(struct tt_admission *admission, const struct tt_object *placement,
                            yyjson_mut_val *patch, admission_spec_check *check_spec,
                            struct tt_err *err)
@@ -117,12 +124,15 @@ static int authorize_patch(struct tt_admission *admission, const struct tt_objec
     if (definition.len > 0) {
         return tt_authorize_definition(admission, ns, definition, err);
     }
-    if (yyjson_mut_obj_get(patch, "resources") == NULL) {
+    if (yyjson_mut_obj_get(patch, "resources") == NULL || check_spec == NULL ||
+        admission->grant_work >= SPECS_WORK_MAX) {
         return TT_OK;
     }
     struct tt_err why;
     tt_err_init(&why);
+    admission->grant_work += SPECS_WORK_MAX; /* skips the nested overrides */
     int r = check_spec(admission, ns, admission_freeze(admission, patch), &why);
+    admission->grant_work -= SPECS_WORK_MAX - SPEC_WORK;
     return r == TT_OK || r == TT_EINVALID /* a patch may be incomplete */
                ? TT_OK
                : TT_FAIL(err, r, "spec.overrides: %s", tt_err_cause(&why));
@@ -134,6 +144,10 @@ static int authorize_overrides(struct tt_admission *admission, const struct tt_o
     yyjson_mut_val *overrides = tt_json_mut_get(placement->root, "spec.overrides"), *item;
     size_t index, count;
     int r = TT_OK;
+    if (yyjson_mut_arr_size(tt_json_mut_get(placement->root, "spec.kinds")) >
+        UNVALIDATED_KINDS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec.kinds has too many items: split the Placement");
+    }
     yyjson_mut_arr_foreach(overrides, index, count, item)
     {
         r = r == TT_OK ? authorize_patch(admission, placement, yyjson_mut_obj_get(item, "spec"),

@@ -17,7 +17,8 @@ typedef int admission_spec_check(struct tt_admission *admission, struct tt_str n
  * spec.siteNames (all sites if it is empty), and may get all Secrets of the namespace and, if
  * Stacks are placed, all its Stacks. spec.overrides requires permission to update the placed kinds,
  * and to use the ServiceAccount, workflow definition or Stack resources (`check_spec`) that an
- * override sets. Does not check read access to the other selected objects. */
+ * override sets. Calls `check_spec`, which may be NULL, at most four times per admission. Does not
+ * check read access to the other selected objects. */
 TT_MUST_USE int admission_placement_authorize(struct tt_admission *admission,
                                               const struct tt_object *placement,
                                               admission_spec_check *check_spec, struct tt_err *err);

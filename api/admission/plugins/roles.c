@@ -65,9 +65,14 @@ static size_t count_of(yyjson_val *rule, const char *member)
     return yyjson_arr_size(yyjson_obj_get(rule, member));
 }
 
-static struct tt_str at(yyjson_val *rule, const char *member, size_t index)
+/* The lists of a rule, which may be invalid, because validation follows the plugins. */
+struct rule {
+    yyjson_val *root, *groups, *resources, *names, *paths;
+};
+
+static struct tt_str text_of(yyjson_val *item)
 {
-    struct tt_str text = tt_json_str_of(yyjson_arr_get(yyjson_obj_get(rule, member), index));
+    struct tt_str text = tt_json_str_of(item);
     return text.ptr ? text : TT_STR("");
 }
 
@@ -105,37 +110,58 @@ static void split(struct tt_str resource, struct tt_rbac_request *request)
     request->subresource = slash < 0 ? TT_STR("") : tt_str_skip(resource, (size_t)slash + 1);
 }
 
-static int check_verb(struct checker *checker, yyjson_val *rule, struct tt_str verb)
+/* Checks `request` for each name of the rule, or once for all names if it lists none. */
+static int check_names(struct checker *checker, const struct rule *rule,
+                       struct tt_rbac_request request)
 {
-    size_t names = count_of(rule, "resourceNames");
-    struct tt_rbac_request request = {.verb = verb, .ns = checker->ns, .every_name = names == 0};
+    yyjson_arr_iter names = yyjson_arr_iter_with(rule->names);
+    int r;
+    request.every_name = yyjson_arr_size(rule->names) == 0;
+    do {
+        request.name = text_of(yyjson_arr_iter_next(&names));
+        r = check_permission(checker, rule->root, &request);
+    } while (r == TT_OK && yyjson_arr_iter_has_next(&names));
+    return r;
+}
+
+/* Checks the permissions of one verb. Each iteration must reach check_permission, which limits
+ * their number. */
+static int check_verb(struct checker *checker, const struct rule *rule, struct tt_str verb)
+{
+    struct tt_rbac_request request = {.verb = verb, .ns = checker->ns};
+    yyjson_arr_iter groups =
+        yyjson_arr_iter_with(yyjson_arr_size(rule->resources) > 0 ? rule->groups : NULL);
+    yyjson_arr_iter paths = yyjson_arr_iter_with(rule->paths);
+    yyjson_val *item;
     int r = TT_OK;
-    for (size_t g = 0; r == TT_OK && g < count_of(rule, "apiGroups"); g++) {
-        request.group = at(rule, "apiGroups", g);
-        for (size_t i = 0; r == TT_OK && i < count_of(rule, "resources"); i++) {
-            split(at(rule, "resources", i), &request);
-            for (size_t n = 0; r == TT_OK && n < (names > 0 ? names : 1); n++) {
-                request.name = names > 0 ? at(rule, "resourceNames", n) : TT_STR("");
-                r = check_permission(checker, rule, &request);
-            }
+    while (r == TT_OK && (item = yyjson_arr_iter_next(&groups)) != NULL) {
+        yyjson_arr_iter resources = yyjson_arr_iter_with(rule->resources);
+        request.group = text_of(item);
+        while (r == TT_OK && (item = yyjson_arr_iter_next(&resources)) != NULL) {
+            split(text_of(item), &request);
+            r = check_names(checker, rule, request);
         }
     }
-    for (size_t i = 0; r == TT_OK && i < count_of(rule, "nonResourceURLs"); i++) {
-        const struct tt_rbac_request path = {.verb = verb, .path = at(rule, "nonResourceURLs", i)};
-        r = check_permission(checker, rule, &path);
+    while (r == TT_OK && (item = yyjson_arr_iter_next(&paths)) != NULL) {
+        const struct tt_rbac_request path = {.verb = verb, .path = text_of(item)};
+        r = check_permission(checker, rule->root, &path);
     }
     return r;
 }
 
 static int check_rules(struct checker *checker, yyjson_val *rules)
 {
-    size_t i, n;
-    yyjson_val *rule;
+    yyjson_arr_iter all = yyjson_arr_iter_with(rules);
     int r = TT_OK;
-    yyjson_arr_foreach(rules, i, n, rule)
-    {
-        for (size_t v = 0; r == TT_OK && v < count_of(rule, "verbs"); v++) {
-            r = check_verb(checker, rule, at(rule, "verbs", v));
+    for (yyjson_val *root; r == TT_OK && (root = yyjson_arr_iter_next(&all)) != NULL;) {
+        const struct rule rule = {.root = root,
+                                  .groups = yyjson_obj_get(root, "apiGroups"),
+                                  .resources = yyjson_obj_get(root, "resources"),
+                                  .names = yyjson_obj_get(root, "resourceNames"),
+                                  .paths = yyjson_obj_get(root, "nonResourceURLs")};
+        yyjson_arr_iter verbs = yyjson_arr_iter_with(yyjson_obj_get(root, "verbs"));
+        for (yyjson_val *verb; r == TT_OK && (verb = yyjson_arr_iter_next(&verbs)) != NULL;) {
+            r = check_verb(checker, &rule, text_of(verb));
         }
     }
     return r;

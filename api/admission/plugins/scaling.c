@@ -6,6 +6,9 @@
 #include "api/admission/plugin.h"
 #include "model/cost/schedule.h"
 
+/* Validation has a lower limit, but follows the permission checks of each target. */
+enum { UNVALIDATED_TARGETS_MAX = 256 };
+
 static bool may_write(struct tt_admission *admission, struct tt_rbac_request request)
 {
     request.verb = TT_STR("patch");
@@ -94,6 +97,9 @@ int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjs
                                            tt_json_get_str(spec, "holidaysFrom.configMapName")};
     yyjson_val *targets = yyjson_obj_get(spec, "targets"), *target;
     size_t i, count;
+    if (yyjson_arr_size(targets) > UNVALIDATED_TARGETS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec.targets has too many items: split the object");
+    }
     if (admission->subject != NULL && calendar.name.len > 0 &&
         !admission_allows_verb(admission, "get", &calendar)) {
         return TT_FAIL(err, TT_EFORBIDDEN,

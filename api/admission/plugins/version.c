@@ -326,12 +326,12 @@ static int version_create(struct tt_admission *admission, struct tt_object *vers
     return r == TT_OK ? record_latest(admission, item, machine, number, err) : r;
 }
 
-int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
-                            struct tt_err *err)
+int admission_alias_row_key(const struct tt_admission *admission, struct tt_str ns,
+                            struct tt_str *ret_key, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_row(&key, TT_STR("workflow"), TT_STR("aliases"), err);
+    int r = tt_key_row(&key, TT_STR("workflow-aliases"), ns, err);
     char *copy = r == TT_OK ? tt_arena_strndup(admission->arena, key.ptr, key.len) : NULL;
     *ret_key = tt_str(copy, key.len);
     return r != TT_OK || copy != NULL ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
@@ -391,7 +391,7 @@ static int version_check_unused(struct tt_admission *admission, const struct tt_
                     TT_STR_ARG(tt_buf_view(&search.names)));
     }
     tt_buf_fini(&search.names);
-    r = r == TT_OK ? admission_alias_row_key(admission, &key, err) : r;
+    r = r == TT_OK ? admission_alias_row_key(admission, ref->ns, &key, err) : r;
     const struct tt_item *item = r == TT_OK ? tt_version_get(admission->version, key) : NULL;
     return r == TT_OK
                ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)

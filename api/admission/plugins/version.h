@@ -49,11 +49,11 @@ bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);
  * StateMachine version or alias with its original manifest. */
 int admission_keep_owner(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_key to the single store key that is written whenever the routing of any StateMachine
- * alias changes, so that other writes can detect such a change. The key is allocated in the
+/* Sets *ret_key to the store key that is written whenever the routing of a StateMachine alias in
+ * `ns` changes, so that other writes can detect such a change. The key is allocated in the
  * admission's arena. */
-int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
-                            struct tt_err *err) TT_MUST_USE;
+int admission_alias_row_key(const struct tt_admission *admission, struct tt_str ns,
+                            struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
 /* Chooses the StateMachine version for an Execution that is started through an alias, by the
  * alias's route weights, and writes it to the Execution's spec.version. The choice is determined by
  * the Execution's uid, which must be set. Does nothing if spec.version is already set or the alias

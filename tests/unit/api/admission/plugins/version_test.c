@@ -349,7 +349,7 @@ static void alias_routes_only_to_existing_versions(void **state)
         assert_int_equal(create(b, "StateMachineAlias", rows[i].json, "u", &created), rows[i].code);
         if (rows[i].code == TT_OK) {
             assert_true(has_compare(b, KEY "statemachineversions/shop/m.1"));
-            assert_true(has_compare(b, "t/workflow/aliases"));
+            assert_true(has_compare(b, "t/workflow-aliases/shop"));
             assert_true(tt_str_eq_c(tt_json_mut_get_str(created.root, "spec.title"), "a"));
         }
     }
@@ -382,7 +382,7 @@ static void aliased_version_cannot_be_deleted(void **state)
     put_alias(b, "a", ROUTE("1", "100"));
     assert_int_equal(delete_version(b, KEY "statemachineversions/shop/m.1"), TT_ECONFLICT);
     assert_int_equal(delete_version(b, KEY "statemachineversions/shop/m.2"), TT_OK);
-    assert_true(has_compare(b, "t/workflow/aliases")); /* guards against concurrent alias changes */
+    assert_true(has_compare(b, "t/workflow-aliases/shop")); /* detects concurrent alias changes */
 }
 
 static void alias_distributes_executions_by_weight(void **state)

@@ -1,0 +1,156 @@
+/* Tests that the plugins limit their work on objects that have not been validated yet. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <time.h>
+
+#include "api/admission/deputy.h"
+#include "api/admission/plugin.h"
+#include "tests/support/default_rbac.h"
+
+/* A Stack spec with one resource, and an override with such a spec. */
+#define SPEC(object)     "{\"resources\":[{\"name\":\"a\",\"object\":" object "}]}"
+#define OVERRIDE(object) "{\"spec\":" SPEC(object) "}"
+#define ALLOWED          OVERRIDE("{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}")
+#define FORBIDDEN        OVERRIDE("{\"apiVersion\":\"v1\",\"kind\":\"ServiceAccount\"}")
+#define PLACEMENT(overrides)                                                                       \
+    "{\"apiVersion\":\"site.tutti.dev/v1\",\"kind\":\"Placement\",\"metadata\":{\"name\":\"p\","   \
+    "\"namespace\":\"shop\"},\"spec\":{\"overrides\":[" overrides "]}}"
+
+struct bench {
+    struct store_fixture fixture;
+    struct tt_registry *registry;
+    struct tt_kinds *kinds;
+    struct tt_rbac *rbac;
+    struct tt_version *version;
+    struct tt_arena *arena;
+    struct tt_subject eve;
+    struct tt_admission admission;
+    struct tt_object object;
+};
+
+static int setup(void **state)
+{
+    struct bench *b = *state = TT_NEW(struct bench);
+    store_fixture_init(&b->fixture);
+    (void)store_fixture_put(
+        &b->fixture, TT_RBAC_PREFIX "clusterroles//eve",
+        "{\"kind\":\"ClusterRole\",\"metadata\":{\"name\":\"eve\"},\"rules\":[{\"verbs\":[\"*\"],"
+        "\"apiGroups\":[\"*\"],\"resources\":[\"sites\",\"placements\",\"secrets\","
+        "\"configmaps\",\"deployments\"]}]}");
+    (void)store_fixture_put(
+        &b->fixture, TT_RBAC_PREFIX "clusterrolebindings//eve",
+        "{\"kind\":\"ClusterRoleBinding\",\"metadata\":{\"name\":\"eve\"},\"roleRef\":{\"kind\":"
+        "\"ClusterRole\",\"name\":\"eve\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"eve\"}]}");
+    assert_int_equal(tt_registry_new(&b->registry, NULL), TT_OK);
+    b->kinds = tt_registry_get(b->registry);
+    b->rbac = rbac_of(&b->fixture);
+    b->version = tt_store_version(b->fixture.store);
+    b->arena = tt_arena_new(1 << 16, 1 << 26);
+    b->eve = (struct tt_subject){.kind = TT_SUBJECT_USER, .user = TT_STR("eve")};
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct bench *b = *state;
+    tt_arena_free(b->arena);
+    tt_version_unref(b->version);
+    tt_rbac_unref(b->rbac);
+    tt_kinds_unref(b->kinds);
+    tt_registry_free(b->registry);
+    store_fixture_fini(&b->fixture);
+    tt_free(b);
+    return 0;
+}
+
+/* Starts a new admission, and parses `json` into b->object. */
+static void begin(struct bench *b, const char *version, const char *kind, const char *json)
+{
+    b->admission = (struct tt_admission){.version = b->version,
+                                         .arena = b->arena,
+                                         .subject = &b->eve,
+                                         .rbac = b->rbac,
+                                         .kinds = b->kinds};
+    assert_non_null(json);
+    assert_int_equal(tt_object_stored(tt_kinds_kind(b->kinds, tt_str_c(version), tt_str_c(kind)),
+                                      b->arena, tt_str_c(json), 0, &b->object, NULL),
+                     TT_OK);
+}
+
+/* Returns `count` copies of `item`, separated by commas. */
+static const char *repeat(struct bench *b, const char *item, size_t count)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_printf(&text, "%s%s", i > 0 ? "," : "", item);
+    }
+    return tt_arena_strndup(b->arena, text.ptr, text.len);
+}
+
+static void rule_without_resources_takes_linear_time(void **state)
+{
+    struct bench *b = *state;
+    const char *list = repeat(b, "\"a\"", 50000);
+    begin(b, "rbac.authorization.k8s.io/v1", "ClusterRole",
+          tt_arena_printf(b->arena,
+                          "{\"metadata\":{\"name\":\"r\"},\"rules\":[{\"verbs\":[%s],"
+                          "\"apiGroups\":[%s]}]}",
+                          list, list));
+    clock_t start = clock(); /* CPU time: milliseconds, but over a minute for all pairs */
+    assert_int_equal(admission_roles_plugin.on_create(&b->admission, &b->object, NULL), TT_OK);
+    assert_true(clock() - start < 5 * CLOCKS_PER_SEC);
+}
+
+static int create_placement(struct bench *b, const char *json)
+{
+    begin(b, "site.tutti.dev/v1", "Placement", json);
+    return admission_placement_plugin.on_create(&b->admission, &b->object, NULL);
+}
+
+static void request_expands_few_overrides(void **state)
+{
+    struct bench *b = *state;
+#define THREE ALLOWED "," ALLOWED "," ALLOWED ","
+    assert_int_equal(create_placement(b, PLACEMENT(THREE FORBIDDEN)), TT_EFORBIDDEN);
+    assert_int_equal(create_placement(b, PLACEMENT(THREE ALLOWED "," FORBIDDEN)), TT_OK);
+    assert_int_equal(create_placement(b, PLACEMENT(OVERRIDE(PLACEMENT(FORBIDDEN)))), TT_OK);
+#undef THREE
+}
+
+static void controller_expands_no_overrides(void **state)
+{
+    struct bench *b = *state;
+    begin(b, "site.tutti.dev/v1", "Placement", PLACEMENT(FORBIDDEN));
+    assert_int_equal(tt_authorize_placement(&b->admission, &b->object, NULL), TT_OK);
+}
+
+static void long_lists_are_rejected_before_authorization(void **state)
+{
+    struct bench *b = *state;
+    static const char format[] =
+        "{\"metadata\":{\"name\":\"x\",\"namespace\":\"shop\"},\"spec\":{\"%s\":[%s]}}";
+    assert_int_equal(create_placement(b, tt_arena_printf(b->arena, format, "kinds",
+                                                         repeat(b, "\"Secret\"", 1000))),
+                     TT_EINVALID);
+    begin(b, "cost.tutti.dev/v1", "Schedule",
+          tt_arena_printf(b->arena, format, "targets",
+                          repeat(b, "{\"selector\":{},\"kinds\":[\"Deployment\"]}", 1000)));
+    assert_int_equal(admission_schedule_plugin.on_create(&b->admission, &b->object, NULL),
+                     TT_EINVALID);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rule_without_resources_takes_linear_time),
+        cmocka_unit_test(request_expands_few_overrides),
+        cmocka_unit_test(controller_expands_no_overrides),
+        cmocka_unit_test(long_lists_are_rejected_before_authorization),
+    };
+    return cmocka_run_group_tests(tests, setup, teardown);
+}
