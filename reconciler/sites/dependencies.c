@@ -301,11 +301,21 @@ static int bind_one(struct finder *finder, const struct dependency *dependency)
     return binder_add(finder->binder, &binding);
 }
 
+/* Binds a dependency that the site may provide itself. `name` may be temporary. */
 static int bind_optional(struct finder *finder, const char *plural, struct tt_str name)
 {
     const struct dependency dependency = {.placed = tt_placed_plural(tt_str_c(plural)),
                                           .name = name};
-    return is_skipped(finder, dependency.placed, name) ? TT_OK : bind_one(finder, &dependency);
+    struct placement_bindings *all = &finder->binder->bindings;
+    size_t at = all->count;
+    int r = is_skipped(finder, dependency.placed, name) ? TT_OK : bind_one(finder, &dependency);
+    if (r != TT_OK || all->count == at) {
+        return r;
+    }
+    all->items[at].name.ptr = tt_arena_strndup(finder->binder->in->arena, name.ptr, name.len);
+    return all->items[at].name.ptr != NULL
+               ? TT_OK
+               : TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
 }
 
 static int by_name(const void *name, const void *item)
@@ -326,10 +336,7 @@ static int bind_function(struct finder *finder, struct tt_str name, bool *ret_is
         is_skipped(finder, tt_placed_plural(TT_STR("functions")), name)) {
         return TT_OK; /* including its Secret */
     }
-    /* The name was derived from the definition and is temporary, so copy it. */
-    const char *kept = tt_arena_strndup(in->arena, name.ptr, name.len);
-    int r = kept != NULL ? bind_optional(finder, "functions", tt_str(kept, name.len))
-                         : TT_TOO_LARGE(finder->binder->err, "the namespace's placement data");
+    int r = bind_optional(finder, "functions", name);
     yyjson_val *const *function =
         in->functions.count > 0
             ? bsearch(&name, in->functions.items, in->functions.count, sizeof *function, by_name)

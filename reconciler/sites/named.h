@@ -15,9 +15,9 @@
 #include "lib/json/json.h"
 
 struct named_visit {
-    /* `resource` is the plural of a tt_placed entry. The name of a Function is valid only during
-     * the call. `is_required`: a pod cannot start without the object. A non-zero result stops the
-     * visit and is returned. */
+    /* `resource` is the plural of a tt_placed entry. Except for named_by_pod, `name` is valid only
+     * during the call. `is_required`: a pod cannot start without the object. A non-zero result
+     * stops the visit and is returned. */
     int (*each)(void *ctx, const char *resource, struct tt_str name, bool is_required);
     void *ctx;
 };

@@ -335,6 +335,32 @@ static void deliveries_that_exceed_the_memory_limit_are_withdrawn(void **state)
     check(world, delivery("shop.configmaps.large-47"), "spec.remove", "true");
 }
 
+/* Creates a suspended Stack with one ConfigMap, whose only value is `text`. */
+static void create_stack(struct world *world, const char *text)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"app\"},\"spec\":{\"suspend\":true,\"resources\":[{\"name\":"
+        "\"out\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{\"a\":\"%s\"}}}"
+        "]}}",
+        text);
+    world_create(world, "infra.tutti.dev/v1", "Stack", "shop", json);
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"stacks\"},\"spec\":{\"kinds\":[\"Stack\"],"
+                 "\"selector\":{},\"sites\":{}}}");
+}
+
+/* The operands of each expression are parsed into memory that the next one reuses. */
+static void names_in_expressions_outlive_their_parsing(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"one\"}}");
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"two\"}}");
+    create_stack(world, "${configmap/one:data.a + '1'} ${configmap/two:data.a + '2'}");
+    reconcile_shop(world);
+    check(world, delivery("shop.configmaps.one"), "spec.object.metadata.name", "\"one\"");
+    check(world, delivery("shop.configmaps.two"), "spec.object.metadata.name", "\"two\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -346,6 +372,7 @@ int main(void)
         TEST(rejected_delivery_is_reported_in_the_status),
         TEST(exceeded_memory_limit_is_reported_in_the_status),
         TEST(deliveries_that_exceed_the_memory_limit_are_withdrawn),
+        TEST(names_in_expressions_outlive_their_parsing),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
