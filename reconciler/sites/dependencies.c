@@ -68,8 +68,9 @@ static int charge(struct finder *finder, size_t work)
     return finder->work <= WORK_MAX
                ? TT_OK
                : TT_FAIL(finder->binder->err, TT_EBADREQUEST,
-                         "the namespace has too many workloads, Services, Ingresses and policies "
-                         "to match them with each other: split it, or remove spec.overrides");
+                         "the namespace has too many workloads, Services, Ingresses, policies and "
+                         "references to match them with each other: split it, or remove "
+                         "spec.overrides");
 }
 
 /* ---- finding ---- */
@@ -82,12 +83,12 @@ static bool is_name(struct tt_str name)
            tt_str_find(name, '\0') < 0;
 }
 
-static bool is_skipped(const struct finder *finder, const struct tt_placed *placed,
-                       struct tt_str name)
+static bool is_skipped(struct finder *finder, const struct tt_placed *placed, struct tt_str name)
 {
-    yyjson_val *item;
+    yyjson_val *skipped = tt_json_get(finder->placement, "spec.skipDependencies"), *item;
     size_t index, count;
-    yyjson_arr_foreach(tt_json_get(finder->placement, "spec.skipDependencies"), index, count, item)
+    finder->work += BIND_COST + yyjson_arr_size(skipped);
+    yyjson_arr_foreach(skipped, index, count, item)
     {
         struct tt_str rest = tt_json_str_of(item), kind;
         if (tt_str_cut(&rest, '/', &kind) && tt_str_eq_c(kind, placed->kind) &&
@@ -112,8 +113,6 @@ static struct dependency *add(struct finder *finder, const char *plural, struct 
 {
     const struct tt_placed *placed = tt_placed_plural(tt_str_c(plural));
     struct tt_map *index = index_of(finder, plural);
-    finder->work +=
-        BIND_COST + yyjson_arr_size(tt_json_get(finder->placement, "spec.skipDependencies"));
     if (is_skipped(finder, placed, name)) {
         return NULL;
     }
@@ -231,7 +230,7 @@ static int find(struct finder *finder)
 {
     yyjson_mut_val *manifest = finder->workload->object, *template = named_pod_template(manifest);
     const struct tt_placed *placed = tt_placed_plural(tt_str_c(finder->workload->resource));
-    const struct named_visit visit = {add_reference, finder};
+    const struct named_visit visit = {add_reference, finder, &finder->work};
     size_t label_count = yyjson_mut_obj_size(tt_json_mut_get(template, "metadata.labels"));
     int r = charge(finder, finder->selector_size * (1 + label_count / LABELS_PER_STEP) +
                                finder->reference_size);
@@ -437,7 +436,7 @@ static bool has_account(const struct dependency *reference)
 static int bind_all(struct finder *finder, struct tt_map *found)
 {
     struct placement_binding *workload = finder->workload;
-    const struct named_visit visit = {bind_named, finder};
+    const struct named_visit visit = {bind_named, finder, &finder->work};
     if (strcmp(workload->resource, "stacks") == 0) {
         return named_by_stack(workload->object, &visit, finder->binder->err);
     }
@@ -464,7 +463,7 @@ static int bind_all(struct finder *finder, struct tt_map *found)
         }
         finder->work += BIND_COST;
     }
-    return r != TT_OK ? r : charge(finder, 0);
+    return r;
 }
 
 /* Adds the parts of a companion that `find` visits to the cost of each search. */
@@ -518,6 +517,9 @@ int dependencies_bind(struct binder *binder, size_t *ret_placement)
         finder.placement = binder->in->placements.items[finder.workload->placement];
         *ret_placement = finder.workload->placement;
         r = bind_all(&finder, found);
+        if (r == TT_OK) {
+            r = charge(&finder, 0);
+        }
     }
     tt_map_free(found);
     tt_map_free(finder.services);

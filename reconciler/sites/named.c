@@ -9,6 +9,7 @@
 #include "model/stack/expression.h"
 
 enum { CREATED_MAX = 65536 };
+enum { VALUE_COST = 4, NAME_COST = 16, EXPRESSION_BYTE_COST = 2, TEXT_BYTES_PER_STEP = 16 };
 
 struct reader {
     struct tt_str ns;                /* of the Stack */
@@ -115,6 +116,7 @@ static int visit_pod_part(const struct named_visit *visit, yyjson_mut_val *part)
     yyjson_mut_val *key, *value;
     size_t index, count;
     int r = TT_OK;
+    *visit->work += VALUE_COST;
     yyjson_mut_arr_foreach(part, index, count, value)
     {
         r = r == TT_OK ? visit_pod_part(visit, value) : r;
@@ -172,7 +174,7 @@ static int visit_uncreated(void *ctx, const char *resource, struct tt_str name, 
 
 static int visit_pods(struct reader *reader, yyjson_mut_val *val)
 {
-    const struct named_visit visit = {visit_uncreated, reader};
+    const struct named_visit visit = {visit_uncreated, reader, reader->visit->work};
     yyjson_mut_val *object = tt_json_mut_get(val, "object");
     yyjson_mut_val *template = object != NULL ? named_pod_template(object) : NULL;
     return template == NULL || is_other_namespace(reader, object)
@@ -185,6 +187,7 @@ static int visit_reference(void *ctx, struct tt_str text)
     struct reader *reader = ctx;
     struct tt_reference reference;
     int r = TT_OK;
+    *reader->visit->work += NAME_COST;
     if (!tt_reference_parse(text, &reference) || reference.kind != TT_REFERENCE_OBJECT) {
         return TT_OK;
     }
@@ -204,8 +207,10 @@ static int visit_text(struct reader *reader, yyjson_mut_val *val)
     enum tt_segment segment;
     int r = TT_OK;
     while (r == TT_OK && (segment = tt_segment_next(&rest, &text)) != TT_SEGMENT_END) {
-        r = segment == TT_SEGMENT_REFERENCE ? tt_expression_each(text, visit_reference, reader)
-                                            : TT_OK;
+        if (segment == TT_SEGMENT_REFERENCE) {
+            *reader->visit->work += text.len * EXPRESSION_BYTE_COST;
+            r = tt_expression_each(text, visit_reference, reader);
+        }
     }
     return r;
 }
@@ -290,7 +295,9 @@ int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *vi
         struct tt_str rest = tt_json_mut_get_str(machine, "spec.definition"), name;
         struct tt_str mark = tt_str_c(marks[i].mark);
         ptrdiff_t at;
+        *visit->work += rest.len / TEXT_BYTES_PER_STEP;
         while (r == TT_OK && (at = tt_str_find_str(rest, mark)) >= 0) {
+            *visit->work += NAME_COST;
             rest = tt_str_skip(rest, (size_t)at + mark.len);
             /* A member's value ends before the next marker. ARNs can repeat without a quote, so
              * that scan is bounded. */

@@ -20,6 +20,7 @@ struct named_visit {
      * stops the visit and is returned. */
     int (*each)(void *ctx, const char *resource, struct tt_str name, bool is_required);
     void *ctx;
+    size_t *work; /* increased by the cost of the search, in steps of about one JSON value */
 };
 /* Returns the pod template of a manifest (the manifest itself for a Pod), or NULL. Recognizes a
  * custom resource's template if it is in spec.template. */

@@ -361,6 +361,44 @@ static void names_in_expressions_outlive_their_parsing(void **state)
     check(world, delivery("shop.configmaps.two"), "spec.object.metadata.name", "\"two\"");
 }
 
+static void skip_many(struct tt_object *placement)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(placement->doc);
+    for (int i = 0; i < 64; i++) {
+        assert_true(yyjson_mut_arr_add_str(placement->doc, list, "ConfigMap"));
+    }
+    assert_true(tt_json_set(placement->doc, placement->root, "spec.skipDependencies", list));
+}
+
+/* Bypasses admission, which would be slow for so many references. */
+static void repeat_reference(struct tt_object *stack)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    for (int i = 0; i < 30000; i++) {
+        tt_buf_c(&text, "${configmap/one:data.a}");
+    }
+    yyjson_mut_val *first =
+        yyjson_mut_arr_get_first(tt_json_mut_get(stack->root, "spec.resources"));
+    assert_true(tt_json_set_str(stack->doc, first, "object.data.a", tt_buf_view(&text)));
+}
+
+static void search_for_the_references_of_stacks_is_limited(void **state)
+{
+    struct world *world = *state;
+    create_stack(world, "a");
+    for (int i = 0; i < 20; i++) {
+        TT_AUTO_FREE char *site = tt_xasprintf("{\"metadata\":{\"name\":\"s%d\"}}", i);
+        TT_AUTO_FREE char *ns = tt_xasprintf("{\"metadata\":{\"name\":\"site-s%d\"}}", i);
+        world_create(world, SITES, "Site", "", site);
+        world_create(world, "v1", "Namespace", "", ns);
+    }
+    world_edit(world, world_ref("infra.tutti.dev", "stacks", "shop", "app"), repeat_reference);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "stacks"), skip_many);
+    assert_int_equal(reconcile_once(world), TT_OK);
+    assert_failed(world, "policies and references");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -373,6 +411,7 @@ int main(void)
         TEST(exceeded_memory_limit_is_reported_in_the_status),
         TEST(deliveries_that_exceed_the_memory_limit_are_withdrawn),
         TEST(names_in_expressions_outlive_their_parsing),
+        TEST(search_for_the_references_of_stacks_is_limited),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
