@@ -3,20 +3,23 @@
  *
  * The token is bound to the Secret and does not expire. A new signing key replaces it.
  * A Secret that has no token yet waits for its ServiceAccount. Secrets are encrypted, so the
- * controller remembers which ones hold tokens, and a changed ServiceAccount enqueues only those. */
+ * controller indexes those that it has reconciled by their ServiceAccount. */
 #include "api/auth/account_token.h"
 #include "api/auth/jwt.h"
 #include "base/map.h"
 #include "model/kinds/core/pod_account.h"
 #include "model/object/secret.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/fanout/fanout.h"
+#include "reconciler/engine/index.h"
 
 enum { SECRETS_MAX = 1 << 20, POLL_MS = 60000, WAIT_MS = 2000 };
 #define LIFETIME_S (UINT64_C(100) * 365 * 24 * 3600)
 
 struct tokens {
     struct tt_controller base; /* first member */
-    struct tt_map *known;      /* owned; a set of the keys of token Secrets */
+    struct tt_map *accounts;   /* owned; a token Secret's key to its term in `secrets` */
+    struct tt_index *secrets;  /* owned; "NAMESPACE/ACCOUNT" to the keys of token Secrets */
 };
 
 static struct tokens *tokens_of(struct tt_controller *controller)
@@ -131,24 +134,51 @@ static int fill(struct tt_pass *pass, const struct tt_view *view, const struct t
     return r != TT_OK ? r : tt_pass_update(pass, view, &secret, TT_PART_MAIN, err);
 }
 
+static char *term_of(const struct tt_object_ref *account)
+{
+    return tt_xasprintf("%.*s/%.*s", TT_STR_ARG(account->ns), TT_STR_ARG(account->name));
+}
+
+static void unindex_secret(struct tokens *self, struct tt_str key)
+{
+    const char *term = tt_map_get(self->accounts, key);
+    if (term != NULL) {
+        tt_index_remove(self->secrets, tt_str_c(term), key);
+        (void)tt_map_remove(self->accounts, key); /* it exists */
+    }
+}
+
+static int index_secret(struct tokens *self, struct tt_str key, const struct tt_object_ref *account,
+                        struct tt_err *err)
+{
+    char *term = term_of(account);
+    int r = tt_map_set(self->accounts, key, term, err);
+    if (r != TT_OK) {
+        tt_free(term);
+        return r;
+    }
+    tt_index_add(self->secrets, tt_str_c(term), key);
+    return TT_OK;
+}
+
 static int reconcile_secret(struct tt_controller *self, struct tt_pass *pass,
                             const struct tt_view *view, struct tt_err *err)
 {
-    struct tt_map *known = tokens_of(self)->known;
     const struct tt_object_ref ref = {.resource = TT_STR("serviceaccounts"),
                                       .ns = view->ref.ns,
                                       .name = annotation_of(view, TT_TOKEN_SECRET_NAME_ANNOTATION)};
-    if (!tt_str_eq_c(tt_view_str(view, "type"), TT_TOKEN_SECRET_TYPE) || ref.name.len == 0) {
-        (void)tt_map_remove(known, pass->key); /* usually absent */
+    unindex_secret(tokens_of(self), pass->key);
+    if (!tt_str_eq_c(tt_view_str(view, "type"), TT_TOKEN_SECRET_TYPE) ||
+        !tt_object_name_is_possible(ref.name)) {
         return TT_OK;
     }
     struct tt_view account;
-    int r = tt_map_set(known, pass->key, self, err);
+    int r = index_secret(tokens_of(self), pass->key, &ref, err);
+    if (r == TT_OK) {
+        r = tt_pass_get(pass, &ref, &account, err);
+    }
     if (r != TT_OK) {
         return r;
-    }
-    if (tt_pass_get(pass, &ref, &account, NULL) != TT_OK) {
-        return TT_OK; /* no ServiceAccount can have this name */
     }
     struct tt_str uid = annotation_of(view, TT_TOKEN_SECRET_UID_ANNOTATION);
     if (uid.len > 0 && !tt_str_eq(uid, tt_view_str(&account, "metadata.uid"))) {
@@ -158,6 +188,11 @@ static int reconcile_secret(struct tt_controller *self, struct tt_pass *pass,
     return account.item != NULL ? fill(pass, view, &account, err) : TT_OK;
 }
 
+static void enqueue_secret(void *observer, struct tt_str key)
+{
+    tt_observe_add(observer, key, 0);
+}
+
 static void observe_tokens(struct tt_controller *self, const struct tt_change *change,
                            const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -165,24 +200,23 @@ static void observe_tokens(struct tt_controller *self, const struct tt_change *c
     if (is_update || ref->group.len > 0 || !tt_str_eq(ref->resource, TT_STR("serviceaccounts"))) {
         return;
     }
-    struct tt_str key;
-    void *value;
-    for (size_t i = 0; tt_map_next(tokens_of(self)->known, &i, &key, &value);) {
-        if (key.len > ref->ns.len && key.ptr[ref->ns.len] == '/' && tt_str_starts(key, ref->ns)) {
-            tt_observe_add(observer, key, 0);
-        }
-    }
+    TT_AUTO_FREE char *term = term_of(ref);
+    tt_observe_each(observer, tokens_of(self)->secrets, tt_str_c(term), enqueue_secret, 0);
 }
 
-static void reset_tokens(struct tt_controller *self)
+static void reset_tokens(struct tt_controller *controller)
 {
-    tt_map_free(tokens_of(self)->known);
-    tokens_of(self)->known = tt_map_new(SECRETS_MAX, NULL);
+    struct tokens *self = tokens_of(controller);
+    tt_map_free(self->accounts);
+    tt_index_free(self->secrets);
+    self->accounts = tt_map_new(SECRETS_MAX, tt_free);
+    self->secrets = tt_index_new("token Secrets", SECRETS_MAX);
 }
 
 static void free_tokens(struct tt_controller *self)
 {
-    tt_map_free(tokens_of(self)->known);
+    tt_map_free(tokens_of(self)->accounts);
+    tt_index_free(tokens_of(self)->secrets);
     tt_free(self);
 }
 
@@ -201,6 +235,6 @@ struct tt_controller *tt_token_controller_new(void)
 {
     struct tokens *self = TT_NEW(struct tokens);
     tt_controller_init(&self->base, &declaration);
-    self->known = tt_map_new(SECRETS_MAX, NULL);
+    reset_tokens(&self->base);
     return &self->base;
 }

@@ -1,4 +1,5 @@
-/* Tests that one namespace cannot keep a new CA from reaching the others. */
+/* Tests that one namespace cannot keep a new CA from reaching the others, or delay them with token
+ * Secrets. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "reconciler/core/core.h"
@@ -51,8 +52,49 @@ static void new_ca_passes_full_and_busy_namespaces(void **state)
     tt_cell_free(ca);
 }
 
+/* Returns the number of keys that the changes so far have enqueued, and discards them. */
+static size_t take_keys(struct world *world)
+{
+    size_t count = 0;
+    world_observe(world);
+    for (struct tt_str key; tt_key_queue_take(world->queues[0], world->now_ms, &key); count++) {
+        tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);
+    }
+    return count;
+}
+
+static void set_token_type(struct tt_object *secret)
+{
+    assert_true(tt_json_set_str(secret->doc, secret->root, "type",
+                                TT_STR("kubernetes.io/service-account-token")));
+}
+
+static void account_enqueues_only_its_own_token_secrets(void **state)
+{
+    (void)state;
+    struct world *world = world_new();
+    world_add(world, tt_token_controller_new());
+    world_create(world, "v1", "Secret", "shop",
+                 "{\"metadata\":{\"name\":\"token\",\"annotations\":{"
+                 "\"kubernetes.io/service-account.name\":\"robot\"}}}");
+    world_edit(world, world_ref("", "secrets", "shop", "token"), set_token_type);
+    world_run(world);
+    world_create(world, "v1", "ServiceAccount", "shop", "{\"metadata\":{\"name\":\"other\"}}");
+    assert_int_equal(take_keys(world), 0);
+    world_create(world, "v1", "ServiceAccount", "shop", "{\"metadata\":{\"name\":\"robot\"}}");
+    assert_int_equal(take_keys(world), 1);
+    world_delete(world, world_ref("", "secrets", "shop", "token"));
+    world_run(world);
+    world_delete(world, world_ref("", "serviceaccounts", "shop", "robot"));
+    assert_int_equal(take_keys(world), 0);
+    world_free(world);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(new_ca_passes_full_and_busy_namespaces)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(new_ca_passes_full_and_busy_namespaces),
+        cmocka_unit_test(account_enqueues_only_its_own_token_secrets),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
