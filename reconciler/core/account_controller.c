@@ -132,9 +132,12 @@ static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
     }
     struct tt_err why;
     tt_err_init(&why);
+    size_t failure_count = tt_arena_failure_count(sweep->pass->arena);
     int r = ensure(sweep->self, sweep->pass, ns, &why);
-    /* A quota or a full share must not block other namespaces. The namespace's own key retries. */
-    return r == TT_OK || r == TT_EFORBIDDEN ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    /* A quota, a full share or a ConfigMap without room must not block other namespaces. Only the
+     * limits of the pass end the sweep. */
+    bool is_full = r == TT_EBUSY || tt_arena_failure_count(sweep->pass->arena) > failure_count;
+    return r != TT_OK && is_full ? TT_FAIL(err, r, "%s", tt_err_cause(&why)) : TT_OK;
 }
 
 static bool is_done(struct accounts *self, struct tt_pass *pass)

@@ -23,7 +23,9 @@ static void assert_sweep(struct world *world, bool is_busy_included)
 {
     const struct tt_str key = TT_STR("kube-system");
     struct tt_pass *pass = world_pass_for(world, 0, key);
-    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, NULL), 0);
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, &err), 0);
     assert_true(tt_pass_has_written(pass, TT_STR("o/core/configmaps/victim/kube-root-ca.crt")));
     assert_int_equal(pass->write_count, 2 + is_busy_included);
     tt_pass_free(pass);
@@ -47,6 +49,35 @@ static void new_ca_passes_full_and_busy_namespaces(void **state)
     set_ca(ca, "second");
     assert_sweep(world, true);
     world_edit(world, world_ref("", "configmaps", "busy", "kube-root-ca.crt"), change_data);
+    assert_sweep(world, false);
+    world_free(world);
+    tt_cell_free(ca);
+}
+
+/* Grows the object to within 1 KiB of the size that controllers may write. */
+static void fill_object(struct tt_object *object)
+{
+    enum { SIZE = TT_OBJECT_GROWN_MAX - (2 << 10) };
+    TT_AUTO_FREE char *text = memset(tt_xmalloc(SIZE), 'A', SIZE);
+    yyjson_mut_val *data = yyjson_mut_obj(object->doc);
+    assert_true(tt_json_put_str(object->doc, data, TT_STR("filler"), tt_str(text, SIZE)));
+    assert_true(tt_json_set(object->doc, object->root, "binaryData", data));
+}
+
+static void new_ca_passes_a_config_map_without_room(void **state)
+{
+    (void)state;
+    struct tt_cell *ca = tt_cell_new(sizeof(struct tt_ca_bundle));
+    struct world *world = world_new();
+    TT_AUTO_FREE char *longer = tt_xasprintf("%02000d", 0);
+    set_ca(ca, "first");
+    world_add(world, tt_account_controller_new(ca));
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"kube-system\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"large\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"victim\"}}");
+    world_settle(world);
+    world_edit(world, world_ref("", "configmaps", "large", "kube-root-ca.crt"), fill_object);
+    set_ca(ca, longer);
     assert_sweep(world, false);
     world_free(world);
     tt_cell_free(ca);
@@ -94,6 +125,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_ca_passes_full_and_busy_namespaces),
+        cmocka_unit_test(new_ca_passes_a_config_map_without_room),
         cmocka_unit_test(account_enqueues_only_its_own_token_secrets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
