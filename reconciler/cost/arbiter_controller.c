@@ -84,6 +84,7 @@ static void arbiter_observe(struct tt_controller *base, const struct tt_change *
 struct collector {
     struct arbitration *rec;
     struct tt_str ns;
+    bool has_expired;
     int r;
     struct tt_err *err;
 };
@@ -117,7 +118,7 @@ static void collect_bound(void *ctx, struct tt_str name)
     }
     if (tt_time_parse(tt_view_str(&view, "spec.expires"), &expires_ms)) {
         if (expires_ms <= rec->pass->now_ms) {
-            collector->r = tt_pass_delete(rec->pass, &view, -1, collector->err);
+            collector->has_expired = true;
             return;
         }
         bounds_requeue_at(rec->pass, expires_ms);
@@ -128,6 +129,23 @@ static void collect_bound(void *ctx, struct tt_str name)
     rec->bounds[rec->count++] = bound;
     if (rec->count > RECORDED_MAX) { /* drops the weakest */
         (void)tt_scaling_resolve(rec->bounds, rec->count--);
+    }
+}
+
+/* Deletes an expired bound, unless the arbitration has already written it. */
+static void delete_if_expired(void *ctx, struct tt_str name)
+{
+    struct collector *collector = ctx;
+    struct tt_pass *pass = collector->rec->pass;
+    struct tt_view view = {.item = NULL};
+    uint64_t expires_ms;
+    if (collector->r == TT_OK) {
+        collector->r = peek_bound(pass, collector->ns, name, &view, collector->err);
+    }
+    if (view.root != NULL && !tt_view_is_deleting(&view) &&
+        tt_time_parse(tt_view_str(&view, "spec.expires"), &expires_ms) &&
+        expires_ms <= pass->now_ms && !tt_pass_has_written(pass, view.item->key)) {
+        collector->r = tt_pass_delete(pass, &view, -1, collector->err);
     }
 }
 
@@ -356,6 +374,18 @@ static int arbitrate(struct arbitration *rec, struct tt_err *err)
     return r;
 }
 
+static int read_and_arbitrate(struct arbitration *rec, struct tt_str ns, struct tt_str name,
+                              struct tt_err *err)
+{
+    const struct tt_object_ref ref = {tt_str_c(rec->kind->group), tt_str_c(rec->kind->plural), ns,
+                                      name};
+    int r = describe_bounds(rec, ns, err);
+    if (r == TT_OK) {
+        r = tt_pass_get(rec->pass, &ref, &rec->target, err);
+    }
+    return r == TT_OK ? arbitrate(rec, err) : r;
+}
+
 static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                             struct tt_err *err)
 {
@@ -372,14 +402,15 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
     }
     tt_index_each(self->bounds, key, collect_bound, &collector);
     rec.kind = tt_scaling_kind(kind);
-    if (collector.r != TT_OK || rec.kind == NULL) { /* a Schedule resolves those of instances */
-        return collector.r;
+    if (collector.r == TT_OK && rec.kind != NULL) { /* a Schedule resolves those of instances */
+        collector.r = read_and_arbitrate(&rec, collector.ns, name, err);
     }
-    const struct tt_object_ref ref = {tt_str_c(rec.kind->group), tt_str_c(rec.kind->plural),
-                                      collector.ns, name};
-    int r = describe_bounds(&rec, collector.ns, err);
-    r = r == TT_OK ? tt_pass_get(pass, &ref, &rec.target, err) : r;
-    return r == TT_OK ? arbitrate(&rec, err) : r;
+    /* Deletions come last, so that a tenant's expired bounds cannot displace the result. */
+    if (collector.r == TT_OK && collector.has_expired) {
+        pass->deputy = NULL;
+        tt_index_each(self->bounds, key, delete_if_expired, &collector);
+    }
+    return collector.r;
 }
 
 static void arbiter_reset(struct tt_controller *base)

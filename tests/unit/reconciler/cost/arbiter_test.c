@@ -151,6 +151,53 @@ static void stack_with_an_impossible_name_is_not_enqueued(void **state)
     world_free(world);
 }
 
+/* The Stack prunes the bounds that name it as their owner, which must not delete one twice. */
+static void expired_bound_does_not_block_its_owner(void **state)
+{
+    const struct tt_object_ref ref = world_ref("infra.tutti.dev", "stacks", "shop", "app");
+    struct world *world = world_with_target();
+    struct tt_view view;
+    (void)state;
+    world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
+                 "{\"metadata\":{\"name\":\"app\"},\"spec\":{\"resources\":[]}}");
+    TT_AUTO(tt_pass) before = world_pass(world);
+    assert_int_equal(tt_pass_get(before, &ref, &view, NULL), TT_OK);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"old\",\"ownerReferences\":[{\"apiVersion\":\"infra.tutti.dev/"
+        "v1\","
+        "\"kind\":\"Stack\",\"name\":\"app\",\"uid\":\"%.*s\",\"controller\":true}]},\"spec\":{"
+        "\"targetRef\":{\"kind\":\"Stack\",\"name\":\"app\"},\"source\":\"Override\",\"min\":1,"
+        "\"expires\":\"2020-01-01T00:00:00Z\"}}",
+        TT_STR_ARG(tt_view_uid(&view)));
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop", json);
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop",
+                 "{\"metadata\":{\"name\":\"safety\"},\"spec\":{\"targetRef\":{\"kind\":\"Stack\","
+                 "\"name\":\"app\"},\"source\":\"Safety\",\"max\":0}}");
+    world_run(world);
+    TT_AUTO(tt_pass) after = world_pass(world);
+    assert_int_equal(tt_pass_get(after, &ref, &view, NULL), TT_OK);
+    assert_true(tt_scaling_is_stopped(view.root));
+    world_free(world);
+}
+
+static void expired_bounds_are_deleted_after_the_arbitration(void **state)
+{
+    struct world *world = world_with_target();
+    (void)state;
+    for (int i = 0; i <= TT_PASS_WRITES_MAX; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("b%d", i);
+        create_bound(world, name,
+                     "\"source\":\"Override\",\"min\":1,\"expires\":\"2020-01-01T00:00:00Z\"");
+    }
+    create_bound(world, "safety", "\"source\":\"Safety\",\"max\":0");
+    world_observe(world);
+    const struct tt_str key = TT_STR("shop/Deployment/web");
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 0, key);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, NULL), TT_EBUSY);
+    assert_true(tt_pass_has_written(pass, TT_STR("o/apps/deployments/shop/web")));
+    world_free(world);
+}
+
 /* ---- the resources of providers ---- */
 
 #define MACHINES "machines.terraform.tutti.dev"
@@ -355,6 +402,8 @@ int main(void)
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass),
         cmocka_unit_test(large_bounds_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(long_reasons_do_not_overflow_a_large_target),
+        cmocka_unit_test(expired_bound_does_not_block_its_owner),
+        cmocka_unit_test(expired_bounds_are_deleted_after_the_arbitration),
         cmocka_unit_test(stack_with_an_impossible_name_is_not_enqueued),
         cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_resource),
