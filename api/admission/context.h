@@ -18,6 +18,9 @@ struct tt_str admission_key(const struct tt_admission *admission, const struct t
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                    int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),
                    void *ctx, struct tt_err *err) TT_MUST_USE;
+/* Adds the cost of expanding or validating a Stack (model/stack/interpolate.h) to
+ * admission->scanned_size, which bounds the admissions of one pass, batch or plan. */
+void admission_count_work(const struct tt_admission *admission, size_t work);
 /* Parses a stored object, which must not be encrypted, into *ret_root, and makes the write being
  * admitted conditional on that object staying unchanged. */
 int admission_read(struct tt_admission *admission, const struct tt_item *item,

@@ -62,3 +62,11 @@ yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_va
     tt_json_alc(admission->arena, &alc);
     return yyjson_doc_get_root(yyjson_mut_val_imut_copy(value, &alc));
 }
+
+void admission_count_work(const struct tt_admission *admission, size_t work)
+{
+    enum { WORK_PER_SCANNED_BYTE = 4 };
+    if (admission->scanned_size != NULL) {
+        *admission->scanned_size += work / WORK_PER_SCANNED_BYTE;
+    }
+}

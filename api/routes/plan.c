@@ -49,7 +49,7 @@ struct planning {
     struct pending *pending;          /* borrowed */
     struct tt_arena *arena;           /* borrowed; holds this round's plan */
     const struct tt_subject *account; /* the identity of the current Stack; NULL: the user */
-    uint64_t scanned_size;            /* bytes that the admission of deletions has scanned */
+    uint64_t scanned_size; /* bytes that the admission of deletions and Stacks has scanned */
 };
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -103,6 +103,25 @@ static const struct tt_subject *account_of(struct planning *planning,
                : NULL;
 }
 
+static bool is_depleted(const struct planning *planning)
+{
+    return planning->scanned_size >= 4 * (uint64_t)TT_ADMISSION_SCANNED_SIZE_MAX;
+}
+
+static int admit_stack(struct planning *planning, struct tt_object *stack,
+                       const struct tt_plan_write *write, struct tt_err *err)
+{
+    if (is_depleted(planning)) {
+        return TT_FAIL(
+            err, TT_ETOOLARGE,
+            "the stacks of the plan are too costly to validate together: plan fewer at a time");
+    }
+    planning->admission.scanned_size = &planning->scanned_size;
+    int r = admission_stack_edit(&planning->admission, stack, write->old, write->edit, err);
+    planning->admission.scanned_size = NULL;
+    return r;
+}
+
 /* Authorizes a planned write, including the extra permissions that roles and stacks require. An
  * unchanged object is shown to users who may create or update it. */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
@@ -128,9 +147,7 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                                                             write->old, err)
                 : admission_infrastructure_plugin.on_create(&planning->admission, &object, err);
     }
-    return r || !write->edit
-               ? r
-               : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);
+    return r || !write->edit ? r : admit_stack(planning, &object, write, err);
 }
 
 static int admit_delete(void *ctx, struct tt_object *object, const struct tt_item *item,
@@ -143,7 +160,7 @@ static int admit_delete(void *ctx, struct tt_object *object, const struct tt_ite
                                       tt_object_name(object)};
     const struct tt_delete_options options = {.dry_run = true};
     enum tt_deletion outcome;
-    if (planning->scanned_size >= 4 * (uint64_t)TT_ADMISSION_SCANNED_SIZE_MAX) {
+    if (is_depleted(planning)) {
         return TT_FAIL(err, TT_ETOOLARGE,
                        "the plan deletes too many objects of large stacks: plan fewer at a time");
     }

@@ -179,31 +179,6 @@ static bool is_unknown(yyjson_mut_val *val)
     return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
 }
 
-/* Moves unknown values from a Secret's stringData to data. Base64 encoding would hide that they are
- * unknown. */
-static bool fold_unknown(const struct tt_object *desired)
-{
-    yyjson_mut_val *texts = tt_kind_holds_secrets(desired->kind)
-                                ? yyjson_mut_obj_get(desired->root, "stringData")
-                                : NULL;
-    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(texts);
-    bool ok = true;
-    for (yyjson_mut_val *key; ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
-        if (!is_unknown(yyjson_mut_obj_iter_get_val(key))) {
-            continue;
-        }
-        yyjson_mut_val *data = yyjson_mut_obj_get(desired->root, "data");
-        if (!yyjson_mut_is_obj(data)) { /* absent, or unknown as a whole */
-            data = yyjson_mut_obj(desired->doc);
-            ok = tt_json_put(desired->doc, desired->root, TT_STR("data"), data);
-        }
-        ok = ok &&
-             tt_json_put(desired->doc, data, tt_json_mut_str_of(key),
-                         tt_json_copy_values(desired->doc, yyjson_mut_obj_iter_remove(&members)));
-    }
-    return ok;
-}
-
 /* Gives the ignored fields and a replica count that an autoscaler owns their stored values. */
 static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stack_change *change,
                               struct tt_err *err)
@@ -250,7 +225,8 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
     if (r == TT_OK && change->unknown_count > 0 && !tt_unknown_within(desired->root)) {
         change->unknown_count = 0; /* only ignored fields were unknown */
     }
-    if (r == TT_OK && change->unknown_count > 0 && !fold_unknown(desired)) {
+    if (r == TT_OK && change->unknown_count > 0 && tt_kind_holds_secrets(desired->kind) &&
+        !tt_unknown_fold(desired->doc, desired->root)) {
         r = TT_TOO_LARGE(err, "the stack");
     }
     return r == TT_OK && !tt_object_normalize(desired->kind, desired->doc, desired->root)

@@ -173,8 +173,12 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const 
 }
 
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                   struct tt_issues *issues, struct tt_err *err)
+                   struct tt_issues *issues, size_t *ret_work, struct tt_err *err)
 {
     struct usage usage = {0};
-    return check_graph(graph, outputs, is_edited, issues, &usage, err);
+    int r = check_graph(graph, outputs, is_edited, issues, &usage, err);
+    if (ret_work != NULL) {
+        *ret_work = usage.work + usage.expanded;
+    }
+    return r;
 }

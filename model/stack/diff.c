@@ -11,16 +11,16 @@
 enum { SKIPPED_MAX = 10000000 }; /* list items that searches may skip in one diff */
 
 struct walk {
-    yyjson_mut_doc *doc;     /* owns list */
-    yyjson_mut_val *list;    /* the differences */
-    struct tt_arena *arena;  /* owned; for paths */
-    size_t count;            /* differences, listed or not */
-    size_t skipped;          /* list items that searches have skipped */
-    bool is_secret;          /* values are hidden */
-    yyjson_mut_val *secrets; /* as in struct tt_diff */
-    bool is_full;            /* the document is full */
-    uint64_t revision;       /* as in struct tt_diff */
-    struct tt_buf *more;     /* borrowed; the unlisted fields, to be hashed */
+    yyjson_mut_doc *doc;            /* owns list */
+    yyjson_mut_val *list;           /* the differences */
+    struct tt_arena *arena;         /* owned; for paths */
+    size_t count;                   /* differences, listed or not */
+    size_t skipped;                 /* list items that searches have skipped */
+    bool is_secret;                 /* values are hidden */
+    struct tt_json_members secrets; /* owned; indexes those of struct tt_diff */
+    bool is_full;                   /* the document is full */
+    uint64_t revision;              /* as in struct tt_diff */
+    struct tt_buf *more;            /* borrowed; the unlisted fields, to be hashed */
 };
 /* A value before and after the change. */
 struct both {
@@ -48,7 +48,7 @@ static bool is_secret_parameter(const struct walk *walk, const struct tt_field_p
     return list != NULL && list->parent != NULL && tt_str_eq_c(list->parent->name, "spec") &&
            (tt_str_eq_c(list->name, "parameters") || tt_str_eq_c(list->name, "locals") ||
             tt_str_eq_c(list->name, "parameterDefinitions")) &&
-           tt_json_member(walk->secrets, path->name) != NULL;
+           tt_json_members_get(&walk->secrets, path->name) != NULL;
 }
 
 static bool is_hidden(const struct walk *walk, const struct tt_field_path *path)
@@ -326,10 +326,11 @@ int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list, str
                         .list = list,
                         .arena = arena,
                         .is_secret = tt_kind_holds_secrets(kind),
-                        .secrets = diff->secrets,
+                        .secrets = tt_json_members_of(diff->secrets),
                         .revision = diff->revision,
                         .more = &more};
     compare_objects(&walk, kind->type, (struct both){diff->before, diff->after}, NULL);
+    tt_json_members_fini(&walk.secrets);
     diff->count = walk.count;
     diff->more_hash[0] = '\0';
     walk.is_full |= walk.count > TT_DIFF_FIELDS_MAX && !hash_more(&more, diff->more_hash);

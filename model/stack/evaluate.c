@@ -120,13 +120,14 @@ static int bind_whole(struct evaluator *ev, const struct tt_source *source,
     if (r != TT_OK || items == NULL) {
         return r != TT_OK ? r : too_large(err);
     }
+    bool is_stored = exists(root);
     yyjson_obj_foreach(root, i, n, key, val)
     {
-        if (r == TT_OK && (exists(root) || !yyjson_equals_str(key, "status"))) {
+        if (r == TT_OK && (is_stored || !yyjson_equals_str(key, "status"))) {
             r = bind_member(ev, source, tt_json_str_of(key), val, &items[2 * count++], err);
         }
     }
-    n = root == NULL ? 4 : !exists(root);
+    n = root == NULL ? 4 : !is_stored;
     for (i = 0; r == TT_OK && i < n; i++) {
         r = bind_member(ev, source, tt_str_c(expected[i]), NULL, &items[2 * count++], err);
     }

@@ -88,16 +88,21 @@ static int stop_visit(void *ctx, struct tt_str reference, const struct tt_field_
     return 1;
 }
 
-bool tt_may_vary(yyjson_val *entry)
+bool tt_has_references(yyjson_val *val)
 {
     const struct tt_reference_visit visit = {stop_visit, NULL};
+    return tt_references_each(NULL, val, NULL, &visit) != 0;
+}
+
+bool tt_may_vary(yyjson_val *entry)
+{
     yyjson_val *object = yyjson_obj_get(entry, "object");
     yyjson_val *metadata = yyjson_obj_get(object, "metadata");
     return tt_is_template(entry) ||
            (metadata != NULL && (has_expression(yyjson_obj_get(metadata, "name")) ||
                                  has_expression(yyjson_obj_get(metadata, "namespace")))) ||
            (yyjson_equals_str(yyjson_obj_get(object, "kind"), "Stack") &&
-            tt_references_each(NULL, tt_json_get(object, "spec.parameters"), NULL, &visit) != 0);
+            tt_has_references(tt_json_get(object, "spec.parameters")));
 }
 
 void tt_issues_name_instance(struct tt_issues *issues, size_t first,
@@ -522,12 +527,11 @@ bool tt_expand_identity(const struct tt_expansion *expansion, struct tt_stack_re
 int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resource *resource,
                      struct tt_graph_source *source, struct tt_err *err)
 {
-    const struct tt_reference_visit visit = {stop_visit, NULL};
     const struct tt_field_path path = {.name = TT_STR("object")};
     source->kinds = outer->kinds;
     source->ns = resource->ref.ns;
     source->spec = yyjson_obj_get(resource->object, "spec");
-    if (tt_references_each(NULL, yyjson_obj_get(source->spec, "parameters"), NULL, &visit) == 0) {
+    if (!tt_has_references(yyjson_obj_get(source->spec, "parameters"))) {
         return TT_OK;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, 4 * SCRATCH_MAX);

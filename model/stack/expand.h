@@ -59,6 +59,8 @@ bool tt_is_template(yyjson_val *entry);
  * parameters or locals: the item has forEach or when, its object's name or namespace contains "${",
  * or it is a nested Stack with an expression in spec.parameters. */
 bool tt_may_vary(yyjson_val *entry);
+/* Reports whether `val`, which may be NULL, contains a reference or an expression. */
+bool tt_has_references(yyjson_val *val);
 /* Returns the graph's template (an item of spec.resources with forEach or when) with this name, or
  * NULL if there is none. */
 struct tt_stack_template *tt_template_find(const struct tt_graph *graph, struct tt_str name);

@@ -710,6 +710,27 @@ static int read_expanded(struct reader *reader, yyjson_val *list, bool is_refs_o
 }
 
 enum { NAMED_VALUES_MAX = 1000 }; /* parameters and outputs are searched linearly */
+enum { SPEC_FIELDS_MAX = 64 }; /* so is the spec, which keeps its unknown fields if it is nested */
+
+static int check_sizes(const struct tt_graph_source *source, yyjson_val *list, struct tt_err *err)
+{
+    if (yyjson_arr_size(list) > TT_STACK_RESOURCES_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed",
+                       yyjson_arr_size(list), TT_STACK_RESOURCES_MAX);
+    }
+    if (!source->is_refs_only &&
+        (yyjson_obj_size(yyjson_obj_get(source->spec, "parameters")) > NAMED_VALUES_MAX ||
+         yyjson_obj_size(yyjson_obj_get(source->spec, "outputs")) > NAMED_VALUES_MAX)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.parameters and spec.outputs may have at most %d members each",
+                       NAMED_VALUES_MAX);
+    }
+    if (yyjson_obj_size(source->spec) > SPEC_FIELDS_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "spec: has more than %d fields: remove the unknown ones",
+                       SPEC_FIELDS_MAX);
+    }
+    return tt_work_charge(source->work, 0, err); /* other graphs may have used up the limit */
+}
 
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err)
@@ -726,20 +747,13 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     struct reader reader = {
         .expansion = &expansion, .work = expansion.work, .graph = &graph, .issues = issues};
     uint32_t count = 0;
-    if (yyjson_arr_size(list) > TT_STACK_RESOURCES_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed",
-                       yyjson_arr_size(list), TT_STACK_RESOURCES_MAX);
-    }
-    if (!source->is_refs_only &&
-        (yyjson_obj_size(graph.parameters) > NAMED_VALUES_MAX ||
-         yyjson_obj_size(yyjson_obj_get(source->spec, "outputs")) > NAMED_VALUES_MAX)) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "spec.parameters and spec.outputs may have at most %d members each",
-                       NAMED_VALUES_MAX);
+    int r = check_sizes(source, list, err);
+    if (r != TT_OK) {
+        return r;
     }
     graph.spec = source->spec;
-    int r = tt_parameters_read(source->arena, source->spec, source->is_refs_only ? NULL : issues,
-                               expansion.work, &graph.parameters, err);
+    r = tt_parameters_read(source->arena, source->spec, source->is_refs_only ? NULL : issues,
+                           expansion.work, &graph.parameters, err);
     if (r != TT_OK || (r = tt_issues_fail(issues, err)) != TT_OK) {
         return r;
     }

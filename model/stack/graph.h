@@ -85,9 +85,9 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
  * TT_EINVALID if there are any. `is_edited`, by resource index, is false for objects that were
  * already validated in their current form; those are skipped unless their inputs may have changed.
  * NULL validates all. An object with values that are known only after apply is only
- * type-checked. */
+ * type-checked. Sets *ret_work, unless it is NULL, to the cost in bytes, even on failure. */
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                   struct tt_issues *issues, struct tt_err *err) TT_MUST_USE;
+                   struct tt_issues *issues, size_t *ret_work, struct tt_err *err) TT_MUST_USE;
 /* Returns the resource of this name, or NULL. */
 const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, struct tt_str name);
 /* Returns the resource that manages this object, or NULL. After tt_graph_bind, requires a call to

@@ -20,6 +20,7 @@ struct target {
     bool is_secret;                   /* may hold sensitive values */
     yyjson_val *nested;               /* for a nested Stack's spec.parameters: its spec */
     bool is_root;                     /* the whole object */
+    bool is_identity;                 /* its name or namespace, which the graph has evaluated */
 };
 
 static bool is_any(const struct tt_type *type)
@@ -435,19 +436,12 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
     return TT_OK;
 }
 
-/* Reports whether the field is the object's name or namespace, which the graph has evaluated. */
-static bool is_identity(const struct tt_interpolate *interp, yyjson_val *val)
-{
-    return val == yyjson_obj_get(interp->metadata, "name") ||
-           val == yyjson_obj_get(interp->metadata, "namespace");
-}
-
 static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val,
                               const struct target *target, yyjson_mut_val **ret_val,
                               struct tt_err *err)
 {
     struct tt_str text = tt_json_str_of(val), reference;
-    if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0 || is_identity(interp, val)) {
+    if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0 || target->is_identity) {
         *ret_val = yyjson_val_mut_copy(interp->doc, val);
         return TT_OK;
     }
@@ -492,10 +486,13 @@ static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val,
     yyjson_obj_foreach(val, i, n, key, item)
     {
         struct tt_field_path here = {.parent = target->path, .name = tt_json_str_of(key)};
-        struct target below = {.kind = target->kind,
-                               .type = type_of_member(target->type, here.name),
-                               .path = &here,
-                               .is_secret = is_secret_member(target, here.name)};
+        struct target below = {
+            .kind = target->kind,
+            .type = type_of_member(target->type, here.name),
+            .path = &here,
+            .is_secret = is_secret_member(target, here.name),
+            .is_identity = val == interp->metadata &&
+                           (tt_str_eq_c(here.name, "name") || tt_str_eq_c(here.name, "namespace"))};
         yyjson_mut_val *value = NULL;
         int r = interpolate_value(interp, item, &below, &value, err);
         if (r != TT_OK) {
@@ -566,6 +563,13 @@ static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val,
     struct tt_field_path spec = {.parent = target->path, .name = TT_STR("spec")};
     const struct tt_field_path paths[] = {{.parent = target->path, .name = TT_STR("metadata")},
                                           {.parent = &spec, .name = TT_STR("parameters")}};
+    /* The definition of each parameter is found by a linear search. */
+    size_t searched = yyjson_obj_size(yyjson_obj_get(val, "spec")) +
+                      yyjson_obj_size(tt_json_get(val, "spec.parameterDefinitions"));
+    size_t cost = searched * (tt_value_size(tt_json_get(val, "spec.parameters")) / sizeof *val);
+    if (tt_work_charge(interp->work, cost, err) != TT_OK) {
+        return TT_EINVALID;
+    }
     *ret_val = yyjson_val_mut_copy(interp->doc, val);
     for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
         yyjson_val *input = tt_json_get(val, given[i]);

@@ -290,7 +290,7 @@ static void read_parameter(struct reader *reader, yyjson_mut_val *schema, yyjson
     } else if (val == NULL) {
         add_issue(reader, TT_ISSUE_REQUIRED, &path,
                   "Required value: the parameter has no default; give it a value");
-    } else {
+    } else if (is_checkable || reader->issues == NULL) { /* an invalid schema can have any size */
         reader->sensitive = is_sensitive ? &path : NULL;
         fill(reader, schema, val, &path);
         reader->sensitive = NULL;

@@ -20,7 +20,8 @@ enum {
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
     DEPTH_MAX = 8,
-    COMPARED_SIZE_MAX = 64 << 20
+    COMPARED_SIZE_MAX = 64 << 20,
+    PRUNED_SIZE_MAX = 256 << 20
 };
 
 struct planner {
@@ -32,6 +33,7 @@ struct planner {
     struct tt_planned_state planned_state; /* owned; the objects changed so far */
     size_t read_size;                      /* as in struct tt_stack_world */
     size_t compared_size;                  /* bytes of the stored objects compared so far */
+    size_t pruned_size;                    /* bytes of the stored objects to delete so far */
     bool is_torn_down; /* the current resource or a dependency is deleted to be replaced */
     bool is_input;     /* planning input objects, not stored Stacks */
 };
@@ -199,6 +201,15 @@ static int report_pruned(struct planner *planner, const struct tt_stack_id *stac
                                           .resource = entry->name,
                                           .kind = entry->kind,
                                           .ref = &entry->ref};
+        /* The price of a deleted object, and the policy of a deleted Stack, are read from it. */
+        const struct tt_stack_world world = {.version = planner->source->version};
+        const struct tt_item *item = is_retained ? NULL : tt_world_item(&world, &entry->ref);
+        planner->pruned_size += item != NULL ? item->value.bytes.len : 0;
+        if (planner->pruned_size > PRUNED_SIZE_MAX) {
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "the plan deletes more than %d MiB of objects: plan fewer at once",
+                           PRUNED_SIZE_MAX >> 20);
+        }
         r = tt_plan_output_add(&planner->output, &line, err);
         if (r == TT_OK && !is_retained) {
             r = report_nested_pruned(planner, entry, err);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/map.h"
 #include "model/stack/cost/plan_cost.h"
 #include "model/stack/diff.h"
 #include "model/stack/parameters.h"
@@ -116,16 +117,43 @@ static yyjson_mut_val *without_objects(const struct tt_plan_output *output,
 }
 
 enum { LOCAL_DEPTH_MAX = 64 }; /* bounds the recursion */
+enum { NAMES_MAX = 1 << 20 };  /* more than two Stacks can contain */
 
 /* Collects the parameters and locals of a Stack that are used in Secrets. */
 struct secrets {
-    yyjson_val *locals;      /* of the Stack; may be NULL */
-    yyjson_mut_val *visited; /* its keys name the locals that were searched */
-    unsigned depth;          /* locals that are being searched */
-    yyjson_mut_doc *doc;     /* borrowed */
-    yyjson_mut_val *names;   /* its keys are the parameter names */
-    bool is_full;            /* the document is full */
+
+    struct tt_map *unvisited; /* owned; the locals that have not been searched */
+    struct tt_map *added;     /* owned; the keys of `names` */
+    unsigned depth;           /* locals that are being searched */
+    yyjson_mut_doc *doc;      /* borrowed */
+    yyjson_mut_val *names;    /* its keys are the parameter names */
+    bool is_full;             /* the document is full */
 };
+
+/* Returns a map of the members of `object`, which the caller frees. No limit applies to the names
+ * in a resource whose `when` is false, so they must not be searched linearly. */
+static struct tt_map *index_members(yyjson_val *object)
+{
+    struct tt_map *members = tt_map_new(yyjson_obj_size(object) + 1, NULL);
+    yyjson_val *key, *val;
+    size_t i, n;
+    yyjson_obj_foreach(object, i, n, key, val)
+    {
+        TT_IGNORE(tt_map_set(members, tt_json_str_of(key), val, NULL)); /* all fit */
+    }
+    return members;
+}
+
+static void add_name(struct secrets *secrets, struct tt_str name)
+{
+    yyjson_mut_doc *doc = secrets->doc;
+    if (tt_map_get(secrets->added, name) == NULL) {
+        secrets->is_full |=
+            tt_map_set(secrets->added, name, secrets, NULL) != TT_OK ||
+            !yyjson_mut_obj_add(secrets->names, yyjson_mut_strncpy(doc, name.ptr, name.len),
+                                yyjson_mut_true(doc));
+    }
+}
 
 static int found_secret(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
@@ -133,24 +161,19 @@ static int found_secret(void *ctx, struct tt_str text, const struct tt_field_pat
     struct tt_reference reference;
     struct tt_str rest = text, name;
     (void)path;
-    if (tt_path_next(&rest, &name) && tt_str_eq_c(name, "locals") && tt_path_next(&rest, &name) &&
-        tt_json_member(secrets->visited, name) == NULL) {
+    if (tt_path_next(&rest, &name) && tt_str_eq_c(name, "locals") && tt_path_next(&rest, &name)) {
         const struct tt_reference_visit visit = {found_secret, secrets};
-        secrets->is_full |=
-            secrets->depth == LOCAL_DEPTH_MAX ||
-            !tt_json_put(secrets->doc, secrets->visited, name, yyjson_mut_true(secrets->doc)) ||
-            !tt_json_put(secrets->doc, secrets->names, name, yyjson_mut_true(secrets->doc));
+        yyjson_val *local = tt_map_get(secrets->unvisited, name);
+        tt_map_remove(secrets->unvisited, name);
+        add_name(secrets, name);
+        secrets->is_full |= secrets->depth == LOCAL_DEPTH_MAX;
         secrets->depth++;
-        int r = secrets->is_full
-                    ? 0
-                    : tt_references_each(NULL, yyjson_obj_getn(secrets->locals, name.ptr, name.len),
-                                         NULL, &visit);
+        int r = secrets->is_full ? 0 : tt_references_each(NULL, local, NULL, &visit);
         secrets->depth--;
         return r;
     }
     if (tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_PARAMETER) {
-        secrets->is_full |= !tt_json_put(secrets->doc, secrets->names, reference.name,
-                                         yyjson_mut_true(secrets->doc));
+        add_name(secrets, reference.name);
     }
     return 0;
 }
@@ -158,14 +181,17 @@ static int found_secret(void *ctx, struct tt_str text, const struct tt_field_pat
 /* Visits the references in the sensitive parameters of the nested Stack with this spec. */
 static void visit_sensitive(yyjson_val *spec, const struct tt_reference_visit *visit)
 {
-    yyjson_val *key, *val;
+    struct tt_map *values = index_members(yyjson_obj_get(spec, "parameters"));
+    yyjson_val *definitions = yyjson_obj_get(spec, "parameterDefinitions"), *key, *definition;
     size_t i, n;
-    yyjson_obj_foreach(yyjson_obj_get(spec, "parameters"), i, n, key, val)
+    yyjson_obj_foreach(definitions, i, n, key, definition)
     {
-        if (tt_parameter_is_sensitive(spec, tt_json_str_of(key))) {
+        if (yyjson_is_true(yyjson_obj_get(definition, "sensitive"))) {
+            yyjson_val *val = tt_map_get(values, tt_json_str_of(key));
             TT_IGNORE(tt_references_each(NULL, val, NULL, visit)); /* always returns 0 */
         }
     }
+    tt_map_free(values);
 }
 
 /* Collects the secret parameters of `stack`, which may be NULL. An untyped parameter that is passed
@@ -176,18 +202,17 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
     const struct tt_reference_visit visit = {found_secret, secrets};
     yyjson_val *definitions = tt_json_get(stack, "spec.parameterDefinitions"), *key, *item;
     size_t i, n;
-    secrets->locals = tt_json_get(stack, "spec.locals");
-    secrets->visited = yyjson_mut_obj(secrets->doc);
-    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) + yyjson_obj_size(secrets->locals) +
+    yyjson_val *locals = tt_json_get(stack, "spec.locals");
+    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) + yyjson_obj_size(locals) +
             yyjson_obj_size(definitions) ==
         0) {
         return;
     }
+    secrets->unvisited = index_members(locals);
     yyjson_obj_foreach(definitions, i, n, key, item)
     {
         if (yyjson_is_true(yyjson_obj_get(item, "sensitive"))) {
-            secrets->is_full |= !tt_json_put(secrets->doc, secrets->names, tt_json_str_of(key),
-                                             yyjson_mut_true(secrets->doc));
+            add_name(secrets, tt_json_str_of(key));
         }
     }
     yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
@@ -204,6 +229,7 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
             TT_IGNORE(tt_references_each(NULL, yyjson_obj_get(item, "forEach"), NULL, &visit));
         }
     }
+    tt_map_free(TT_TAKE(secrets->unvisited));
 }
 
 static int add_fields(struct tt_plan_output *output, const struct tt_stack_change *change,
@@ -220,8 +246,10 @@ static int add_fields(struct tt_plan_output *output, const struct tt_stack_chang
         (void)tt_json_remove_path(after, "spec.parameterDefinitions");
     }
     if (tt_kind_is_stack(kind)) {
+        secrets.added = tt_map_new(NAMES_MAX, NULL);
         find_secrets(output, change->resource->object, &secrets);
         find_secrets(output, change->stored, &secrets);
+        tt_map_free(secrets.added);
     }
     if (line->fields == NULL || after == NULL || (before == NULL && change->old.root != NULL) ||
         secrets.names == NULL || secrets.is_full) {

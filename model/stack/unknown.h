@@ -19,4 +19,8 @@ void tt_unknown_remove(yyjson_mut_val *val);
 yyjson_mut_val *tt_unknown_restore(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
                                    bool *ret_is_full);
 
+/* Moves the unknown values of a Secret from stringData to data, because base64 encoding would hide
+ * that they are unknown. Returns false if the document is full. */
+bool tt_unknown_fold(yyjson_mut_doc *doc, yyjson_mut_val *secret) TT_MUST_USE;
+
 #endif

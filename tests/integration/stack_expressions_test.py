@@ -341,6 +341,30 @@ subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
         self.assertEqual(vault["metadata"]["labels"], {"source": source["metadata"]["uid"]})
         self.assertIn("the rollback kept data", self.status()["resources"][1]["message"])
 
+    def test_stacks_of_one_plan_share_a_cost_limit(self):
+        def stack(name, **spec):
+            return {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": name},
+                    "spec": {"parameters": {"p": "x" * 200_000}, **spec}}  # fmt: skip
+
+        def plan(objects, **options):
+            body = {"namespace": self.ns, "objects": objects, **options}
+            with self.cluster.client() as client:
+                changes = client.call("POST", "/tutti/v1/plan", body).json["changes"]
+            return [change.get("why", "") for change in changes]
+
+        costly = "${has(parameters.p.x)}"  # costs 400 KB
+        reasons = plan([stack(name, outputs={"o": costly * 1500}) for name in "abc"])
+        self.assertIn("total cost limit", reasons[0])
+        self.assertIn("too costly to validate together", reasons[-1])
+
+        stored = stack("net", locals={"l": costly * 1000})
+        with self.cluster.client() as client:
+            path = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+            self.assertEqual(client.call("POST", path, stored).code, 201)
+        reasons = plan([stored] * 4, destroy=True)
+        self.assertEqual(reasons[0], "")
+        self.assertIn("plan fewer at a time", reasons[-1])
+
     def test_ignored_fields_and_drift(self):
         manifest = HEAD + """\
   driftPolicy: Report

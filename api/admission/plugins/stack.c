@@ -80,21 +80,12 @@ static int authorize_reference(void *ctx, struct tt_str text, const struct tt_fi
     return authorize_verb(checker, "get", &ref, checker->err);
 }
 
-static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
-{
-    (void)ctx;
-    (void)text;
-    (void)path;
-    return 1;
-}
-
 /* Rejects references in a field, because their resolved values would bypass authorization. */
 static int check_literal(const struct checker *checker, const char *field, struct tt_err *err)
 {
-    const struct tt_reference_visit visit = {found_reference, NULL};
+
     yyjson_val *spec = yyjson_obj_get(checker->part->object, "spec");
-    return !yyjson_is_str(spec) &&
-                   tt_references_each(NULL, yyjson_obj_get(spec, field), NULL, &visit) == 0
+    return !yyjson_is_str(spec) && !tt_has_references(yyjson_obj_get(spec, field))
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "stacks." TT_STACK_GROUP
@@ -352,10 +343,15 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
 static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)
 {
     struct tt_issues issues;
+    size_t own = 0;
+    source.work = source.work != NULL ? source.work : &own;
+    size_t before = *source.work;
     source.arena = checker->scratch;
     source.kinds = checker->admission->kinds;
     tt_issues_init(&issues, checker->scratch);
-    return tt_graph_read(&source, &issues, &checker->graph, err);
+    int r = tt_graph_read(&source, &issues, &checker->graph, err);
+    admission_count_work(checker->admission, *source.work - before);
+    return r;
 }
 
 static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spec,
@@ -544,8 +540,11 @@ static int check(const struct checker *checker, const struct tt_object *object,
     const bool *is_edited = /* NULL means all */
         before ? tt_edit_find(object, &before->graph, &checker->graph, checker->scratch) : NULL;
     struct tt_issues issues;
+    size_t work;
     tt_issues_init(&issues, checker->scratch);
-    return tt_graph_check(&checker->graph, outputs, is_edited, &issues, err);
+    int r = tt_graph_check(&checker->graph, outputs, is_edited, &issues, &work, err);
+    admission_count_work(checker->admission, work);
+    return r;
 }
 
 static int reject_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)

@@ -2,6 +2,7 @@
  * mutation need not be idempotent. The documents' depth bounds the recursion. */
 #include "model/stack/policy/mutated.h"
 
+#include "lib/json/members.h"
 #include "model/stack/unknown.h"
 
 /* One position in four forms of an object. Any of them may be NULL. */
@@ -51,11 +52,14 @@ static bool keep_created(yyjson_mut_doc *doc, const struct forms *at)
         return true;
     }
     bool ok = keep_created_items(doc, at);
+    struct tt_json_members admitted = tt_json_members_of(at->admitted);
+    struct tt_json_members created = tt_json_members_of(at->created);
+    struct tt_json_members stored = tt_json_members_of(at->stored);
     for (yyjson_mut_val *key; ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
         struct tt_str name = tt_json_mut_str_of(key);
         const struct forms member = {
-            yyjson_mut_obj_iter_get_val(key), tt_json_member(at->admitted, name),
-            tt_json_member(at->created, name), tt_json_member(at->stored, name)};
+            yyjson_mut_obj_iter_get_val(key), tt_json_members_get(&admitted, name),
+            tt_json_members_get(&created, name), tt_json_members_get(&stored, name)};
         if (!holds_created_value(&member)) {
             ok = keep_created(doc, &member);
         } else if (member.stored == NULL) {
@@ -64,6 +68,9 @@ static bool keep_created(yyjson_mut_doc *doc, const struct forms *at)
             ok = tt_json_put(doc, at->desired, name, tt_json_copy_values(doc, member.stored));
         }
     }
+    tt_json_members_fini(&admitted);
+    tt_json_members_fini(&created);
+    tt_json_members_fini(&stored);
     return ok;
 }
 
@@ -165,19 +172,21 @@ bool tt_mutated_overlay(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_
     yyjson_mut_val *key, *val;
     size_t i, n;
     bool ok = true;
+    struct tt_json_members earlier = tt_json_members_of(before), later = tt_json_members_of(after);
     yyjson_mut_obj_foreach(before, i, n, key, val)
     {
-        if (tt_json_member(after, tt_json_mut_str_of(key)) == NULL) {
+        if (tt_json_members_get(&later, tt_json_mut_str_of(key)) == NULL) {
             (void)tt_json_remove(target, tt_json_mut_str_of(key)); /* absent if it is a default */
         }
     }
     yyjson_mut_obj_foreach(yyjson_mut_is_obj(target) ? after : NULL, i, n, key, val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *was = tt_json_member(before, name), *own = tt_json_member(target, name);
+        yyjson_mut_val *was = tt_json_members_get(&earlier, name);
         if (!ok || tt_json_equal(was, val)) {
             continue;
         }
+        yyjson_mut_val *own = tt_json_member(target, name);
         if (yyjson_mut_is_obj(own) && yyjson_mut_is_obj(val)) {
             ok = tt_mutated_overlay(doc, own, was, val);
         } else if (are_aligned(own, val) && are_aligned(own, was)) {
@@ -186,5 +195,7 @@ bool tt_mutated_overlay(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_
             ok = tt_json_put(doc, target, name, tt_json_copy_values(doc, val));
         }
     }
+    tt_json_members_fini(&earlier);
+    tt_json_members_fini(&later);
     return ok;
 }

@@ -56,8 +56,8 @@ static yyjson_mut_val *scalar_arguments(const struct tt_object *desired)
     size_t i, n;
     yyjson_mut_obj_foreach(tt_json_mut_get(desired->root, "spec.arguments"), i, n, key, val)
     {
-        if (!yyjson_mut_is_ctn(val) && !tt_json_put(desired->doc, scalars, tt_json_mut_str_of(key),
-                                                    tt_json_copy(desired->doc, val))) {
+        if (!yyjson_mut_is_ctn(val) && !yyjson_mut_obj_add(scalars, tt_json_copy(desired->doc, key),
+                                                           tt_json_copy(desired->doc, val))) {
             return NULL;
         }
     }

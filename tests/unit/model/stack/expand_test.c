@@ -80,7 +80,8 @@ static const char *expand(const struct world *world, const char *spec)
     tt_issues_init(&issues, world->arena);
     int r = tt_graph_read(&source, &issues, &graph, &err);
     if (r == TT_OK) {
-        r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), NULL, &issues, &err);
+        r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), NULL, &issues, NULL,
+                           &err);
     }
     if (r == TT_OK) {
         r = describe(world, &graph, &err);
@@ -298,9 +299,26 @@ static void test_searches_count_as_work(void **state)
     }
 }
 
+static void test_nothing_is_read_beyond_the_cost_limit(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
+    size_t work = TT_STACK_READ_SIZE_MAX + 1;
+    const struct tt_graph_source source = {
+        .arena = arena,
+        .spec = parse(arena, "{`parameterDefinitions`:{`p`:{`type`:`integer`,`default`:1}}}"),
+        .work = &work};
+    struct tt_issues issues;
+    struct tt_graph graph;
+    (void)state;
+    tt_issues_init(&issues, arena);
+    assert_int_equal(tt_graph_read(&source, &issues, &graph, NULL), TT_EINVALID);
+    assert_int_equal(work, TT_STACK_READ_SIZE_MAX + 1);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_nothing_is_read_beyond_the_cost_limit),
+                                       cmocka_unit_test(test_cases),
                                        cmocka_unit_test(test_searches_count_as_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,7 +51,8 @@ static const char *read_spec(struct fixture *fixture, const char *spec)
                                            .spec = yyjson_doc_get_root(doc)};
     int r = tt_graph_read(&source, &issues, &graph, &err);
     if (r == TT_OK) {
-        r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), NULL, &issues, &err);
+        r = tt_graph_check(&graph, yyjson_obj_get(source.spec, "outputs"), NULL, &issues, NULL,
+                           &err);
     }
     if (r != TT_OK) {
         assert_true(r == TT_EINVALID || r == TT_ETOOLARGE);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/clock.h"
 #include "tests/support/store_fixture.h"
 
 struct fixture {
@@ -583,9 +584,130 @@ static void editing_all_resources_of_the_largest_stack_fits(void **state)
     assert_non_null(strstr(text, "spec.resources[r0].object.data.a"));
 }
 
+/* Replaces each <TEXT> with `count` copies of TEXT, in which # is the index, and ` with a quote. */
+static const char *repeat(struct fixture *fixture, const char *pattern, unsigned count)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    const char *from = NULL;
+    unsigned index = 0;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    for (const char *c = pattern; *c != '\0'; c++) {
+        if (*c == '<') {
+            from = c;
+            index = 0;
+        } else if (*c == '>') {
+            c = ++index < count ? from : c;
+        } else if (*c == '#') {
+            tt_buf_printf(&text, "%c%c%c", 'a' + index % 26, 'a' + index / 26 % 26,
+                          '0' + index / 676 % 10);
+            tt_buf_char(&text, (char)('a' + index / 6760));
+        } else {
+            tt_buf_char(&text, *c == '`' ? '"' : *c);
+        }
+    }
+    assert_true(tt_buf_ok(&text));
+    return tt_arena_strndup(fixture->arena, text.ptr, text.len);
+}
+
+static bool mutate(const struct tt_stack_world *world, struct tt_object *object,
+                   const struct tt_object *old)
+{
+    (void)world;
+    (void)object;
+    (void)old;
+    return true;
+}
+
+/* Plans the repeated `objects`, stores the CPU time that this takes, and returns the result. */
+static int time_plan(struct fixture *fixture, const char *objects, unsigned count, uint64_t *ret_ns)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_mut_val *root = NULL;
+    tt_arena_reset(fixture->arena);
+    put(fixture, "o/core/configmaps/default/big",
+        repeat(fixture,
+               "{`apiVersion`:`v1`,`kind`:`ConfigMap`," META("big",
+                                                             MARK) ",`data`:{<`o#`:``,>`z`:``}}",
+               count));
+    assert_int_equal(
+        tt_json_read(fixture->arena, tt_str_c(repeat(fixture, objects, count)), &doc, NULL), 0);
+    const struct tt_plan_source source = {.version = tt_store_version(fixture->store.store),
+                                          .kinds = fixture->kinds,
+                                          .ns = TT_STR("default"),
+                                          .objects = yyjson_doc_get_root(doc),
+                                          .text = text_of,
+                                          .mutate = mutate};
+    uint64_t began_ns = tt_clock_thread_ns();
+    int r = tt_plan_create(&source, tt_json_new(fixture->arena), &root, NULL);
+    *ret_ns = tt_clock_thread_ns() - began_ns;
+    tt_version_unref(source.version);
+    return r;
+}
+
+#define OBJECT(kind, fields) "{`apiVersion`:`v1`,`kind`:`" kind "`," fields "}"
+#define INNER(spec)          "{`apiVersion`:`infra.tutti.dev/v1`,`kind`:`Stack`,`spec`:{" spec "}}"
+#define OUTER(spec, object)                                                                        \
+    "[" STACK("shop", spec RESOURCES(KIND_MAP("n", "") ",{`name`:`big`," object "}")) "]"
+#define ENABLED(object) OUTER("`parameters`:{`p`:`x`},", "`object`:" object)
+#define DISABLED(object)                                                                           \
+    OUTER("`parameterDefinitions`:{`p`:{`type`:`string`,`default`:``}},",                          \
+          "`when`:false,`object`:" object)
+#define TYPED "`parameters`:{<`p#`:0,>`z`:0},`parameterDefinitions`:{<`d#`:0,>`z`:0}"
+
+/* Eight times the members take 64 times as long if each one causes a linear search. */
+static void time_is_linear_in_the_members_of_maps(void **state)
+{
+    enum { COUNT = 3000, FACTOR = 8, SLACK_NS = 100000000 };
+    static const char *const cases[] = {
+        DISABLED(OBJECT("Secret", "`data`:{`a`:`<${locals.l#}>`}")),
+        DISABLED(OBJECT("Secret", "`data`:{`a`:`<${parameters.p#}>`}")),
+        DISABLED(INNER(TYPED)),
+        ENABLED(INNER(TYPED)),
+        ENABLED(
+            INNER("<`j#`:0,>`parameters`:{`p`:`${n.data.x}`},`locals`:{`l`:`<${parameters.p}>`}")),
+        ENABLED(INNER(
+            "`parameterDefinitions`:{`p`:{<`j#`:0,>`type`:`array`}},`parameters`:{`p`:[<0,>0]}")),
+        ENABLED(OBJECT("ConfigMap", "`metadata`:{<`#`:0,>`name`:`m`},`x`:[<`$${`,>0]")),
+        ENABLED(OBJECT("ConfigMap", "`data`:{<`u#`:`${n.data.x}`,>`z`:``}")),
+        ENABLED(OBJECT("ConfigMap", "`data`:{<`o#`:``,>`z`:`edited`}")),
+        ENABLED(OBJECT("Secret", "`stringData`:{<`u#`:`${n.data.x}`,>`z`:``}")),
+        ENABLED(OBJECT("Secret", "<`j#`:0,>`type`:`${n.data.x}`") "},{`name`:`c`,`object`:" OBJECT(
+            "Secret", "`stringData`:{`a`:`${string(size(big))}`}")),
+    };
+    size_t slow_count = 0;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint64_t small_ns, large_ns;
+        (void)time_plan(*state, cases[i], COUNT, &small_ns); /* some of the Stacks are invalid */
+        (void)time_plan(*state, cases[i], FACTOR * COUNT, &large_ns);
+        if (large_ns > 3 * FACTOR * small_ns + SLACK_NS) {
+            print_error("case %zu: %llu ms, then %llu ms\n", i,
+                        (unsigned long long)small_ns / 1000000,
+                        (unsigned long long)large_ns / 1000000);
+            slow_count++;
+        }
+    }
+    assert_int_equal(slow_count, 0);
+}
+
+static void pruned_objects_are_limited(void **state)
+{
+    uint64_t spent_ns;
+    for (unsigned i = 0; i < 600; i++) {
+        char key[64];
+        (void)snprintf(key, sizeof key, "t/stack-resources/default.shop.r%u", i);
+        put_row(*state, key,
+                "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\",\"namespace\":"
+                "\"default\",\"name\":\"big\"}");
+    }
+    assert_int_equal(time_plan(*state, SHOP(""), 1000, &spent_ns), TT_OK);
+    assert_int_equal(time_plan(*state, SHOP(""), 50000, &spent_ns), TT_ETOOLARGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(time_is_linear_in_the_members_of_maps, setup, teardown),
+        cmocka_unit_test_setup_teardown(pruned_objects_are_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(plain_objects_are_planned_like_apply, setup, teardown),
         cmocka_unit_test_setup_teardown(unknown_values_are_marked, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_not_shown, setup, teardown),
