@@ -291,7 +291,10 @@ static int authenticate(struct api_request *rq, struct tt_version *version, stru
 int api_bearer_identify(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_str text;
-    api_bearer_release(rq); /* from an earlier attempt */
+    /* An earlier attempt's subject borrows from its token, and the audit log reads the subject of a
+     * rejected request. */
+    rq->subject = (struct tt_subject){.kind = TT_SUBJECT_ANONYMOUS};
+    api_bearer_release(rq);
     if (!token_text(rq, &text)) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized: only bearer tokens are supported");
     }
