@@ -9,7 +9,7 @@ enum { KEYS_MAX = 1 << 22, TERM_SIZE = 256 };
 
 struct tt_ownership {
     const char *kind;       /* static */
-    struct tt_index *owned; /* owner uid, or "/<namespace>" for orphans, to keys */
+    struct tt_index *owned; /* "<namespace>/<owner uid>", or "<namespace>" for orphans, to keys */
 };
 
 struct tt_ownership *tt_ownership_new(const char *kind)
@@ -34,6 +34,18 @@ struct claim {
     uint64_t labels;      /* hash of an orphan's labels; 0: not an orphan */
 };
 
+/* Writes the term of the objects in `ns` that name the controller `uid`, or of its orphans if `uid`
+ * is NULL. The namespace is part of every term, because a tenant can write any uid in an owner
+ * reference. Only a uid that no owner has can be truncated. */
+static void write_term(char term[TERM_SIZE], struct tt_str ns, const struct tt_str *uid)
+{
+    if (uid != NULL) {
+        (void)snprintf(term, TERM_SIZE, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(*uid));
+    } else {
+        (void)snprintf(term, TERM_SIZE, "%.*s", TT_STR_ARG(ns));
+    }
+}
+
 /* Reads the claim of an object and enqueues its controller owner, if that is of the indexed
  * kind. */
 static void read_claim(const struct tt_ownership *ownership, struct tt_observer *observer,
@@ -49,8 +61,7 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     }
     if (tt_view_controller(&view, &kind, &name, &uid)) {
         if (tt_str_eq_c(kind, ownership->kind)) {
-            /* A uid always fits. */
-            (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid));
+            write_term(ret_claim->term, view.ref.ns, &uid);
             tt_observe_object(observer, view.ref.ns, name);
         }
         return;
@@ -59,8 +70,7 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     tt_buf_init(&labels, TT_OBJECT_SIZE_MAX);
     tt_json_write(&labels, tt_json_get(view.root, "metadata.labels"));
     ret_claim->labels = tt_str_hash(tt_buf_view(&labels)) | 1;
-    /* At most 63 bytes. */
-    (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns));
+    write_term(ret_claim->term, view.ref.ns, NULL);
 }
 
 /* Reports whether a change leaves the owners and labels unchanged, as status updates do. If so,
@@ -137,10 +147,11 @@ int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass
                       void *ctx, struct tt_err *err)
 {
     struct visit visit = {.pass = pass, .each = each, .ctx = ctx, .err = err};
-    char orphans[TERM_SIZE];
-    /* At most 63 bytes. */
-    (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns));
-    tt_index_each(ownership->owned, tt_view_uid(owner), visit_key, &visit);
-    tt_index_each(ownership->owned, tt_str_c(orphans), visit_key, &visit);
+    const struct tt_str uid = tt_view_uid(owner);
+    char term[TERM_SIZE];
+    write_term(term, owner->ref.ns, &uid);
+    tt_index_each(ownership->owned, tt_str_c(term), visit_key, &visit);
+    write_term(term, owner->ref.ns, NULL);
+    tt_index_each(ownership->owned, tt_str_c(term), visit_key, &visit);
     return visit.result;
 }

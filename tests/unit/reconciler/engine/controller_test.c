@@ -125,6 +125,42 @@ static void reference_to_an_impossible_name_enqueues_nothing(void **state)
     }
 }
 
+static int count_view(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    (void)view, (void)err;
+    ++*(size_t *)ctx;
+    return TT_OK;
+}
+
+/* Otherwise a tenant could make another namespace's passes read its objects. */
+static void owner_uid_cannot_name_the_orphans_of_another_namespace(void **state)
+{
+    (void)state;
+    const char *const uids[] = {"/default", "default"};
+    const struct tt_object_ref ref = world_ref("", "configmaps", "default", "a");
+    struct world *world =
+        start((struct tt_controller){.owns = {{.plural = "serviceaccounts", .adopts = true}}});
+    world_create(world, "v1", "ServiceAccount", "default", "{\"metadata\":{\"name\":\"orphan\"}}");
+    for (size_t i = 0; i < sizeof uids / sizeof uids[0]; i++) {
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"b%zu\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+            "\"kind\":\"ConfigMap\",\"name\":\"a\",\"uid\":\"%s\",\"controller\":true}]}}",
+            i, uids[i]);
+        world_create(world, "v1", "ServiceAccount", "tenant", json);
+    }
+    world_run(world);
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view owner;
+    size_t count = 0;
+    assert_int_equal(tt_pass_get(pass, &ref, &owner, NULL), TT_OK);
+    assert_int_equal(
+        tt_controller_each_owned(world->controllers[0], pass, &owner, count_view, &count, NULL),
+        TT_OK);
+    assert_int_equal(count, 1);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 static void watch_enqueues_its_namespace_after_the_delay(void **state)
 {
     (void)state;
@@ -216,6 +252,7 @@ int main(void)
         cmocka_unit_test(missing_object_is_reconciled_only_on_request),
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
         cmocka_unit_test(reference_to_an_impossible_name_enqueues_nothing),
+        cmocka_unit_test(owner_uid_cannot_name_the_orphans_of_another_namespace),
         cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
         cmocka_unit_test(exceeded_limit_of_a_namespace_is_reported_in_it),
         cmocka_unit_test(keys_without_a_namespace_are_charged_to_their_controller),

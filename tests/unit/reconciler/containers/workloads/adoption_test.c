@@ -163,6 +163,29 @@ static void a_protected_surplus_pod_is_not_reported_as_deleted(void **state)
     assert_false(world_has_event(world, "SuccessfulDelete"));
 }
 
+static void pods_of_another_namespace_do_not_count_as_replicas(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref ref = world_ref("apps", "replicasets", "default", "red");
+    struct pod_tally tally;
+    struct tt_view set;
+    add_set(world, "ReplicaSet", "red", "red");
+    world_settle(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &set, NULL), TT_OK);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p\",\"labels\":{\"app\":\"red\"},\"ownerReferences\":[{"
+        "\"apiVersion\":\"apps/v1\",\"kind\":\"ReplicaSet\",\"name\":\"red\",\"uid\":\"%.*s\","
+        "\"controller\":true}]},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+        TT_STR_ARG(tt_view_uid(&set)));
+    tally_pods(world, "red", &tally);
+    world_create(world, "v1", "Pod", "tenant", json);
+    world_delete(world, world_ref("", "pods", "default", tally.names[0]));
+    world_settle(world);
+    tally_pods(world, "red", &tally);
+    assert_int_equal(tally.count, REPLICAS + 1); /* the deleted pod was replaced */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +193,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_protected_surplus_pod_is_not_reported_as_deleted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pods_of_another_namespace_do_not_count_as_replicas, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
