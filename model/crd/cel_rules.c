@@ -265,7 +265,8 @@ static struct tt_str field_of(const struct evaluation *ctx, const struct schema_
         bool is_key = !is_field && yyjson_mut_is_obj(keyword(schema, "additionalProperties"));
         *here = (struct tt_field_path){.parent = path, .name = name, .is_key = is_key};
         path = here;
-        schema = find_schema(schema, &name, 1);
+        yyjson_mut_val *next = find_schema(schema, &name, 1);
+        schema = next != schema ? next : NULL; /* an unknown field has no schema */
     }
     struct tt_str field = tt_field_path_format(path, arena);
     return field.len > 0 ? field : TT_STR("<nil>");
@@ -308,6 +309,9 @@ static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule
         reject(ctx, rule, schema, path,
                TT_STR("call cost exceeds limit: validation failed due to running out of cost "
                       "budget, no further validation rules will be run"));
+    } else if (tt_issues_total(ctx->causes) >= TT_ISSUES_MAX) {
+        /* Formatting a cause is not charged, and it would be dropped. */
+        ctx->causes->dropped += r != TT_OK || value.type != TT_CEL_BOOL || !value.truth;
     } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
         const char *text = tt_arena_printf(
             ctx->causes->arena, "%s evaluating rule: %.*s",

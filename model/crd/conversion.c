@@ -1,6 +1,7 @@
 #include "model/crd/conversion.h"
 
 #include "lib/json/find.h"
+#include "lib/json/members.h"
 #include "lib/json/stored.h"
 
 #define GENERATION "generation"
@@ -109,11 +110,14 @@ bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b)
     size_t i, n;
     yyjson_mut_val *key, *value;
     bool same = yyjson_mut_obj_size(a->root) == yyjson_mut_obj_size(b->root);
+    struct tt_json_members others = tt_json_members_of(b->root);
     yyjson_mut_obj_foreach(a->root, i, n, key, value)
     {
-        same = same && (is_head(key) ||
-                        tt_json_equal(value, tt_json_member(b->root, tt_json_mut_str_of(key))));
+        same =
+            same && (is_head(key) ||
+                     tt_json_equal(value, tt_json_members_get(&others, tt_json_mut_str_of(key))));
     }
+    tt_json_members_fini(&others);
     for (i = 0; i < 2; i++) {
         yyjson_mut_val *one =
             yyjson_mut_obj_get(yyjson_mut_obj_get(a->root, "metadata"), client_metadata[i]);

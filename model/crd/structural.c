@@ -7,13 +7,18 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/validate.h"
 
-enum { RULE_WORK = 128 }; /* steps for compiling a CEL rule and its patterns */
+enum {
+    RULE_WORK = 128,   /* steps for compiling a CEL rule and its patterns */
+    KEYWORDS_MAX = 64, /* more than exist; they are searched again for each value */
+    LIST_KEYS_MAX = 32,
+};
 
 struct checker {
     struct rule_check rule; /* causes and arena */
     uint64_t work;          /* remaining budget for defaults and CEL rules */
     bool is_junctor;        /* inside allOf, anyOf, oneOf or not */
     bool is_uncorrelatable; /* inside a list that has no map keys */
+    bool is_untrusted;      /* the author is not an administrator */
 };
 
 static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
@@ -109,16 +114,48 @@ static void check_pattern(struct checker *ctx, yyjson_mut_val *schema,
     }
 }
 
+/* Reports whether a schema or a rule has few enough members, and adds a cause otherwise. */
+static bool check_keyword_count(struct checker *ctx, yyjson_mut_val *object,
+                                const struct tt_field_path *path, const char *name)
+{
+    if (yyjson_mut_obj_size(object) > KEYWORDS_MAX) {
+        rule_cause(&ctx->rule, TT_ISSUE_TOO_MANY, path, name,
+                   "Too many: must have at most %d keywords", KEYWORDS_MAX);
+        return false;
+    }
+    return true;
+}
+
+/* Returns the steps for compiling the `rules` of a schema. Each field that a rule selects searches
+ * the schema for its type. */
+static uint64_t rules_cost(const struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *rules)
+{
+    uint64_t cost = yyjson_mut_arr_size(rules) * RULE_WORK;
+    if (cost == 0 || !ctx->is_untrusted) {
+        return cost;
+    }
+    uint64_t own = schema_weight(rules);
+    return cost + own * (schema_weight(schema) - own) / 4;
+}
+
 static void check_rules(struct checker *ctx, yyjson_mut_val *schema,
                         const struct tt_field_path *path)
 {
-    size_t count = yyjson_mut_arr_size(keyword(schema, "x-kubernetes-validations"));
-    if (count > ctx->work / RULE_WORK) {
+    yyjson_mut_val *rules = keyword(schema, "x-kubernetes-validations"), *rule;
+    size_t i, n;
+    yyjson_mut_arr_foreach(rules, i, n, rule)
+    {
+        if (!check_keyword_count(ctx, rule, path, "x-kubernetes-validations")) {
+            return;
+        }
+    }
+    uint64_t cost = rules_cost(ctx, schema, rules);
+    if (cost > ctx->work) {
         rule_cause(&ctx->rule, TT_ISSUE_TOO_MANY, path, "x-kubernetes-validations",
                    "Too many: compiling the rules exceeds the cost budget");
         return;
     }
-    ctx->work -= count * RULE_WORK;
+    ctx->work -= cost;
     schema_rules_check(&ctx->rule, schema, !ctx->is_uncorrelatable, path);
 }
 
@@ -143,6 +180,11 @@ static void check_list(struct checker *ctx, yyjson_mut_val *schema,
     if (tt_str_eq_c(type, "map") && yyjson_mut_arr_size(keys) == 0) {
         rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "x-kubernetes-list-map-keys",
                    "Required value: must not be empty if x-kubernetes-list-type is map");
+    }
+    if (yyjson_mut_arr_size(keys) > LIST_KEYS_MAX) {
+        rule_cause(&ctx->rule, TT_ISSUE_TOO_MANY, path, "x-kubernetes-list-map-keys",
+                   "Too many: must have at most %d items", LIST_KEYS_MAX);
+        return;
     }
     yyjson_mut_arr_foreach(keys, i, n, key)
     {
@@ -225,6 +267,9 @@ static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_f
     if (tt_issues_total(ctx->rule.causes) >= TT_ISSUES_MAX) {
         return; /* further causes would be dropped */
     }
+    if (!check_keyword_count(ctx, schema, path, "")) {
+        return;
+    }
     check_keywords(ctx, schema, path);
     check_type(ctx, schema, path);
     check_pattern(ctx, schema, path);
@@ -258,7 +303,8 @@ void schema_check_field(struct tt_issues *causes, yyjson_mut_val *schema,
 {
     struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
                           .work = *work,
-                          .is_uncorrelatable = true};
+                          .is_uncorrelatable = true,
+                          .is_untrusted = true};
     check(&ctx, schema, path);
     *work = ctx.work;
 }

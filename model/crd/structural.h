@@ -17,7 +17,8 @@ void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path);
 /* Checks that `schema`, whose root may have any type, is a valid structural schema, and adds a
  * cause for each error. Deducts the cost from the budget *work. CEL rules that use oldSelf are
- * errors. */
+ * errors. Assumes nothing about the schema's author, so the size of the schema adds to the cost
+ * of its rules. */
 void schema_check_field(struct tt_issues *causes, yyjson_mut_val *schema,
                         const struct tt_field_path *path, uint64_t *work);
 

@@ -9,6 +9,7 @@
 
 #include "base/elided.h"
 #include "base/hash.h"
+#include "base/intmath.h"
 #include "lib/regex/regex.h"
 #include "model/crd/format.h"
 #include "model/schema/validation.h"
@@ -16,6 +17,7 @@
 enum {
     TEXT_WORK_SIZE = 64, /* bytes of text compared per step */
     NAMES_PER_STEP = 16, /* members of an object searched per step */
+    PAIRS_PER_STEP = 64, /* comparisons between the names of a schema and a value per step */
     SHOWN_SIZE_MAX = 256,
 };
 
@@ -39,12 +41,19 @@ static bool spend(struct checker *ctx, uint64_t steps)
     return deduct(&ctx->work, steps);
 }
 
+/* Reports whether a new cause would be kept, so that it is worth formatting. */
+static bool is_reporting(const struct checker *ctx)
+{
+    return !ctx->is_quiet && tt_issues_total(ctx->rule.causes) < TT_ISSUES_MAX;
+}
+
 /* Adds the cause `Invalid value: VALUE: PATH in body <what>` and returns false. */
 static bool invalid(struct checker *ctx, yyjson_mut_val *val, const struct tt_field_path *path,
                     const char *what)
 {
     if (!ctx->is_quiet && ctx->work > 0) {
-        struct tt_str at = tt_field_path_format(path, ctx->rule.arena);
+        struct tt_str at =
+            is_reporting(ctx) ? tt_field_path_format(path, ctx->rule.arena) : TT_STR("");
         rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %.*s in body %s",
                    rule_format_value(&ctx->rule, val), TT_STR_ARG(at), what);
     }
@@ -57,10 +66,10 @@ static const char *format_message(struct checker *ctx, const char *before, yyjso
 {
     struct tt_str text = tt_json_mut_str_of(limit);
     char *whole = NULL;
-    if (!ctx->is_quiet && text.ptr != NULL) {
+    if (is_reporting(ctx) && text.ptr != NULL) {
         whole = tt_arena_printf(ctx->rule.arena, "%s%.*s%s", before,
                                 TT_STR_ARG(TT_ELIDED(text, SHOWN_SIZE_MAX)), after);
-    } else if (!ctx->is_quiet) {
+    } else if (is_reporting(ctx)) {
         whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before,
                                 rule_format_value(&ctx->rule, limit), after);
     }
@@ -145,7 +154,7 @@ static bool check_type(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
                                                          keyword(schema, "type"), found_type(val)));
 }
 
-static uint64_t weight(yyjson_mut_val *val)
+uint64_t schema_weight(yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
@@ -153,11 +162,11 @@ static uint64_t weight(yyjson_mut_val *val)
     uint64_t sum = 1 + (is_text ? yyjson_mut_get_len(val) / TEXT_WORK_SIZE : 0);
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        sum += weight(item);
+        sum += schema_weight(item);
     }
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
-        sum += weight(item) + yyjson_mut_get_len(key) / TEXT_WORK_SIZE;
+        sum += schema_weight(item) + yyjson_mut_get_len(key) / TEXT_WORK_SIZE;
     }
     return sum;
 }
@@ -167,16 +176,20 @@ static bool check_enum(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
 {
     yyjson_mut_val *allowed = keyword(schema, "enum"), *item;
     size_t i, n;
-    if (allowed == NULL || !spend(ctx, weight(val) * yyjson_mut_arr_size(allowed))) {
+    if (allowed == NULL ||
+        !spend(ctx, schema_weight(val) * tt_size_max(yyjson_mut_arr_size(allowed), 1))) {
         return allowed == NULL;
     }
-    TT_AUTO_BUF struct tt_buf list;
-    tt_buf_init(&list, 256);
     yyjson_mut_arr_foreach(allowed, i, n, item)
     {
         if (tt_json_equal(item, val)) {
             return true;
         }
+    }
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 256);
+    yyjson_mut_arr_foreach(is_reporting(ctx) ? allowed : NULL, i, n, item)
+    {
         tt_buf_c(&list, i > 0 ? ", " : "");
         tt_json_mut_write(&list, item);
     }
@@ -215,6 +228,9 @@ static bool check_number(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
     if (!tt_json_to_double(val, &number)) {
         return true;
     }
+    size_t digits = yyjson_mut_get_len(val) + yyjson_mut_get_len(min) + yyjson_mut_get_len(max) +
+                    yyjson_mut_get_len(factor);
+    (void)spend(ctx, digits / TEXT_WORK_SIZE); /* schema_value_check reports exhaustion */
     if (tt_json_to_double(min, &limit)) {
         bool open = is_on(schema, "exclusiveMinimum");
         ok = (open ? number > limit : number >= limit) ||
@@ -352,7 +368,7 @@ static int by_hash(const void *left, const void *right)
  * work remains. */
 static bool is_same_value(yyjson_mut_val *a, yyjson_mut_val *b, uint64_t *work)
 {
-    return deduct(work, weight(a) + weight(b) - 2) && tt_json_equal(a, b);
+    return deduct(work, schema_weight(a) + schema_weight(b) - 2) && tt_json_equal(a, b);
 }
 
 /* Reports whether two list items have the same keys. If keys is NULL, compares the whole items.
@@ -376,14 +392,23 @@ static bool is_same_entry(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *
     return true;
 }
 
-static uint64_t hash_entry(yyjson_mut_val *item, yyjson_mut_val *keys)
+/* Hashes a value, and deducts what that costs beyond a short scalar. Returns 0 if no work
+ * remains. */
+static uint64_t hash_charged(struct checker *ctx, yyjson_mut_val *val)
 {
-    uint64_t hash = keys == NULL ? hash_value(item) : 0;
+    return ctx->work > 0 && spend(ctx, schema_weight(val) - 1) ? hash_value(val) : 0;
+}
+
+static uint64_t hash_entry(struct checker *ctx, yyjson_mut_val *item, yyjson_mut_val *keys)
+{
+    uint64_t hash = keys == NULL ? hash_charged(ctx, item) : 0;
     size_t i, n;
     yyjson_mut_val *key;
     yyjson_mut_arr_foreach(keys, i, n, key)
     {
-        hash = hash * 31 + hash_value(tt_json_member(item, tt_json_mut_str_of(key)));
+        if (spend(ctx, yyjson_mut_obj_size(item) / NAMES_PER_STEP)) {
+            hash = hash * 31 + hash_charged(ctx, tt_json_member(item, tt_json_mut_str_of(key)));
+        }
     }
     return hash;
 }
@@ -397,7 +422,7 @@ static bool check_unique(struct checker *ctx, yyjson_mut_val *list, yyjson_mut_v
     yyjson_mut_val *item;
     yyjson_mut_arr_foreach(list, i, n, item)
     {
-        prints[i] = (struct fingerprint){hash_entry(item, keys), item, i};
+        prints[i] = (struct fingerprint){hash_entry(ctx, item, keys), item, i};
     }
     qsort(prints, count, sizeof *prints, by_hash);
     for (size_t a = 0; a < count; a++) {
@@ -473,6 +498,9 @@ static bool check_required(struct checker *ctx, yyjson_mut_val *schema, yyjson_m
         struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(name)};
         yyjson_mut_val *own = tt_json_member(keyword(schema, "properties"), here.name);
         if (tt_json_member(val, here.name) == NULL && keyword(own, "default") == NULL) {
+            if (!spend(ctx, 1)) {
+                return false;
+            }
             ok = false;
             if (!ctx->is_quiet) {
                 rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, &here, "", "Required value");
@@ -543,7 +571,12 @@ static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
     yyjson_mut_val *properties = keyword(schema, "properties"), *key, *item;
     yyjson_mut_val *others = keyword(schema, "additionalProperties");
     size_t count = yyjson_mut_obj_size(val), i, n;
-    bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &size, count);
+    uint64_t required = yyjson_mut_arr_size(keyword(schema, "required"));
+    uint64_t pairs = (count + required) * yyjson_mut_obj_size(properties) + required * (count + 1);
+    if (!spend(ctx, count + pairs / PAIRS_PER_STEP)) {
+        return false;
+    }
+    bool ok = check_bounds(ctx, schema, val, path, &size, count);
     ok = check_required(ctx, schema, val, path) && ok;
     if (is_on(schema, "x-kubernetes-embedded-resource")) {
         ok = check_type_meta(ctx, val, path) && ok;

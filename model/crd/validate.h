@@ -21,6 +21,8 @@ bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson
 /* Reports whether val has the schema type integer, and sets *ret to its value. As in Kubernetes,
  * that is an int64, or another form such as 3.0 up to 2^53. */
 bool schema_integer(yyjson_mut_val *val, int64_t *ret);
+/* Returns the steps that one traversal of val costs: 1 for each value and each 64 bytes of text. */
+uint64_t schema_weight(yyjson_mut_val *val);
 /* Returns the field `name` of the old object that `at` iterates over, or NULL. Tries the next field
  * first, because the order is usually the same. Deducts the steps used from *work. */
 yyjson_mut_val *schema_old_field(yyjson_mut_obj_iter *at, struct tt_str name, uint64_t *work);

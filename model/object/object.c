@@ -5,6 +5,7 @@
  * object. */
 #include "model/object/object.h"
 
+#include "lib/json/members.h"
 #include "lib/json/stored.h"
 #include "model/object/strategy.h"
 
@@ -394,17 +395,18 @@ static bool differ(yyjson_mut_val *a, yyjson_mut_val *b, bool (*counts)(struct t
     {
         count[1] += counts(tt_json_mut_str_of(key));
     }
+    struct tt_json_members others = tt_json_members_of(b);
+    bool is_same = true;
     yyjson_mut_obj_foreach(a, i, n, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        if (counts(name)) {
+        if (is_same && counts(name)) {
             count[0]++;
-            if (!tt_json_equal(item, tt_json_member(b, name))) {
-                return true;
-            }
+            is_same = tt_json_equal(item, tt_json_members_get(&others, name));
         }
     }
-    return count[0] != count[1];
+    tt_json_members_fini(&others);
+    return !is_same || count[0] != count[1];
 }
 
 static bool spec_changed(yyjson_mut_val *a, yyjson_mut_val *b)

@@ -37,9 +37,20 @@ const struct tt_rule *kinds_rule(struct tt_str name)
     return rule;
 }
 
+/* Reports whether further causes are only counted. Formatting them would cost the size of a value
+ * for each one. */
+static bool is_full(const struct rule_check *ctx)
+{
+    return ctx->causes != NULL && tt_issues_total(ctx->causes) >= TT_ISSUES_MAX;
+}
+
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,
                 const char *name, const char *fmt, ...)
 {
+    if (is_full(ctx)) {
+        ctx->causes->dropped++;
+        return;
+    }
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 16 << 20);
     va_list args;
@@ -53,6 +64,9 @@ void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt
 
 const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val)
 {
+    if (is_full(ctx)) {
+        return "";
+    }
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 1 << 20);
     tt_json_mut_write(&buf, val);

@@ -6,6 +6,7 @@
 #include "lib/json/members.h"
 
 enum { STEPS_MAX = 64 << 20, KEY_SIZE_MAX = 64 << 10, SHOWN_SIZE_MAX = 200 };
+enum { SORT_STEPS = 64 }; /* cost of sorting, per name */
 
 struct item {
     struct tt_str key;   /* FieldsV1 key; "" if a key field is missing */
@@ -61,6 +62,15 @@ static bool charge(struct kinds_fields *ctx, size_t count)
     }
     ctx->steps += count * count;
     return true;
+}
+
+/* Charges the lookup of `count` names among `among` names, as far as it exceeds the square of
+ * `count`, which is charged separately. Returns false if the budget is exhausted. */
+static bool charge_excess(struct kinds_fields *ctx, size_t count, size_t among)
+{
+    ctx->steps += among > count ? count * (among - count) : 0;
+    ctx->is_full = ctx->is_full || ctx->steps > STEPS_MAX;
+    return !ctx->is_full;
 }
 
 /* ---- keys ---- */
@@ -200,7 +210,11 @@ static bool includes_itself(yyjson_mut_val *set)
 
 void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more)
 {
-    struct tt_json_members mine = tt_json_members_of(yyjson_mut_obj_size(more) > 0 ? set : NULL);
+    if (yyjson_mut_obj_size(more) == 0 ||
+        !charge_excess(ctx, SORT_STEPS, yyjson_mut_obj_size(set))) {
+        return;
+    }
+    struct tt_json_members mine = tt_json_members_of(set);
     size_t i, n;
     yyjson_mut_val *key, *theirs;
     yyjson_mut_obj_foreach(more, i, n, key, theirs)
@@ -442,7 +456,7 @@ void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_
 {
     size_t i, n;
     yyjson_mut_val *key, *val;
-    if (ctx->is_full) {
+    if (!charge_excess(ctx, yyjson_mut_obj_size(desired), yyjson_mut_obj_size(live))) {
         return; /* the objects may be too large for the lookups below */
     }
     yyjson_mut_obj_foreach(desired, i, n, key, val)
@@ -517,7 +531,9 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2])
 {
-    if (dropped_kept[0] == NULL || ctx->is_full) {
+    if (dropped_kept[0] == NULL ||
+        !charge_excess(ctx, yyjson_mut_get_len(yyjson_mut_is_ctn(live) ? live : NULL),
+                       yyjson_mut_obj_size(dropped_kept[0]))) {
         return;
     }
     if (has_items(at, live)) {

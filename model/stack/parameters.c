@@ -131,7 +131,8 @@ static bool read_definition(struct reader *reader, yyjson_mut_val *schema, struc
     }
     convert(reader, schema, &path);
     schema_check_field(reader->issues, schema, &path, &reader->work);
-    return tt_issues_total(reader->issues) == before;
+    /* A schema is not checked once the issues have reached their limit. */
+    return tt_issues_total(reader->issues) == before && before < TT_ISSUES_MAX;
 }
 
 /* ---- values ---- */
@@ -166,7 +167,8 @@ static void set_default(struct reader *reader, yyjson_mut_val *schema, yyjson_mu
     yyjson_mut_val *fallback = yyjson_mut_obj_get(schema, "default");
     bool is_nullable = yyjson_mut_is_true(yyjson_mut_obj_get(schema, "nullable"));
     bool is_unset = val == NULL || (yyjson_mut_is_null(val) && !is_nullable);
-    if (spend(reader, 1 + yyjson_mut_obj_size(object) / 16) && is_unset && fallback != NULL &&
+    size_t searched = yyjson_mut_obj_size(object) + yyjson_mut_obj_size(schema);
+    if (spend(reader, 1 + searched / 16) && is_unset && fallback != NULL &&
         spend(reader, count_values(fallback))) {
         reader->is_full |=
             !tt_json_put(reader->doc, object, name, tt_json_copy_values(reader->doc, fallback));
@@ -177,19 +179,24 @@ static void set_default(struct reader *reader, yyjson_mut_val *schema, yyjson_mu
 static void fill(struct reader *reader, yyjson_mut_val *schema, yyjson_mut_val *val,
                  const struct tt_field_path *path)
 {
-    yyjson_mut_val *properties = yyjson_mut_obj_get(schema, "properties"), *key, *item;
-    struct tt_field_path here = {.parent = path};
-    size_t i, n;
-    if (schema == NULL || !yyjson_mut_is_ctn(val) || reader->is_full) {
+    if (schema == NULL || !yyjson_mut_is_ctn(val) ||
+        !spend(reader, yyjson_mut_obj_size(schema) / 16)) {
         return;
     }
+    yyjson_mut_val *properties = yyjson_mut_obj_get(schema, "properties"), *key, *item;
+    yyjson_mut_val *items = yyjson_mut_obj_get(schema, "items");
+    yyjson_mut_val *others = yyjson_mut_obj_get(schema, "additionalProperties");
+    struct tt_field_path here = {.parent = path};
+    size_t i, n;
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
-        fill(reader, yyjson_mut_obj_get(schema, "items"), item, &here);
+        fill(reader, items, item, &here);
     }
     yyjson_mut_obj_foreach(yyjson_mut_is_obj(val) ? properties : NULL, i, n, key, item)
     {
-        set_default(reader, item, val, tt_json_mut_str_of(key));
+        if (!reader->is_full) {
+            set_default(reader, item, val, tt_json_mut_str_of(key));
+        }
     }
     bool is_open =
         properties == NULL ||
@@ -206,8 +213,7 @@ static void fill(struct reader *reader, yyjson_mut_val *schema, yyjson_mut_val *
                       is_hidden ? "the sensitive value has a property that its definition lacks"
                                 : "the definition has no such property");
         }
-        fill(reader, own != NULL ? own : yyjson_mut_obj_get(schema, "additionalProperties"), item,
-             &here);
+        fill(reader, own != NULL ? own : others, item, &here);
     }
 }
 
