@@ -305,7 +305,8 @@ static double read_digits(const struct jn_integer_format *format, struct tt_str 
     while (text.len > 0) {
         uint32_t character = jn_take_character(&text);
         bool is_separator = false;
-        for (size_t i = 0; i <= format->mandatory + format->optional; i++) {
+        /* The width of a date component can raise `mandatory` beyond the picture's digits. */
+        for (size_t i = 0; i <= format->mandatory + format->optional && i <= JN_PICTURE_MAX; i++) {
             is_separator |= format->grouping.separators[i] == character;
         }
         if (character - format->zero < 10) {
