@@ -193,7 +193,8 @@ static struct tt_str local_name(struct tt_str name)
 /* Returns the first of `node` and its later siblings that is called `name`, or NULL. */
 static const struct xml_node *find(const struct xml_node *node, struct tt_str name)
 {
-    while (node != NULL && !tt_str_eq(local_name(node->name), local_name(name))) {
+    struct tt_str local = local_name(name); /* the response may have chosen a long prefix */
+    while (node != NULL && !tt_str_eq(local_name(node->name), local)) {
         node = node->next;
     }
     return node;
