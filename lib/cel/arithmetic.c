@@ -83,7 +83,7 @@ static int join_lists(struct cel_run *run, const struct tt_cel_value *a,
     }
     for (size_t i = 0; i < 2; i++) {
         struct cel_cursor cursor;
-        cel_cursor_init(&cursor, parts[i]);
+        cel_cursor_init(run, &cursor, parts[i]);
         while (filled < count && cel_next(&cursor, &items[filled])) {
             filled++;
         }

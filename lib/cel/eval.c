@@ -226,6 +226,14 @@ static int find(struct cel_run *run, const struct tt_cel_value *of, const struct
     return r == TT_OK && !is_present ? fail_missing(run, of, key) : r;
 }
 
+/* Returns the member of `object` that `node` selects, or NULL, and adds the cost to *steps. */
+static yyjson_mut_val *find_field(yyjson_mut_val *object, const struct cel_node *node,
+                                  uint64_t *steps)
+{
+    *steps += cel_name_cost(yyjson_mut_obj_size(object), node->literal.text);
+    return tt_json_member(object, node->literal.text);
+}
+
 /* Returns the JSON object that `node` yields if it is a variable or a chain of fields of one, and
  * adds its cost to *steps. Otherwise returns NULL. Most selections take this shortcut, which
  * creates no intermediate values. */
@@ -238,9 +246,7 @@ static yyjson_mut_val *find_object(const struct cel_run *run, const struct cel_n
         object = value->type == TT_CEL_MAP ? value->json : NULL;
     } else if (node->op == CEL_SELECT) {
         object = find_object(run, node->first, steps);
-        object = object != NULL && *steps < *run->budget
-                     ? tt_json_member(object, node->literal.text)
-                     : NULL;
+        object = object != NULL && *steps < *run->budget ? find_field(object, node, steps) : NULL;
     }
     *steps += 1;
     if (object == NULL || !yyjson_mut_is_obj(object)) {
@@ -254,9 +260,9 @@ static int eval_select(struct cel_run *run, const struct cel_node *node, struct 
 {
     uint64_t steps = 0;
     yyjson_mut_val *object = node->op == CEL_SELECT ? find_object(run, node->first, &steps) : NULL;
-    yyjson_mut_val *member = object != NULL ? tt_json_member(object, node->literal.text) : NULL;
+    yyjson_mut_val *member = object != NULL ? find_field(object, node, &steps) : NULL;
     if (member != NULL) {
-        *ret = tt_cel_json(member);
+        *ret = cel_from_json(run, member);
         return cel_spend(run, steps);
     }
     struct tt_cel_value of;
@@ -270,7 +276,7 @@ static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_
     uint64_t steps = 0;
     yyjson_mut_val *object = find_object(run, node->first, &steps);
     if (object != NULL) {
-        *ret = cel_bool(tt_json_member(object, node->literal.text) != NULL);
+        *ret = cel_bool(find_field(object, node, &steps) != NULL);
         return cel_spend(run, steps);
     }
     struct tt_cel_value of, found;
@@ -367,7 +373,7 @@ static int eval_in(struct cel_run *run, const struct cel_node *node, struct tt_c
     } else if (r == TT_OK && of.type != TT_CEL_LIST) {
         r = cel_no_overload(run);
     } else if (r == TT_OK) {
-        cel_cursor_init(&cursor, &of);
+        cel_cursor_init(run, &cursor, &of);
         while (r == TT_OK && !is_in && cel_next(&cursor, &other)) {
             r = cel_equal(run, &item, &other, &is_in);
         }
@@ -414,7 +420,7 @@ static int begin_loop(struct cel_run *run, const struct cel_node *node, struct c
         r = cel_no_overload(run);
     }
     if (r == TT_OK) {
-        cel_cursor_init(cursor, &range);
+        cel_cursor_init(run, cursor, &range);
     }
     return r;
 }
@@ -502,7 +508,7 @@ static int insert_entries(struct cel_run *run, const struct tt_cel_value *entrie
     if (r) {
         return r;
     }
-    cel_cursor_init(&cursor, entries);
+    cel_cursor_init(run, &cursor, entries);
     while (r == TT_OK && cel_next_entry(&cursor, &key, &value)) {
         const struct tt_cel_value map = cel_list_value(items, TT_CEL_MAP);
         bool exists = false;

@@ -83,5 +83,7 @@ bool cel_is_url(struct tt_str text);
 /* Formats a double with the fewest digits that round-trip: as Go does ("0.1", "1e+06") if
  * `allows_exponent`, and otherwise without an exponent. Returns NULL if the arena is exhausted. */
 const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent);
+/* Returns the cost of formatting `d`. */
+uint64_t cel_double_cost(double d);
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "lib/cel/library.h"
 
-enum { DOUBLE_TEXT_COST = 50 }; /* formatting a double takes up to 17 attempts */
-
 int cel_printf(struct cel_run *run, struct tt_cel_value *ret, const char *fmt, ...)
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -94,6 +92,14 @@ static int fn_double(const struct cel_call *call, struct tt_cel_value *ret)
                : cel_fail(call->run, "cannot convert the string to double");
 }
 
+uint64_t cel_double_cost(double d)
+{
+    enum { BASE_COST = 50, BITS_PER_STEP = 4 };
+    /* Formatting takes up to 17 attempts, each of which slows with the size of the exponent. */
+    double bits = fabs(logb(d));
+    return BASE_COST + (isfinite(bits) ? (uint64_t)bits / BITS_PER_STEP : 0);
+}
+
 const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent)
 {
     char text[40] = "";
@@ -130,7 +136,8 @@ int cel_string(struct cel_run *run, const struct tt_cel_value *value, struct tt_
     }
     if (type == TT_CEL_DOUBLE) {
         *ret = tt_cel_text(tt_str_c(cel_format_double(run->arena, value->d, true)));
-        return ret->text.ptr != NULL ? cel_spend(run, DOUBLE_TEXT_COST) : cel_out_of_memory(run);
+        return ret->text.ptr != NULL ? cel_spend(run, cel_double_cost(value->d))
+                                     : cel_out_of_memory(run);
     }
     *ret =
         tt_cel_text(type != TT_CEL_BOOL ? value->text : tt_str_c(value->truth ? "true" : "false"));

@@ -7,9 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The cost of formatting a double, which takes up to 17 attempts. */
-enum { DOUBLE_TEXT_COST = 50 };
-
 /* ---- builders ---- */
 
 int cel_list_add(struct cel_run *run, struct cel_list *list, struct tt_cel_value item)
@@ -163,7 +160,7 @@ static int to_string(struct cel_run *run, struct tt_cel_value *value)
         return cel_wrong_type(run, "a string", value);
     } else if (isfinite(value->d)) {
         text = cel_format_double(run->arena, value->d, false);
-        cost = DOUBLE_TEXT_COST;
+        cost = cel_double_cost(value->d);
     } else {
         return cel_fail(run, "the number is not finite");
     }
@@ -230,7 +227,7 @@ static int to_list(struct cel_run *run, bool has_strings, struct tt_cel_value *v
     if (items == NULL) {
         return cel_out_of_memory(run);
     }
-    cel_cursor_init(&cursor, value);
+    cel_cursor_init(run, &cursor, value);
     for (size_t i = 0; r == TT_OK && cel_next(&cursor, &items[i]); i++) {
         r = has_strings ? to_string(run, &items[i]) : TT_OK;
     }
@@ -247,7 +244,7 @@ static int to_map(struct cel_run *run, struct tt_cel_value *value)
     if (value->type != TT_CEL_MAP) {
         return cel_wrong_type(run, "a map", value);
     }
-    cel_cursor_init(&cursor, value);
+    cel_cursor_init(run, &cursor, value);
     while (r == TT_OK && cel_next_entry(&cursor, &key, &item)) {
         r = to_string(run, &key);
         r = r ? r : cel_list_add_entry(run, &entries, key, item);

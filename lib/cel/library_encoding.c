@@ -24,6 +24,10 @@ static int prepare(struct cel_run *run, unsigned depth, struct tt_cel_value *val
                    bool *ret_is_string)
 {
     while (value->type == TT_CEL_OPTIONAL) {
+        int r = cel_spend(run, 1);
+        if (r != TT_OK) {
+            return r;
+        }
         *value = value->count > 0 ? *value->items : tt_cel_json(NULL);
     }
     *ret_is_string = value->type == TT_CEL_STRING || value->type == TT_CEL_BYTES;

@@ -6,7 +6,7 @@
 
 #include "lib/cel/library.h"
 
-enum { NUMBER_MAX = 1000, FLOAT_COST = 50 }; /* NUMBER_MAX bounds a width, precision or index */
+enum { NUMBER_MAX = 1000 }; /* bounds a width, precision or index */
 
 struct verb {
     bool is_left, has_zeros, is_alternate; /* the flags '-', '0' and '#' */
@@ -132,7 +132,7 @@ static int write_float(struct cel_run *run, struct tt_buf *buf, const struct ver
         *exponent = 'E';
     }
     pad(buf, verb, d < 0 ? "-" : verb->plus, tt_str_c(copy));
-    return cel_spend(run, FLOAT_COST);
+    return cel_spend(run, cel_double_cost(d));
 }
 
 static int write_json(struct cel_run *run, struct tt_buf *buf, const struct verb *verb,

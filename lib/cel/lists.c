@@ -10,7 +10,7 @@ static int fn_order(const struct cel_call *call, struct tt_cel_value *ret)
     struct cel_cursor cursor;
     struct tt_cel_value item, best = {.type = TT_CEL_NULL};
     bool is_sorted = true;
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (cel_next(&cursor, &item)) {
         int order = 0, r = cel_spend(call->run, 1 + item.text.len / 64);
         if (r) {
@@ -53,7 +53,7 @@ static int fn_sum(const struct cel_call *call, struct tt_cel_value *ret)
     struct tt_cel_value item;
     int r = cel_spend(call->run, cel_count(call->args));
     *ret = cel_int(0);
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         ret->type = cursor.index == 1 ? item.type : ret->type;
         r = add_item(call->run, &item, ret);
@@ -68,7 +68,7 @@ int cel_find_item(struct cel_run *run, const struct tt_cel_value *list,
     struct tt_cel_value item;
     int r = cel_spend(run, 1);
     *ret_index = -1;
-    cel_cursor_init(&cursor, list);
+    cel_cursor_init(run, &cursor, list);
     while (r == TT_OK && (is_last || *ret_index < 0) && cel_next(&cursor, &item)) {
         bool is_equal = false;
         r = cel_equal(run, &item, wanted, &is_equal);
@@ -91,7 +91,7 @@ static int any_item(struct cel_run *run, const struct tt_cel_value *list,
     struct tt_cel_value item;
     int r = TT_OK;
     *ret_exists = false;
-    cel_cursor_init(&cursor, items);
+    cel_cursor_init(run, &cursor, items);
     while (r == TT_OK && !*ret_exists && cel_next(&cursor, &item)) {
         int64_t index;
         r = cel_find_item(run, list, &item, false, &index);
@@ -119,7 +119,7 @@ static int append_items(struct cel_run *run, const struct tt_cel_value *list, in
     struct cel_cursor cursor;
     struct tt_cel_value item;
     int r = cel_spend(run, 1);
-    cel_cursor_init(&cursor, list);
+    cel_cursor_init(run, &cursor, list);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         r = depth > 0 && item.type == TT_CEL_LIST ? append_items(run, &item, depth - 1, out)
                                                   : cel_list_add(run, out, item);
@@ -175,7 +175,7 @@ static int fn_distinct(const struct cel_call *call, struct tt_cel_value *ret)
     struct tt_cel_value item;
     int r = TT_OK;
     *ret = cel_list_value(&out, TT_CEL_LIST);
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         int64_t index;
         r = cel_find_item(call->run, ret, &item, false, &index);
@@ -214,7 +214,7 @@ static int fn_sort(const struct cel_call *call, struct tt_cel_value *ret)
     struct cel_cursor cursor;
     struct tt_cel_value item;
     int r = TT_OK;
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         r = cel_list_add_entry(call->run, &pairs, item, item);
     }
@@ -247,7 +247,7 @@ static int fn_unwrap(const struct cel_call *call, struct tt_cel_value *ret)
     struct cel_cursor cursor;
     struct tt_cel_value item;
     int r = cel_spend(call->run, cel_count(call->args));
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         r = item.type != TT_CEL_OPTIONAL ? cel_no_overload(call->run)
             : item.count > 0             ? cel_list_add(call->run, &out, *item.items)

@@ -136,14 +136,26 @@ TT_MUST_USE static inline int cel_spend(struct cel_run *run, uint64_t steps)
 
 /* ---- values (value.c) ---- */
 
+/* Converts like tt_cel_json, and charges for parsing a double. If that exhausts the budget, the
+ * next cel_spend fails. */
+struct tt_cel_value cel_from_json(struct cel_run *run, yyjson_mut_val *json);
+
+/* Returns the cost of comparing `name` with the keys of a JSON object of `count` members, beyond
+ * that of visiting them. */
+static inline uint64_t cel_name_cost(size_t count, struct tt_str name)
+{
+    return count * (name.len / 256);
+}
+
 /* An iterator over the items of a list or the keys of a map. */
 struct cel_cursor {
+    struct cel_run *run;        /* is charged for converting JSON numbers */
     struct tt_cel_value of;     /* the list or map */
     size_t index;               /* number of items or entries read */
     yyjson_mut_arr_iter items;  /* for a JSON array */
     yyjson_mut_obj_iter fields; /* for a JSON object */
 };
-void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of);
+void cel_cursor_init(struct cel_run *run, struct cel_cursor *cursor, const struct tt_cel_value *of);
 bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item);
 /* Reads the next index and item of a list, or key and value of a map. Returns false at the end. */
 bool cel_next_entry(struct cel_cursor *cursor, struct tt_cel_value *ret_key,

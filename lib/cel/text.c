@@ -290,7 +290,7 @@ static int fn_join(const struct cel_call *call, struct tt_cel_value *ret)
     struct tt_cel_value item;
     int r = cel_spend(call->run, cel_count(call->args));
     cel_text_begin(call->run, &out);
-    cel_cursor_init(&cursor, call->args);
+    cel_cursor_init(call->run, &cursor, call->args);
     while (r == TT_OK && cel_next(&cursor, &item)) {
         r = item.type == TT_CEL_STRING ? TT_OK : cel_no_overload(call->run);
         tt_buf_str(&out, cursor.index > 1 && call->count > 1 ? call->args[1].text : TT_STR(""));

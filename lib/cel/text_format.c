@@ -28,7 +28,7 @@ static int write_container(struct cel_run *run, const struct tt_cel_value *of, u
     struct cel_cursor cursor;
     struct tt_cel_value key, value, name;
     int r = depth < TT_JSON_DEPTH_MAX ? TT_OK : cel_fail(run, "the value is nested too deeply");
-    cel_cursor_init(&cursor, of);
+    cel_cursor_init(run, &cursor, of);
     while (r == TT_OK && cel_next_entry(&cursor, &key, &value)) {
         r = cel_string(run, &key, &name);
         r = r ? r : cel_list_add_entry(run, &pairs, name, value);
@@ -102,8 +102,11 @@ static int write_clause(struct cel_run *run, char clause, int precision,
     if (clause == 's' || clause == 'd' || (value->type == TT_CEL_DOUBLE && !isfinite(value->d))) {
         return write_value(run, value, 0, out);
     }
+    size_t cost = CLAUSE_COST + value->text.len;
     if (clause == 'e' || clause == 'f') {
+        size_t start = out->len;
         tt_buf_printf(out, clause == 'e' ? "%.*e" : "%.*f", precision, cel_to_double(value));
+        cost += out->len - start; /* each digit takes a multiple-precision operation */
     } else if (value->type == TT_CEL_STRING || value->type == TT_CEL_BYTES) {
         for (size_t i = 0; i < value->text.len && tt_buf_ok(out); i++) {
             tt_buf_printf(out, clause == 'x' ? "%02x" : "%02X", (unsigned char)value->text.ptr[i]);
@@ -111,7 +114,7 @@ static int write_clause(struct cel_run *run, char clause, int precision,
     } else {
         write_digits(value, clause, out);
     }
-    return cel_spend(run, CLAUSE_COST + value->text.len);
+    return cel_spend(run, cost);
 }
 
 /* Consumes an optional precision such as ".3". */
@@ -138,7 +141,7 @@ int cel_text_format(const struct cel_call *call, struct tt_cel_value *ret)
     struct tt_cel_value value;
     int r = cel_spend(call->run, rest.len / CEL_BYTES_PER_STEP);
     cel_text_begin(call->run, &out);
-    cel_cursor_init(&values, &call->args[1]);
+    cel_cursor_init(call->run, &values, &call->args[1]);
     for (; r == TT_OK && rest.len > 0; rest = tt_str_skip(rest, 1)) {
         bool is_clause = rest.ptr[0] == '%';
         rest = tt_str_skip(rest, is_clause);

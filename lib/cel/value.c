@@ -93,11 +93,22 @@ struct tt_cel_value tt_cel_json(yyjson_mut_val *json)
     return value;
 }
 
+struct tt_cel_value cel_from_json(struct cel_run *run, yyjson_mut_val *json)
+{
+    enum { DOUBLE_COST = 4, DIGITS_PER_STEP = 8 };
+    struct tt_cel_value value = tt_cel_json(json);
+    if (value.type == TT_CEL_DOUBLE && yyjson_mut_is_raw(json)) {
+        uint64_t cost = DOUBLE_COST + yyjson_mut_get_len(json) / DIGITS_PER_STEP;
+        *run->budget -= cost < *run->budget ? cost : *run->budget;
+    }
+    return value;
+}
+
 /* ---- lists and maps ---- */
 
-void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of)
+void cel_cursor_init(struct cel_run *run, struct cel_cursor *cursor, const struct tt_cel_value *of)
 {
-    *cursor = (struct cel_cursor){.of = *of};
+    *cursor = (struct cel_cursor){.run = run, .of = *of};
     if (of->json != NULL && of->type == TT_CEL_LIST) {
         (void)yyjson_mut_arr_iter_init(of->json, &cursor->items);
     } else if (of->json != NULL) {
@@ -116,12 +127,13 @@ bool cel_next_entry(struct cel_cursor *cursor, struct tt_cel_value *ret_key,
     cursor->index++;
     if (of->type == TT_CEL_LIST) {
         *ret_key = cel_int((int64_t)index);
-        *ret_value = of->json != NULL ? tt_cel_json(yyjson_mut_arr_iter_next(&cursor->items))
-                                      : of->items[index];
+        *ret_value = of->json != NULL
+                         ? cel_from_json(cursor->run, yyjson_mut_arr_iter_next(&cursor->items))
+                         : of->items[index];
     } else if (of->json != NULL) {
         yyjson_mut_val *key = yyjson_mut_obj_iter_next(&cursor->fields);
         *ret_key = tt_cel_json(key);
-        *ret_value = tt_cel_json(yyjson_mut_obj_iter_get_val(key));
+        *ret_value = cel_from_json(cursor->run, yyjson_mut_obj_iter_get_val(key));
     } else {
         *ret_key = of->items[2 * index];
         *ret_value = of->items[2 * index + 1];
@@ -158,8 +170,8 @@ static int find_in_list(struct cel_run *run, const struct tt_cel_value *of,
     }
     *ret_found = index < cel_count(of);
     if (*ret_found) {
-        *ret_value =
-            of->json != NULL ? tt_cel_json(yyjson_mut_arr_get(of->json, index)) : of->items[index];
+        *ret_value = of->json != NULL ? cel_from_json(run, yyjson_mut_arr_get(of->json, index))
+                                      : of->items[index];
     }
     /* JSON arrays are linked lists. */
     return of->json != NULL && *ret_found ? cel_spend(run, index / 8) : TT_OK;
@@ -180,8 +192,8 @@ int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt
         yyjson_mut_val *found =
             key->type == TT_CEL_STRING ? tt_json_member(of->json, key->text) : NULL;
         *ret_found = found != NULL;
-        *ret_value = tt_cel_json(found);
-        return cel_spend(run, cel_count(of) / 8 + cel_count(of) * (key->text.len / 256));
+        *ret_value = cel_from_json(run, found);
+        return cel_spend(run, cel_count(of) / 8 + cel_name_cost(cel_count(of), key->text));
     }
     for (size_t i = 0; r == TT_OK && !*ret_found && i < of->count; i += 2) {
         r = cel_equal(run, &of->items[i], key, ret_found);
@@ -243,7 +255,9 @@ bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int
         *ret_order = a->i != b->i ? sign(a->i < b->i, true) : a->nanos - b->nanos;
         return true;
     }
-    *ret_order = sign(!a->truth && b->truth, a->truth && !b->truth);
+    if (a->type == TT_CEL_BOOL) {
+        *ret_order = sign(!a->truth && b->truth, a->truth && !b->truth);
+    }
     return a->type == TT_CEL_BOOL;
 }
 
@@ -253,8 +267,8 @@ static int equal_lists(struct cel_run *run, const struct tt_cel_value *a,
     struct cel_cursor left, right;
     struct tt_cel_value x, y;
     int r = TT_OK;
-    cel_cursor_init(&left, a);
-    cel_cursor_init(&right, b);
+    cel_cursor_init(run, &left, a);
+    cel_cursor_init(run, &right, b);
     *ret_equal = cel_count(a) == cel_count(b);
     while (r == TT_OK && *ret_equal && cel_next(&left, &x) && cel_next(&right, &y)) {
         r = cel_equal(run, &x, &y, ret_equal);
@@ -268,7 +282,7 @@ static int equal_maps(struct cel_run *run, const struct tt_cel_value *a,
     struct cel_cursor keys;
     struct tt_cel_value key, x = {.type = TT_CEL_NULL}, y = x;
     int r = TT_OK;
-    cel_cursor_init(&keys, a);
+    cel_cursor_init(run, &keys, a);
     *ret_equal = cel_count(a) == cel_count(b);
     while (r == TT_OK && *ret_equal && cel_next(&keys, &key)) {
         r = cel_find(run, b, &key, &y, ret_equal);

@@ -65,6 +65,7 @@ static void results_and_errors_are_as_documented(void **state)
         {"[max([1, 3]), {1: b'a'}, optional.none(), 2.0]", "[3,{\"1\":\"YQ==\"},null,2]"},
         {"jsondecode('[12345678901234567890123]')", "[12345678901234567890123]"},
         {"[try({}.a, [][0], 3), can({}.a), can(1)]", "[3,false,true]"},
+        {"cidr('::/128') == cidr('::/64')", "false"},
         {"try({}.a, {}.b)", "no such key: b"},
         {"keys(pending)", "[\"a\"]"},
         {"try(pending.a, 1)", "not known yet"},
@@ -106,6 +107,14 @@ static void large_results_exhaust_the_budget(void **state)
         "[jsondecode(jsonencode(range(1000)))].map(a, range(1000).map(i, a))",
         "[format('%1000s%1000s', '', '')].map(s, range(1000).all(i, sha256(s) != ''))",
         "range(1000).transformMapEntry(i, v, {v: i}).size()",
+        "cel.bind(a, jsondecode(format('[1.%0400d1e-308]', 0)), "
+        "range(1000).all(i, a[0] > 0.0 && a.all(d, d > 0.0)))",
+        "cel.bind(m, jsondecode(format('{\"d\": 1.%0400d1e-308}', 0)), "
+        "range(1000).all(i, m.d > 0.0 && m.all(k, d, d > 0.0)))",
+        "range(1000).all(i, '%f'.format([1e308]) != '')",
+        "range(1000).all(i, string(1e308) != '')",
+        "range(1000).all(i, tostring(1e-300) != '')",
+        "range(1000).all(i, format('%g', 1e308) != '')",
     };
     TT_AUTO_BUF struct tt_buf result;
     (void)state;
@@ -115,6 +124,48 @@ static void large_results_exhaust_the_budget(void **state)
             !strstr(result.ptr, "cost limit")) {
             fail_msg("%s: %.80s", texts[i], result.ptr);
         }
+    }
+}
+
+static void assert_exceeds_budget(const struct tt_buf *text)
+{
+    TT_AUTO_BUF struct tt_buf result;
+    tt_buf_init(&result, GOLDEN_SIZE_MAX);
+    assert_int_equal(eval(tt_buf_view(text), &result), TT_ETOOLARGE);
+    assert_non_null(strstr(result.ptr, "cost limit"));
+}
+
+static void nested_optional_values_are_charged(void **state)
+{
+    enum { DEPTH = 110 };
+    TT_AUTO_BUF struct tt_buf text;
+    (void)state;
+    tt_buf_init(&text, GOLDEN_SIZE_MAX);
+    tt_buf_c(&text, "cel.bind(v, ");
+    for (int i = 0; i < DEPTH; i++) {
+        tt_buf_c(&text, "optional.of(");
+    }
+    for (int i = 0; i < DEPTH; i++) {
+        tt_buf_c(&text, i == 0 ? "1)" : ")");
+    }
+    tt_buf_c(&text, ", range(1000).map(i, v))");
+    assert_exceeds_budget(&text);
+}
+
+static void long_field_names_are_charged(void **state)
+{
+    static const char *const uses[][2] = {
+        {"has(m.", ")"}, {"size(m.", ") == 1"}, {"m.", ".a == 1"}};
+    TT_AUTO_BUF struct tt_buf text;
+    (void)state;
+    tt_buf_init(&text, GOLDEN_SIZE_MAX);
+    for (size_t i = 0; i < sizeof uses / sizeof uses[0]; i++) {
+        tt_buf_reset(&text);
+        tt_buf_printf(&text,
+                      "cel.bind(m, jsondecode('{\"x\": 1, \"k%015000d\": {\"a\": 1}}'), "
+                      "range(1000).all(i, %sk%015000d%s))",
+                      0, uses[i][0], 0, uses[i][1]);
+        assert_exceeds_budget(&text);
     }
 }
 
@@ -144,6 +195,8 @@ int main(void)
         cmocka_unit_test(results_match_terraform),
         cmocka_unit_test(results_and_errors_are_as_documented),
         cmocka_unit_test(large_results_exhaust_the_budget),
+        cmocka_unit_test(nested_optional_values_are_charged),
+        cmocka_unit_test(long_field_names_are_charged),
         cmocka_unit_test(every_function_is_documented),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
