@@ -3,6 +3,7 @@
  *   eligible node without a pod         create a pod bound to it
  *   finished pod                        delete it after a short delay
  *   extra pod, or ineligible node       delete the pod
+ *   untolerated NoSchedule taint        keep the node's pod, but create none
  *   pod of an old revision              delete it, within maxUnavailable
  *
  * With maxSurge, the new pod is created first and the old one is deleted when the new one is
@@ -29,7 +30,12 @@ struct member {
     bool is_blocked;  /* admission blocks its deletion */
     bool is_finished; /* Succeeded or Failed */
     bool is_ready;
-    bool is_available; /* Ready for minReadySeconds */
+    bool is_available;    /* Ready for minReadySeconds */
+    bool is_misscheduled; /* its node has an untolerated NoSchedule taint */
+};
+struct node {
+    struct tt_str name; /* in the arena */
+    bool is_tainted;    /* it has an untolerated NoSchedule taint */
 };
 struct daemonset_pass {
     struct tt_pass *pass; /* borrowed */
@@ -37,14 +43,14 @@ struct daemonset_pass {
     struct tt_view template; /* the pod template, viewed as a pod */
     const struct tt_label_selector *selector;
     struct revisions revisions;
-    struct member *pods;  /* sorted by node; in the arena */
-    struct tt_str *nodes; /* eligible nodes; in the arena */
+    struct member *pods; /* sorted by node; in the arena */
+    struct node *nodes;  /* on which a pod may keep running; in the arena */
     size_t pod_count, node_count;
     size_t created, deleted; /* in this pass */
     int64_t surge_max;       /* nodes that may have both an old and a new pod */
-    int64_t current, misplaced, ready, updated, available; /* for the status */
-    bool owners_changed;                                   /* pods were adopted or released */
-    bool is_rejected; /* a create was rejected: stop creating */
+    int64_t desired, current, misplaced, ready, updated, available; /* for the status */
+    bool owners_changed; /* pods were adopted or released */
+    bool is_rejected;    /* a create was rejected: stop creating */
 };
 
 /* ---- pods ---- */
@@ -142,7 +148,9 @@ static bool is_tolerated(struct tt_str key)
     return false;
 }
 
-static bool is_eligible(const struct daemonset_pass *rec, const struct tt_view *node)
+/* Reports whether a pod may keep running on the node, and sets *is_tainted if none may start. */
+static bool may_run_on(const struct daemonset_pass *rec, const struct tt_view *node,
+                       bool *is_tainted)
 {
     struct tt_str only = tt_view_str(&rec->template, "spec.nodeName");
     struct affinity affinity = affinity_of(&rec->template);
@@ -156,11 +164,16 @@ static bool is_eligible(const struct daemonset_pass *rec, const struct tt_view *
     }
     yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), i, n, taint)
     {
-        if (!tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&
-            !is_tolerated(tt_json_get_str(taint, "key")) &&
-            !pod_tolerates(&rec->template, taint, &unused)) {
+        struct tt_str effect = tt_json_get_str(taint, "effect");
+        if (tt_str_eq_c(effect, "PreferNoSchedule") ||
+            is_tolerated(tt_json_get_str(taint, "key")) ||
+            pod_tolerates(&rec->template, taint, &unused)) {
+            continue;
+        }
+        if (!tt_str_eq_c(effect, "NoSchedule")) {
             return false;
         }
+        *is_tainted = true;
     }
     return true;
 }
@@ -168,14 +181,16 @@ static bool is_eligible(const struct daemonset_pass *rec, const struct tt_view *
 static int collect_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
     struct daemonset_pass *rec = ctx;
-    if (!is_eligible(rec, node)) {
+    bool is_tainted = false;
+    if (!may_run_on(rec, node, &is_tainted)) {
         return TT_OK;
     }
     rec->nodes = grown(rec, rec->nodes, rec->node_count, sizeof *rec->nodes);
     if (rec->nodes == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "more than %zu nodes", rec->node_count);
     }
-    rec->nodes[rec->node_count++] = copy_str(rec, node->ref.name);
+    rec->nodes[rec->node_count++] = (struct node){copy_str(rec, node->ref.name), is_tainted};
+    rec->desired += !is_tainted;
     return TT_OK;
 }
 
@@ -264,13 +279,14 @@ static bool is_surge_pair(const struct daemonset_pass *rec, const struct member 
     return rec->surge_max > 0 && is_new(rec, first) != is_new(rec, pod);
 }
 
-/* Reconciles the pods of one eligible node. */
-static int reconcile_node(struct daemonset_pass *rec, struct tt_str node, struct member *pods,
+/* Reconciles the pods of a node on which they may keep running. */
+static int reconcile_node(struct daemonset_pass *rec, const struct node *node, struct member *pods,
                           size_t count, struct tt_err *err)
 {
     struct member *one = NULL, *other = NULL; /* the pods to keep */
-    int r = count == 0 ? create(rec, node, err) : TT_OK;
+    int r = count == 0 && !node->is_tainted ? create(rec, node->name, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < count; i++) {
+        pods[i].is_misscheduled = node->is_tainted;
         if (pods[i].is_finished) {
             r = delete_finished(rec, &pods[i], err);
         } else if (!pods[i].is_deleting && one == NULL) {
@@ -280,6 +296,10 @@ static int reconcile_node(struct daemonset_pass *rec, struct tt_str node, struct
         } else {
             r = delete_pod(rec, &pods[i], err);
         }
+    }
+    if (node->is_tainted) {
+        rec->misplaced += count > 0;
+        return r;
     }
     rec->current += count > 0;
     if (one != NULL) {
@@ -297,17 +317,17 @@ static int reconcile_nodes(struct daemonset_pass *rec, struct tt_err *err)
     size_t next = 0;
     int r = TT_OK;
     while (r == TT_OK && (at < rec->pod_count || next < rec->node_count)) {
-        int order = at == rec->pod_count      ? 1
-                    : next == rec->node_count ? -1
-                                              : tt_str_cmp(rec->pods[at].node, rec->nodes[next]);
+        int order = at == rec->pod_count ? 1
+                    : next == rec->node_count
+                        ? -1
+                        : tt_str_cmp(rec->pods[at].node, rec->nodes[next].name);
         size_t last = at;
         while (order <= 0 && last < rec->pod_count &&
                tt_str_eq(rec->pods[last].node, rec->pods[at].node)) {
             last++;
         }
         if (order >= 0) {
-            struct tt_str node = rec->nodes[next++];
-            r = reconcile_node(rec, node, rec->pods + at, last - at, err);
+            r = reconcile_node(rec, &rec->nodes[next++], rec->pods + at, last - at, err);
         } else { /* an ineligible node */
             rec->misplaced++;
             for (size_t i = at; r == TT_OK && i < last; i++) {
@@ -327,17 +347,16 @@ static bool is_rolling(const struct daemonset_pass *rec)
 static int64_t read_surge(const struct daemonset_pass *rec)
 {
     yyjson_val *limit = tt_json_get(rec->set.root, "spec.updateStrategy.rollingUpdate.maxSurge");
-    return is_rolling(rec) ? int_or_percent(limit, (int64_t)rec->node_count, true, 0) : 0;
+    return is_rolling(rec) ? int_or_percent(limit, rec->desired, true, 0) : 0;
 }
 
 /* Deletes the pods of old revisions, unavailable ones first. */
 static int rolling_update(struct daemonset_pass *rec, struct tt_err *err)
 {
-    int64_t desired = (int64_t)rec->node_count;
     yyjson_val *limit =
         tt_json_get(rec->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
-    int64_t missing_max = int_or_percent(limit, desired, true, 1);
-    int64_t missing = desired - rec->available;
+    int64_t missing_max = int_or_percent(limit, rec->desired, true, 1);
+    int64_t missing = rec->desired - rec->available;
     int r = TT_OK;
     if (!is_rolling(rec)) {
         return TT_OK;
@@ -398,7 +417,8 @@ static int surge_update(struct daemonset_pass *rec, struct tt_err *err)
     }
     for (size_t at = 0; r == TT_OK && at < rec->pod_count; at = pair.next) {
         pair = pair_at(rec, at);
-        if (pair.older != NULL && pair.newer == NULL && (left > 0 || !pair.older->is_available)) {
+        if (pair.older != NULL && pair.newer == NULL && !pair.older->is_misscheduled &&
+            (left > 0 || !pair.older->is_available)) {
             left -= pair.older->is_available;
             r = create(rec, pair.older->node, err);
         }
@@ -413,13 +433,13 @@ static int write_status(struct daemonset_pass *rec, struct tt_err *err)
     const struct {
         const char *name;
         int64_t count;
-    } counts[] = {{"desiredNumberScheduled", (int64_t)rec->node_count},
+    } counts[] = {{"desiredNumberScheduled", rec->desired},
                   {"currentNumberScheduled", rec->current},
                   {"numberMisscheduled", rec->misplaced},
                   {"numberReady", rec->ready},
                   {"updatedNumberScheduled", rec->updated},
                   {"numberAvailable", rec->available},
-                  {"numberUnavailable", (int64_t)rec->node_count - rec->available},
+                  {"numberUnavailable", rec->desired - rec->available},
                   {"observedGeneration", tt_view_i64(&rec->set, "metadata.generation", 0)}};
     struct tt_object object;
     int r = tt_pass_edit(rec->pass, &rec->set, &object, err);

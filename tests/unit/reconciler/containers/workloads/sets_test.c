@@ -3,6 +3,7 @@
 #include "tests/unit/reconciler/settle.h"
 
 #include "api/admission/object.h"
+#include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 
 #define NS "default"
@@ -709,6 +710,48 @@ static void daemon_set_with_too_many_constraints_is_left_unchanged(void **state)
     assert_int_equal(tally_pods(world).count, 1);
 }
 
+static void add_taint(struct tt_object *node)
+{
+    assert_true(tt_json_set(
+        node->doc, node->root, "spec.taints",
+        TT_JSON_BUILD(node->doc, "[{key: %, effect: %}]", TT_IN("k"), TT_IN("NoSchedule"))));
+}
+
+static void make_taint_evict(struct tt_object *node)
+{
+    yyjson_mut_val *taint = yyjson_mut_arr_get_first(tt_json_mut_get(node->root, "spec.taints"));
+    assert_true(tt_json_set_str(node->doc, taint, "effect", TT_STR("NoExecute")));
+}
+
+static void no_schedule_taint_keeps_a_daemon_pod(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref ref = world_ref("apps", "daemonsets", NS, "d");
+    struct tt_view set;
+    add_node(world, "n1", "");
+    add_node(world, "n2", "");
+    world_create(world, "apps/v1", "DaemonSet", NS,
+                 "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"updateStrategy\":{\"rollingUpdate\":{"
+                 "\"maxSurge\":2,\"maxUnavailable\":0}}," TEMPLATE "}}");
+    settle_all(world);
+    run_nodes(world);
+    world_edit(world, world_ref("", "nodes", "", "n1"), add_taint);
+    world_edit(world, ref, set_new_image);
+    settle_all(world);
+    run_nodes(world);
+    run_nodes(world);
+    assert_int_equal(tally_pods(world).ready, 2);
+    assert_int_equal(tally_pods(world).newer, 1);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &set, NULL), TT_OK);
+    assert_int_equal(tt_view_i64(&set, "status.desiredNumberScheduled", 0), 1);
+    assert_int_equal(tt_view_i64(&set, "status.numberAvailable", 0), 1);
+    assert_int_equal(tt_view_i64(&set, "status.numberMisscheduled", 0), 1);
+    world_edit(world, world_ref("", "nodes", "", "n1"), make_taint_evict);
+    settle_all(world);
+    assert_int_equal(tally_pods(world).count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -741,6 +784,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(daemon_set_with_too_many_constraints_is_left_unchanged,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(no_schedule_taint_keeps_a_daemon_pod, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
