@@ -20,6 +20,7 @@ struct mirror {
     struct tt_pass *pass;          /* borrowed */
     const struct tt_view *service; /* borrowed */
     struct tt_view endpoints;      /* item NULL: nothing to mirror */
+    bool is_generated;             /* the endpoints controller created `endpoints` */
     yyjson_mut_doc *doc;
 };
 
@@ -31,7 +32,10 @@ static bool add_addresses(struct mirror *mirror, yyjson_mut_val *list, yyjson_va
     yyjson_arr_foreach(addresses, i, n, address)
     {
         struct tt_str ip = tt_json_get_str(address, "ip");
-        if ((tt_str_find(ip, ':') >= 0) != is_v6 || yyjson_mut_arr_size(list) == ADDRESSES_MAX) {
+        /* The controller no longer updates the addresses that it wrote, which all name a pod. */
+        bool is_outdated = mirror->is_generated && yyjson_obj_get(address, "targetRef") != NULL;
+        if (is_outdated || (tt_str_find(ip, ':') >= 0) != is_v6 ||
+            yyjson_mut_arr_size(list) == ADDRESSES_MAX) {
             continue;
         }
         yyjson_mut_val *endpoint = TT_JSON_BUILD(
@@ -105,17 +109,23 @@ static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, 
  * (api_service_controller.c). */
 static bool is_mirrored(const struct tt_view *endpoints)
 {
-    struct tt_str kind, name, uid;
     if (tt_str_eq_c(endpoints->ref.ns, "default") &&
         tt_str_eq_c(endpoints->ref.name, "kubernetes")) {
         return false;
     }
     yyjson_val *labels = tt_json_get(endpoints->root, "metadata.labels");
-    /* Written with slices by the endpoints controller. An orphan deletion leaves only the label. */
     return endpoints->item != NULL && !tt_view_is_deleting(endpoints) &&
-           !yyjson_equals_str(yyjson_obj_get(labels, ENDPOINTS_MANAGER_LABEL), ENDPOINTS_MANAGER) &&
-           !tt_str_eq_c(tt_json_str_of(yyjson_obj_get(labels, SKIP_LABEL)), "true") &&
-           !(tt_view_controller(endpoints, &kind, &name, &uid) && tt_str_eq_c(kind, "Service"));
+           !tt_str_eq_c(tt_json_str_of(yyjson_obj_get(labels, SKIP_LABEL)), "true");
+}
+
+/* Reports whether the endpoints controller created the Endpoints. An orphan deletion of the Service
+ * leaves only the label. */
+static bool is_generated(const struct tt_view *endpoints)
+{
+    struct tt_str kind, name, uid;
+    yyjson_val *labels = tt_json_get(endpoints->root, "metadata.labels");
+    return yyjson_equals_str(yyjson_obj_get(labels, ENDPOINTS_MANAGER_LABEL), ENDPOINTS_MANAGER) ||
+           (tt_view_controller(endpoints, &kind, &name, &uid) && tt_str_eq_c(kind, "Service"));
 }
 
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service, struct tt_err *err)
@@ -128,6 +138,7 @@ int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service, struct
     yyjson_val *subsets = r == TT_OK && !has_selector && is_mirrored(&mirror.endpoints)
                               ? tt_json_get(mirror.endpoints.root, "subsets")
                               : NULL;
+    mirror.is_generated = subsets != NULL && is_generated(&mirror.endpoints);
     for (size_t i = 0; r == TT_OK && i < SUBSETS_MAX; i++) {
         yyjson_val *subset = yyjson_arr_get(subsets, i);
         r = write_slice(&mirror, subset, i, false, err);

@@ -238,6 +238,24 @@ static void slices_are_deleted_with_the_selector(void **state)
     assert_slices(world, "");
 }
 
+static void set_manual_address(struct tt_object *endpoints)
+{
+    yyjson_mut_val *subset = yyjson_mut_arr_get_first(tt_json_mut_get(endpoints->root, "subsets"));
+    assert_true(tt_json_set(endpoints->doc, subset, "addresses",
+                            TT_JSON_BUILD(endpoints->doc, "[{ip: %}]", TT_IN("192.0.2.7"))));
+}
+
+/* `kubectl apply` keeps the label and the owner of the generated Endpoints. */
+static void applied_endpoints_replace_a_removed_selector(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_edit(world, WEB, remove_selector);
+    world_edit(world, world_ref("", "endpoints", "default", "web"), set_manual_address);
+    world_settle(world);
+    assert_slices(world, "192.0.2.7:8080 ready, ");
+}
+
 static void add_finalizer(struct tt_object *service)
 {
     assert_true(tt_json_set(service->doc, service->root, "metadata.finalizers",
@@ -312,6 +330,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(empty_selector_value_does_not_match_a_missing_label, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(slices_are_deleted_with_the_selector, setup, teardown),
+        cmocka_unit_test_setup_teardown(applied_endpoints_replace_a_removed_selector, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(terminating_service_updates_but_creates_no_slices, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(orphaned_endpoints_do_not_serve_a_new_service, setup,
