@@ -503,8 +503,11 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     int64_t allowed_s = tt_json_get_i64(pod->spec, "activeDeadlineSeconds", 0);
     uint64_t start_ms;
     const struct rt_pod observed = sync_observed(sp->sync, sp);
-    if (allowed_s <= 0 || pod->is_finished || pod->is_deleting || sp->rejected_reason[0] != '\0' ||
-        plan_outcome_of(pod, &observed) != PLAN_ACTIVE) {
+    /* The containers may have exited since a previous agent began to stop them. */
+    bool is_reported =
+        tt_str_eq_c(tt_json_get_str(pod->status, "reason"), STATUS_DEADLINE_EXCEEDED);
+    if (allowed_s <= 0 || pod->is_finished || sp->rejected_reason[0] != '\0' ||
+        (!is_reported && (pod->is_deleting || plan_outcome_of(pod, &observed) != PLAN_ACTIVE))) {
         return;
     }
     yyjson_val *status = sp->previous != NULL ? sp->previous : pod->status;
@@ -512,7 +515,7 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
         start_ms = sp->start_ms;
     }
     uint64_t end_ms = start_ms + (uint64_t)allowed_s * 1000;
-    if (now_ms < end_ms) {
+    if (now_ms < end_ms && !is_reported) {
         sync_requeue(sp, end_ms - now_ms);
         return;
     }

@@ -135,6 +135,27 @@ static void pod_beyond_its_deadline_is_active_until_it_stops(void **state)
     sync_world_run(step_deadline);
 }
 
+static void step_deadline_restart(struct test *test)
+{
+    struct variant late = {.spec = ",\"restartPolicy\":\"Never\",\"activeDeadlineSeconds\":1",
+                           .status = "\"phase\":\"Running\",\"reason\":\"DeadlineExceeded\""};
+    if (has_started(test, (struct variant){0})) {
+        sync_close(test->sync, sync_world_ignore, NULL);
+        sim_exit(running(test, "u"), 0);
+        test->sync = new_sync(test);
+        set_slow_pod(test, late);
+    } else if (test->phase == 2 && entry(test, "u")->is_admitted) {
+        assert_true(has_phase(test, "Failed"));
+        sync_world_end(test);
+    }
+}
+
+static void expired_deadline_survives_a_restart_of_the_agent(void **state)
+{
+    (void)state;
+    sync_world_run(step_deadline_restart);
+}
+
 static void step_sidecar(struct test *test)
 {
     if (has_started(test, (struct variant){.spec = SIDECAR})) {
@@ -181,6 +202,7 @@ int main(void)
         cmocka_unit_test(force_deleted_pod_is_killed),
         cmocka_unit_test(shortened_grace_period_ends_a_running_hook),
         cmocka_unit_test(pod_beyond_its_deadline_is_active_until_it_stops),
+        cmocka_unit_test(expired_deadline_survives_a_restart_of_the_agent),
         cmocka_unit_test(pod_is_active_until_its_sidecar_stops),
         cmocka_unit_test(finished_pod_is_killed),
     };
