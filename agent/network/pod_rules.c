@@ -48,7 +48,8 @@
 #define ADDRESS_PORTS                                                                              \
     "map address_ports { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }"
 
-enum { TEXT_MAX = 64 << 10 };
+/* A pod's script has one line for its address and one for each host port. */
+enum { TEXT_MAX = (1 + ATTACHMENT_PORTS_MAX) * (POD_RULES_TABLE_SIZE + 128) };
 
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE])
 {
