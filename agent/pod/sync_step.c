@@ -440,8 +440,11 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
         return;
     }
     sync_heavy_take(step->sp, &step->heavy);
-    step->call = (struct rt_call){
-        .verb = RT_START, .container = &step->container, .done = container_started, .ctx = step};
+    step->call = (struct rt_call){.verb = RT_START,
+                                  .container = &step->container,
+                                  .found = step->image, /* for its user */
+                                  .done = container_started,
+                                  .ctx = step};
     start_call(step, "CreateContainerError");
 }
 

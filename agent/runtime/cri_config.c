@@ -475,8 +475,24 @@ static void annotations(struct tt_arena *arena, const struct rt_container_config
     }
 }
 
+/* Adds the image's user if only a group is set, because containerd rejects a group alone. */
+static void default_user(Tutti__Cri__LinuxContainerSecurityContext *security,
+                         struct tt_arena *arena, const struct rt_image *image)
+{
+    if (security->run_as_user != NULL || security->run_as_group == NULL) {
+        return;
+    }
+    if (image->user[0] != '\0') {
+        security->run_as_username = cri_text(image->user);
+    } else {
+        security->run_as_user = NEW(arena, Tutti__Cri__Int64Value, tutti__cri__int64_value__init);
+        security->run_as_user->value = image->uid;
+    }
+}
+
 Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
-                                                  const struct rt_container_config *config)
+                                                  const struct rt_container_config *config,
+                                                  const struct rt_image *image)
 {
     const struct pod_container *container = &config->pod->containers[config->index];
     Tutti__Cri__ContainerConfig *out =
@@ -508,5 +524,6 @@ Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
         NEW(arena, Tutti__Cri__LinuxContainerConfig, tutti__cri__linux_container_config__init);
     out->linux_->resources = cri_resources(arena, config->pod, container);
     out->linux_->security_context = security(arena, config);
+    default_user(out->linux_->security_context, arena, image);
     return out;
 }

@@ -27,7 +27,8 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
                                                  const char *name_server, uint32_t attempt,
                                                  const char *log_directory);
 Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
-                                                  const struct rt_container_config *config);
+                                                  const struct rt_container_config *config,
+                                                  const struct rt_image *image);
 /* Returns the CRI resource settings of a container: CPU shares from its allocated CPU request, a
  * CPU quota and a memory limit from its allocated limits, and an OOM score adjustment from the
  * pod's QoS class and the memory request. */

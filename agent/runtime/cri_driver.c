@@ -272,7 +272,7 @@ static int create_container(struct cri_op *op, struct tt_err *err)
     Tutti__Cri__CreateContainerRequest request;
     tutti__cri__create_container_request__init(&request);
     request.pod_sandbox_id = cri_text(config->sandbox_id);
-    request.config = cri_container_config(arena, config);
+    request.config = cri_container_config(arena, config, &op->call->found);
     if (op->devices != NULL) {
         allocation_apply(op->devices, arena, request.config);
     }

@@ -27,7 +27,8 @@ static void side_channels_are_masked(void **state)
     (void)state;
     assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
     const struct rt_container_config config = {.pod = pod};
-    const Tutti__Cri__ContainerConfig *container = cri_container_config(arena, &config);
+    const Tutti__Cri__ContainerConfig *container =
+        cri_container_config(arena, &config, &(struct rt_image){0});
     assert_true(is_masked(container, "/proc/interrupts"));
     assert_true(is_masked(container, "/sys/devices/virtual/powercap"));
     for (int cpu = 0; cpu < 64; cpu++) { /* most virtual machines have none of these */
@@ -38,8 +39,39 @@ static void side_channels_are_masked(void **state)
     pod_unref(pod);
 }
 
+/* Checks the user that is sent for a securityContext and an image. A `uid` of -1 means none. */
+static void assert_user(const char *context, struct rt_image image, int64_t uid, const char *name)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 16 << 20);
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"p\",\"namespace\":\"n\",\"uid\":\"u\"},\"spec\":{"
+                     "\"securityContext\":{%s},\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                     context);
+    struct pod *pod = NULL;
+    assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
+    const struct rt_container_config config = {.pod = pod};
+    const Tutti__Cri__LinuxContainerSecurityContext *security =
+        cri_container_config(arena, &config, &image)->linux_->security_context;
+    assert_true((security->run_as_user != NULL ? security->run_as_user->value : -1) == uid);
+    assert_string_equal(security->run_as_username, name);
+    pod_unref(pod);
+}
+
+static void group_is_sent_with_the_user_of_the_image(void **state)
+{
+    (void)state;
+    assert_user("\"runAsGroup\":5", (struct rt_image){.uid = 0}, 0, "");
+    assert_user("\"runAsGroup\":5", (struct rt_image){.uid = 7}, 7, "");
+    assert_user("\"runAsGroup\":5", (struct rt_image){.user = "app"}, -1, "app");
+    assert_user("\"runAsGroup\":5,\"runAsUser\":9", (struct rt_image){.user = "app"}, 9, "");
+    assert_user("", (struct rt_image){.uid = 7}, -1, "");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(side_channels_are_masked)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(side_channels_are_masked),
+        cmocka_unit_test(group_is_sent_with_the_user_of_the_image),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
