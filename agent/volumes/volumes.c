@@ -173,7 +173,7 @@ static int plan_projected(struct volumes *plan, const struct env_context *contex
     struct tt_err cause;
     tt_err_init(&cause);
     int r = collect_files(context, volume, plan->arena, &item->content, &cause);
-    if (r == TT_EBUSY) {
+    if (r == TT_EBUSY || r == TT_ENOTFOUND) { /* the other volumes are still updated */
         return defer_item(plan, item, &cause, err);
     }
     if (r != TT_OK && err != NULL) {

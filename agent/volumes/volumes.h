@@ -35,7 +35,7 @@ int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
 struct volumes;
 /* Computes the desired content of a pod's volumes, for volumes_apply to write. The caller frees
  * *ret_plan with volumes_free. An object, token or claim that is not available yet is not an error
- * here, but a required object or key that does not exist is. Returns TT_ETOOLARGE if the pod has
+ * here, and neither is a missing ConfigMap, Secret or key. Returns TT_ETOOLARGE if the pod has
  * more than 512 subPath mounts and in-memory volumes in total. */
 int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
                  struct tt_err *err) TT_MUST_USE;
@@ -43,11 +43,11 @@ int volumes_plan(const char *root, const struct env_context *context, struct vol
 void volumes_free(struct volumes *plan);
 TT_DEFINE_AUTO(volumes)
 /* Creates the pod's directory, missing volumes and log directories, checks its host paths, and
- * updates the volumes' content. Idempotent. A volume whose source was not available yet keeps its
- * content, or fails with TT_EBUSY if it has none. A provisioned volume fails with TT_ENOSPACE if it
- * does not fit, or with TT_ENOTFOUND if its directory has disappeared. Returns TT_EPENDING at a
- * provisioned volume that must be created or mounted: call volumes_provision, and then this
- * function again, which continues with the next volume. */
+ * updates the volumes' content. Idempotent. A volume whose source is not available yet or missing
+ * keeps its content, or fails with TT_EBUSY or TT_ENOTFOUND if it has none. A provisioned volume
+ * fails with TT_ENOSPACE if it does not fit, or with TT_ENOTFOUND if its directory has disappeared.
+ * Returns TT_EPENDING at a provisioned volume that must be created or mounted: call
+ * volumes_provision, and then this function again, which continues with the next volume. */
 int volumes_apply(struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Works like volumes_apply, but skips the provisioned volumes that are not mounted, so that it
  * never waits for the lane of files.h. While the pod's volumes with secrets exceed their memory

@@ -46,6 +46,7 @@ struct fixture {
     struct tt_arena *arena;
     const char *secret; /* base64 Secret value; NULL if has not been fetched yet */
     const char *token;  /* ServiceAccount token; NULL if not issued yet */
+    bool is_secret_missing;
 };
 
 static int get_token(void *ctx, const struct token_spec *params, struct tt_str *ret_token,
@@ -67,6 +68,9 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     char *json;
     (void)name; /* one object of each kind */
     assert_true(tt_str_eq_c(ns, "shop"));
+    if (kind == POD_SECRET && f->is_secret_missing) {
+        return REF_ABSENT;
+    }
     if (kind == POD_SECRET && f->secret == NULL) {
         return REF_UNKNOWN;
     }
@@ -732,6 +736,21 @@ static void mounts_on_the_node_are_limited(void **state)
     }
 }
 
+static void missing_secret_affects_only_its_volumes(void **state)
+{
+    struct fixture *f = *state;
+    needs_mounts(f);
+    f->is_secret_missing = true;
+    assert_int_equal(prepare(f, NULL), TT_ENOTFOUND);
+    f->is_secret_missing = false;
+    assert_int_equal(prepare(f, NULL), TT_OK);
+    f->is_secret_missing = true;
+    f->token = "second.token";
+    assert_int_equal(prepare(f, NULL), TT_OK);
+    assert_holds(f, "keys/token", "one");
+    assert_holds(f, "access/token", "second.token");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -755,6 +774,7 @@ int main(void)
         TEST(removal_deletes_mounts_and_files),
         TEST(removal_keeps_sources_of_container_mounts),
         TEST(an_unknown_secret_is_waited_for),
+        TEST(missing_secret_affects_only_its_volumes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
