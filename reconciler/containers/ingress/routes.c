@@ -9,6 +9,7 @@
 
 #include "base/cidr.h"
 #include "lib/json/build.h"
+#include "lib/json/stored.h"
 #include "lib/tls/pem/key_pair.h"
 #include "model/schema/format.h"
 
@@ -64,7 +65,7 @@ static yyjson_val *parse_item(struct ingress_routes *routes, const struct tt_ite
     yyjson_doc *doc;
     tt_arena_reset(routes->scratch);
     return tt_item_json(routes->pass->seal, item, routes->scratch, &text) &&
-                   tt_json_read(routes->scratch, text, &doc, NULL) == TT_OK
+                   tt_json_read_stored(routes->scratch, text, &doc, NULL) == TT_OK
                ? yyjson_doc_get_root(doc)
                : NULL;
 }

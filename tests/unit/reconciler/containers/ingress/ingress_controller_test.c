@@ -192,6 +192,33 @@ static void large_backends_do_not_fail_the_pass(void **state)
     world_free(world);
 }
 
+/* Earlier releases could store invalid UTF-8, which the JSON writer now replaces. */
+static void a_backend_with_invalid_stored_text_is_resolved(void **state)
+{
+    const struct tt_object_ref ref = world_ref("", "services", "a", "s");
+    struct world *world = ingress_world();
+    struct tt_pass *pass = world_pass(world);
+    (void)state;
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    assert_int_equal(tt_key_object(&key, &ref, NULL), TT_OK);
+    pass->writes[pass->write_count++] = (struct tt_pass_write){
+        .kind = TT_OP_PUT,
+        .splice = sizeof "{\"metadata\":{" - 1,
+        .key = tt_buf_view(&key),
+        .json = TT_STR("{\"metadata\":{\"name\":\"s\",\"annotations\":{\"a\":\"\xff\"}},"
+                       "\"spec\":{\"clusterIP\":\"10.96.0.9\","
+                       "\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]}}")};
+    world_commit(world, pass);
+    add_ingress(world, "a", 0,
+                "{\"host\":\"h\",\"http\":{\"paths\":[{\"path\":\"/\",\"pathType\":\"Exact\","
+                "\"backend\":{\"service\":{\"name\":\"s\",\"port\":{\"number\":80}}}}]}}");
+    world_run(world);
+    assert_int_equal(route_count(world, "h"), 1);
+    assert_false(world_has_event(world, "InvalidBackend"));
+    world_free(world);
+}
+
 static void the_ingresses_of_a_host_are_limited_in_size(void **state)
 {
     struct world *world = ingress_world();
@@ -232,6 +259,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_backends_do_not_fail_the_pass),
+        cmocka_unit_test(a_backend_with_invalid_stored_text_is_resolved),
         cmocka_unit_test(the_ingresses_of_a_host_are_limited_in_size),
         cmocka_unit_test(a_pass_validates_few_secrets),
         cmocka_unit_test(claims_of_one_namespace_are_limited),
