@@ -10,6 +10,8 @@
 
 enum {
     LINK_STEM_MAX = 251, /* a file name without ".log" */
+    /* Runtimes convert a grace period to nanoseconds, which overflow after 292 years. */
+    GRACE_S_MAX = 10 * 365 * 86400,
     CRITICAL_PRIORITY = 2000000000,
     /* Divided among namespaces. No pod can be synced once the runtime's containers exceed a
      * snapshot, or a CRI response of 16 MiB at up to 1.2 KiB each. */
@@ -261,6 +263,7 @@ static uint64_t limit_until(const struct sync *sync, uint64_t end_ms, uint64_t g
 
 uint64_t sync_limit_grace_s(const struct sync_pod *sp, uint64_t grace_s)
 {
+    grace_s = grace_s < GRACE_S_MAX ? grace_s : GRACE_S_MAX;
     /* The stops of a pod without an object use the sandbox's slot, which the kill needs. */
     grace_s = limit_until(sp->sync, sp->pod == NULL ? sp->kill_ms : 0, grace_s);
     return limit_until(sp->sync, sp->sync->shutdown.end_ms, grace_s);

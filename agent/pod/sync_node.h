@@ -36,8 +36,8 @@ int sync_reserve_container(struct sync_pod *sp, size_t index, struct tt_err *err
  * other with Terminated. Spares an existing pod of system-critical priority until the stage has
  * includes_critical. Does nothing without a shutdown or for a pod that is being deleted. */
 void sync_apply_shutdown(struct sync_pod *sp);
-/* Returns `grace_s`, limited to the seconds left until sync->shutdown.end_ms if the node is
- * shutting down, and until sp->kill_ms if the Pod object no longer exists. */
+/* Returns `grace_s`, limited to 10 years, to the seconds left until sync->shutdown.end_ms if the
+ * node is shutting down, and until sp->kill_ms if the Pod object no longer exists. */
 uint64_t sync_limit_grace_s(const struct sync_pod *sp, uint64_t grace_s);
 /* Sets sp->kill_ms for a pod that is finished, has no object or has passed its deletion timestamp.
  * Returns true, and cancels the pod's hooks, once that time has been reached. */

@@ -330,7 +330,7 @@ static void post_start_done(struct hook *hook, const struct tt_err *err)
     record_failure(step, "FailedPostStartHook", "", err);
     step->call = (struct rt_call){.verb = RT_STOP,
                                   .id = step->id,
-                                  .grace_s = step->pod->grace_s,
+                                  .grace_s = sync_limit_grace_s(step->sp, step->pod->grace_s),
                                   .done = stopped_after_hook,
                                   .ctx = step};
     start_call(step, "PostStartHookError");

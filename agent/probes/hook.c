@@ -6,13 +6,13 @@ yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name
     yyjson_val *action = yyjson_obj_get(lifecycle, hook_name);
     bool is_supported = yyjson_arr_size(tt_json_get(action, "exec.command")) > 0 ||
                         yyjson_obj_get(action, "httpGet") != NULL || hook_sleep_ms(action) > 0;
-    return is_supported ? action : NULL;
+    return is_supported || yyjson_obj_get(action, "tcpSocket") != NULL ? action : NULL;
 }
 
 uint64_t hook_sleep_ms(yyjson_val *action)
 {
     int64_t seconds = tt_json_get_i64(action, "sleep.seconds", 0);
-    return seconds > 0 && seconds <= INT32_MAX ? (uint64_t)seconds * 1000 : 0;
+    return seconds > 0 ? (uint64_t)(seconds < INT32_MAX ? seconds : INT32_MAX) * 1000 : 0;
 }
 
 static void finish(struct hook *hook, const struct tt_err *err)
@@ -96,8 +96,12 @@ static void sleep_closed(struct tt_timer *timer)
     tt_err_init(&err);
     if (hook->is_canceled) {
         (void)TT_FAIL(&err, TT_ECANCELED, "the agent is stopping");
+    } else if (yyjson_obj_get(hook->action, "tcpSocket") != NULL) {
+        (void)TT_FAIL(&err, TT_EBADREQUEST,
+                      "cannot run handler: tcpSocket is not supported in lifecycle hooks; use "
+                      "exec, httpGet or sleep");
     }
-    finish(hook, hook->is_canceled ? &err : NULL);
+    finish(hook, err.code != TT_OK ? &err : NULL);
 }
 
 static void sleep_fired(struct tt_timer *timer)
@@ -127,7 +131,7 @@ int hook_start(struct hook *hook, struct tt_err *err)
     } else if (get != NULL) {
         r = run_http_get(hook, get, err);
     } else {
-        run_sleep(hook);
+        run_sleep(hook); /* a tcpSocket handler fails after a sleep of 0 ms */
     }
     if (r != TT_OK) {
         tt_free(hook->argv);

@@ -1,5 +1,5 @@
 /* Runs a container's postStart or preStop hook: exec, httpGet or sleep. As in Kubernetes, any HTTP
- * response counts as success. Source: Kubernetes API, LifecycleHandler.
+ * response counts as success, and tcpSocket always fails. Source: Kubernetes API, LifecycleHandler.
  *
  * Ownership: the caller owns the struct; it and what it points to must stay valid until `done`.
  * Thread: the loop thread. `done` is never called from within start or cancel.
@@ -32,7 +32,7 @@ struct hook {
     enum { HOOK_IDLE, HOOK_EXEC, HOOK_HTTP_GET, HOOK_SLEEP } state;
 };
 /* Returns the lifecycle handler `hook_name` ("postStart" or "preStop") of the container `index`, or
- * NULL unless it has an exec command, an httpGet or a positive sleep. */
+ * NULL unless it has an exec command, an httpGet, a tcpSocket or a positive sleep. */
 yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name);
 /* Returns the duration of a sleep handler, or 0 for other handlers. */
 uint64_t hook_sleep_ms(yyjson_val *action);

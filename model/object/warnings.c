@@ -8,6 +8,7 @@
 #define BY_NODE                                                                                    \
     "the scheduler does not know which nodes have this profile; on other nodes the pod waits"
 #define BY_SELINUX "not enforced on nodes without SELinux"
+#define HOOK_FAILS "not supported: the hook always fails; use exec, httpGet or sleep"
 
 /* Applies to Pods and to the pod template of any kind. */
 static const struct tt_field_warning pod_spec_warnings[] = {
@@ -24,8 +25,8 @@ static const struct tt_field_warning pod_spec_warnings[] = {
     {"securityContext.windowsOptions", NULL, TT_WARN_NO_EFFECT},
     {"setHostnameAsFQDN", NULL, TT_WARN_NO_EFFECT},
 
-    {"containers.lifecycle.postStart.tcpSocket", NULL, TT_WARN_NO_EFFECT},
-    {"containers.lifecycle.preStop.tcpSocket", NULL, TT_WARN_NO_EFFECT},
+    {"containers.lifecycle.postStart.tcpSocket", NULL, HOOK_FAILS},
+    {"containers.lifecycle.preStop.tcpSocket", NULL, HOOK_FAILS},
     {"containers.resources.claims", NULL, TT_WARN_NO_EFFECT},
     {"containers.securityContext.appArmorProfile.type", "Localhost", BY_NODE},
     {"containers.securityContext.seLinuxOptions.level", NULL, BY_SELINUX},

@@ -149,7 +149,8 @@ READ_WITHOUT_EFFECT = {
     "PodSpec.priorityClassName": "likewise",
     "PodSpec.containers.resources.claims": "read only to reject a resize",
     "PodSpec.resources": "those of containers are read",
-    "PodSpec.containers.lifecycle.postStart.tcpSocket": "that of probes is read",
+    "PodSpec.containers.lifecycle.postStart.tcpSocket": "read only to fail the hook",
+    "PodSpec.containers.lifecycle.preStop.tcpSocket": "likewise",
 }
 # The user guide, and the heading after which it lists the fields that produce a warning.
 PAGE = "docs/guides/containers/containers.md"

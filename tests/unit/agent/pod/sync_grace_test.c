@@ -196,6 +196,40 @@ static void finished_pod_is_killed(void **state)
     sync_world_run(step_finished);
 }
 
+/* Both a failed postStart hook and a failed probe stop the container with its grace period. */
+static void step_huge_grace(struct test *test)
+{
+    static const char *const variants[] = {
+        "\"image\":\"i:1\",\"lifecycle\":{\"postStart\":{\"tcpSocket\":{\"port\":80}}}",
+        "\"image\":\"i:1\",\"livenessProbe\":{\"exec\":{\"command\":[\"x\"]},"
+        "\"failureThreshold\":1,\"terminationGracePeriodSeconds\":9223372036854775807}"};
+    if (test->phase == 0) {
+        test->sim.exec_code = 1;
+        for (int i = 0; i < 2; i++) {
+            TT_AUTO_FREE char *json = tt_xasprintf(
+                "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"d\",\"uid\":\"u%d\"},\"spec\":{"
+                "\"terminationGracePeriodSeconds\":9223372036854775807,\"restartPolicy\":\"Never\","
+                "\"containers\":[{\"name\":\"c\",%s}]}}",
+                i, i, variants[i]);
+            sync_pod_changed(test->sync, tt_str_c(json));
+        }
+        test->phase++;
+    } else if (test->phase == 1 && test->sim.hanging_count == 2) {
+        assert_int_equal(test->sim.hanging[0]->grace_s, 10 * 365 * 86400);
+        assert_int_equal(test->sim.hanging[1]->grace_s, 10 * 365 * 86400);
+        sim_exit(running(test, "u0"), 0);
+        sim_exit(running(test, "u1"), 0);
+        sim_end_hanging(&test->sim);
+        sync_world_end(test);
+    }
+}
+
+static void grace_period_is_limited_to_ten_years(void **state)
+{
+    (void)state;
+    sync_world_run(step_huge_grace);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +239,7 @@ int main(void)
         cmocka_unit_test(expired_deadline_survives_a_restart_of_the_agent),
         cmocka_unit_test(pod_is_active_until_its_sidecar_stops),
         cmocka_unit_test(finished_pod_is_killed),
+        cmocka_unit_test(grace_period_is_limited_to_ten_years),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

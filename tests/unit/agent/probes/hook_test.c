@@ -186,6 +186,16 @@ static void canceled_hook_reports_cancellation(void **state)
     }
 }
 
+static void tcp_socket_hook_fails(void **state)
+{
+    struct world world = {.code = 1};
+    (void)state;
+    setup(&world, "\"tcpSocket\":{\"port\":\"web\"}");
+    assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
+    run(&world);
+    assert_int_equal(world.code, TT_EBADREQUEST);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +205,7 @@ int main(void)
         cmocka_unit_test(http_hook_without_response_fails),
         cmocka_unit_test(sleep_is_capped_by_timeout),
         cmocka_unit_test(canceled_hook_reports_cancellation),
+        cmocka_unit_test(tcp_socket_hook_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
