@@ -64,16 +64,13 @@ static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
     }
     if (image.len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "image", "Required value");
-    } else if (tt_str_trim(image).len != image.len) {
-        rule_cause(ctx, TT_ISSUE_INVALID, path, "image",
-                   "Invalid value: \"%.*s\": must not have leading or trailing whitespace",
-                   TT_STR_ARG(tt_str_head(image, 128)));
     }
     if (target.len > 0 && find(ctx->root, "spec.containers", target) == NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "targetContainerName", "Not found: \"%.*s\"",
                    TT_STR_ARG(tt_str_head(target, 128)));
     }
     check_fields(ctx, container, path);
+    kinds_rule(TT_STR("container"))->check(ctx, container, path);
 }
 
 /* Limits the containers, because the agent would silently ignore further containers. Returns
@@ -110,7 +107,9 @@ void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyj
                            container)
     {
         struct tt_str name = tt_json_mut_get_str(container, "name");
-        if (find(old, "spec.ephemeralContainers", name) == NULL) {
+        /* Only the first container with a name is compared with the stored one below. */
+        if (find(old, "spec.ephemeralContainers", name) == NULL ||
+            find(pod, "spec.ephemeralContainers", name) != container) {
             check_new(&ctx, container, &here);
             rule_check_mounts(&ctx, &volumes, container, &here);
         }

@@ -259,6 +259,32 @@ static void container_limit_of_a_template_is_ratcheted(void **state)
     assert_true(has_issue(&f->issues, TT_STR("template.spec.containers"), TT_STR("but has 66")));
 }
 
+#define DEBUGGERS(list)   "\"ephemeralContainers\":[" list "]"
+#define DEBUGGER(members) "{\"name\":\"e\",\"image\":\"i\"" members "}"
+
+static void ephemeral_container_cannot_repeat_a_stored_name(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, DEBUGGERS(DEBUGGER("")),
+                            DEBUGGERS(DEBUGGER("") "," DEBUGGER(""))),
+                     TT_EINVALID);
+    assert_true(
+        has_issue(&f->issues, TT_STR("spec.ephemeralContainers[1].name"), TT_STR("Duplicate")));
+}
+
+static void mounts_of_an_ephemeral_container_are_validated(void **state)
+{
+    struct fixture *f = *state;
+    const char *shared =
+        DEBUGGERS(DEBUGGER(",\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/m\","
+                           "\"mountPropagation\":\"Bidirectional\"}]"));
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, "", shared), TT_EINVALID);
+    assert_true(has_issue(&f->issues,
+                          TT_STR("spec.ephemeralContainers[0].volumeMounts[0].mountPropagation"),
+                          TT_STR("only to privileged")));
+    assert_int_equal(update(f, TT_PART_EPHEMERAL, shared, shared), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -274,6 +300,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(grace_period_is_immutable, setup, teardown),
         cmocka_unit_test_setup_teardown(new_ephemeral_container_needs_valid_image_and_volumes,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(ephemeral_container_cannot_repeat_a_stored_name, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(mounts_of_an_ephemeral_container_are_validated, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
