@@ -3,12 +3,14 @@
 
 #include "base/cidr.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "lib/json/build.h"
 #include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/network/service_address.h"
 #include "model/object/secret.h"
+#include "model/schema/format.h"
 #include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
@@ -335,6 +337,59 @@ static bool default_service_port(struct rule_default *ctx, yyjson_mut_val *val)
            tt_json_put(ctx->doc, val, TT_STR("targetPort"), tt_json_copy(ctx->doc, port));
 }
 
+struct protocols {
+    struct rule_check *ctx; /* NULL while the stored object is read */
+    struct tt_map *stored;  /* the invalid values of the stored object */
+};
+
+static void visit_ports(const struct protocols *all, yyjson_mut_val *parent,
+                        const struct tt_field_path *path)
+{
+    const struct tt_field_path list = {.parent = path, .name = TT_STR("ports")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *port;
+    size_t n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(parent, "ports"), here.index, n, port)
+    {
+        yyjson_mut_val *value = yyjson_mut_obj_get(port, "appProtocol");
+        struct tt_str text = tt_json_mut_str_of(value);
+        const char *why = yyjson_mut_is_str(value) ? format_qualified_name(text) : NULL;
+        if (why != NULL && all->ctx == NULL) {
+            TT_IGNORE(tt_map_set(all->stored, text, value, NULL)); /* cannot be full */
+        } else if (why != NULL && tt_map_get(all->stored, text) == NULL) {
+            rule_cause(all->ctx, TT_ISSUE_INVALID, &here, "appProtocol", "Invalid value: %s: %s",
+                       rule_format_value(all->ctx, value), why);
+        }
+    }
+}
+
+/* Visits the ports of a Service, an EndpointSlice or Endpoints. */
+static void visit_all_ports(const struct protocols *all, yyjson_mut_val *root)
+{
+    const struct tt_field_path spec = {.name = TT_STR("spec")}, list = {.name = TT_STR("subsets")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *subset;
+    size_t n;
+    visit_ports(all, yyjson_mut_obj_get(root, "spec"), &spec);
+    visit_ports(all, root, NULL);
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(root, "subsets"), here.index, n, subset)
+    {
+        visit_ports(all, subset, &here);
+    }
+}
+
+/* Requires each appProtocol to be a qualified name, unless the stored object has that value. */
+static void validate_app_protocols(struct rule_check *ctx, yyjson_mut_val *val,
+                                   const struct tt_field_path *path)
+{
+    struct protocols all = {.stored = tt_map_new(TT_JSON_SIZE_MAX, NULL)};
+    (void)path; /* always the root */
+    visit_all_ports(&all, ctx->old);
+    all.ctx = ctx;
+    visit_all_ports(&all, val);
+    tt_map_free(all.stored);
+}
+
 /* Reports whether `text` is an IPv6 address that is routable and does not embed an IPv4 address. */
 static bool is_routable_ipv6(struct tt_str text)
 {
@@ -486,6 +541,7 @@ const struct tt_rule kinds_validate_core[] = {
     {"service", NULL, NULL, validate_service_update},
     {"serviceSpec", default_service_spec, validate_service_spec, NULL},
     {"servicePort", default_service_port, NULL, NULL},
+    {"appProtocols", NULL, validate_app_protocols, NULL},
     {"endpointAddress", NULL, validate_endpoint_address, NULL},
     {"endpoint", NULL, validate_endpoint, NULL},
     {"event", NULL, validate_event, NULL},

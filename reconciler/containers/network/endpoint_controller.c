@@ -14,6 +14,7 @@
 #include "base/cidr.h"
 #include "lib/json/build.h"
 #include "model/kinds/network/service_address.h"
+#include "model/schema/format.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/mirror.h"
@@ -205,11 +206,13 @@ static yyjson_mut_val *ports_of(const struct endpoint_pass *rec, const struct gr
     yyjson_arr_foreach(rec->ports, index, count, port)
     {
         if (index < TT_SERVICE_PORTS_MAX && group->ports[index] != 0) {
+            /* A stored Service may have an appProtocol that is invalid in a new slice. */
+            struct tt_str app = tt_json_get_str(port, "appProtocol");
+            app = app.len > 0 && format_qualified_name(app) == NULL ? app : TT_STR_NONE;
             yyjson_mut_val *one =
                 TT_JSON_BUILD(rec->doc, "{name: %, port: %, protocol: %, appProtocol: %?}",
                               TT_IN(tt_json_get_str(port, "name")), TT_IN(group->ports[index]),
-                              TT_IN(tt_json_get_str(port, "protocol")),
-                              TT_IN(tt_json_get_str(port, "appProtocol")));
+                              TT_IN(tt_json_get_str(port, "protocol")), TT_IN(app));
             if (one == NULL || !yyjson_mut_arr_append(list, one)) {
                 return NULL;
             }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "lib/json/build.h"
+#include "model/schema/format.h"
 #include "reconciler/containers/network/derived.h"
 
 enum {
@@ -72,6 +73,24 @@ static yyjson_mut_val *metadata_of(struct mirror *mirror, struct tt_str name)
     return is_complete ? metadata : NULL;
 }
 
+/* Returns a copy of the subset's ports, or NULL if the arena is full. Stored Endpoints may have an
+ * appProtocol that is invalid in a new slice. */
+static yyjson_mut_val *ports_of(struct mirror *mirror, yyjson_val *subset)
+{
+    yyjson_val *given = yyjson_obj_get(subset, "ports");
+    yyjson_mut_val *ports =
+        given != NULL ? yyjson_val_mut_copy(mirror->doc, given) : yyjson_mut_arr(mirror->doc);
+    yyjson_mut_val *port;
+    size_t i, n;
+    yyjson_mut_arr_foreach(ports, i, n, port)
+    {
+        if (format_qualified_name(tt_json_mut_get_text(port, "appProtocol")) != NULL) {
+            (void)tt_json_remove(port, TT_STR("appProtocol")); /* may be absent */
+        }
+    }
+    return ports;
+}
+
 /* Writes the slice of one subset and address family, or deletes it if it would be empty. `subset`
  * may be NULL. */
 static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, bool is_v6,
@@ -91,9 +110,7 @@ static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, 
         return TT_FAIL(err, TT_ETOOLARGE, "mirror the Service's endpoints: memory limit exceeded");
     }
     if (yyjson_mut_arr_size(list) > 0) {
-        yyjson_val *given = yyjson_obj_get(subset, "ports");
-        yyjson_mut_val *ports =
-            given != NULL ? yyjson_val_mut_copy(mirror->doc, given) : yyjson_mut_arr(mirror->doc);
+        yyjson_mut_val *ports = ports_of(mirror, subset);
         yyjson_mut_val *root =
             TT_JSON_BUILD(mirror->doc, "{metadata: %, addressType: %, endpoints: %, ports: %}",
                           TT_IN(metadata_of(mirror, ref.name)), TT_IN(is_v6 ? "IPv6" : "IPv4"),

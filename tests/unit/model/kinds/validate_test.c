@@ -94,12 +94,58 @@ static void records_too_large_for_an_update_are_rejected(void **state)
                yyjson_mut_doc_get_root(doc));
 }
 
+static struct tt_object stored(struct fixture *f, const char *api_version, const char *kind,
+                               const char *members)
+{
+    const char *json = tt_arena_printf(f->arena,
+                                       "{\"kind\":\"%s\",\"apiVersion\":\"%s\",\"metadata\":{"
+                                       "\"name\":\"p\",\"namespace\":\"n\"},%s}",
+                                       kind, api_version, members);
+    struct tt_object object;
+    assert_int_equal(
+        tt_object_stored(tt_kinds_kind(f->kinds, tt_str_c(api_version), tt_str_c(kind)), f->arena,
+                         tt_str_c(json), 0, &object, &f->err),
+        TT_OK);
+    return object;
+}
+
+static void new_app_protocol_must_be_a_qualified_name(void **state)
+{
+    static const char *const kinds[][5] = {
+        {"v1", "Service", "\"spec\":{", "}", "spec.ports[0].appProtocol"},
+        {"v1", "Endpoints", "\"subsets\":[{", "}]", "subsets[0].ports[0].appProtocol"},
+        {"discovery.k8s.io/v1", "EndpointSlice", "\"addressType\":\"IPv4\",", "",
+         "ports[0].appProtocol"}};
+    struct fixture *f = *state;
+    const char *values[] = {"kubernetes.io/h2c", "", tt_arena_printf(f->arena, "%064d", 0)};
+    for (size_t i = 0; i < 3; i++) {
+        struct tt_object all[3];
+        for (size_t k = 0; k < 3; k++) {
+            all[k] = stored(f, kinds[i][0], kinds[i][1],
+                            tt_arena_printf(f->arena,
+                                            "%s\"ports\":[{\"port\":80,\"appProtocol\":\"%s\"}]%s",
+                                            kinds[i][2], values[k], kinds[i][3]));
+            tt_issues_init(&f->issues, f->arena);
+            assert_int_equal(
+                tt_object_validate_update(&all[k], &all[k], TT_PART_MAIN, &f->issues, NULL), TT_OK);
+            assert_int_equal(tt_object_validate(&all[k], &f->issues, NULL),
+                             k == 0 ? TT_OK : TT_EINVALID);
+        }
+        tt_issues_init(&f->issues, f->arena);
+        assert_int_equal(
+            tt_object_validate_update(&all[2], &all[1], TT_PART_MAIN, &f->issues, NULL),
+            TT_EINVALID);
+        assert_true(tt_str_eq_c(f->issues.items[0].field, kinds[i][4]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_invalid_spec_has_one_issue, setup, teardown),
         cmocka_unit_test_setup_teardown(records_too_large_for_an_update_are_rejected, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(new_app_protocol_must_be_a_qualified_name, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -300,7 +300,7 @@ static void enlarge_port(struct tt_object *service)
     static char text[600 << 10];
     yyjson_mut_val *port = yyjson_mut_arr_get_first(tt_json_mut_get(service->root, "spec.ports"));
     memset(text, 'x', sizeof text);
-    assert_true(tt_json_set_str(service->doc, port, "appProtocol", tt_str(text, sizeof text)));
+    assert_true(tt_json_set_str(service->doc, port, "name", tt_str(text, sizeof text)));
 }
 
 static void rejected_update_still_removes_addresses(void **state)
@@ -312,6 +312,41 @@ static void rejected_update_still_removes_addresses(void **state)
     remove_pod(world, "b");
     assert_true(world_step(world, 0));
     assert_slices(world, "10.244.0.2:8080 ready, ");
+}
+
+#define APP_PORTS                                                                                  \
+    "\"ports\":[{\"name\":\"a\",\"port\":80,\"appProtocol\":\"not valid\"},"                       \
+    "{\"name\":\"b\",\"port\":81,\"appProtocol\":\"kubernetes.io/h2c\"}]"
+
+static void assert_only_valid_protocol(struct world *world, const char *group, const char *resource,
+                                       const char *name)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref(group, resource, "default", name);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_val *subset = yyjson_arr_get_first(yyjson_obj_get(view.root, "subsets"));
+    yyjson_val *ports = yyjson_obj_get(subset != NULL ? subset : view.root, "ports");
+    assert_null(yyjson_obj_get(yyjson_arr_get(ports, 0), "appProtocol"));
+    assert_non_null(yyjson_obj_get(yyjson_arr_get(ports, 1), "appProtocol"));
+    tt_pass_free(pass);
+}
+
+static void invalid_stored_app_protocol_is_not_copied(void **state)
+{
+    struct world *world = *state;
+    add_two_pods(world);
+    world_create(
+        world, "v1", "Service", "default",
+        "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"selector\":{\"app\":\"web\"}," APP_PORTS "}}");
+    world_create(world, "v1", "Service", "default",
+                 "{\"metadata\":{\"name\":\"m\"},\"spec\":{" APP_PORTS "}}");
+    world_create(world, "v1", "Endpoints", "default",
+                 "{\"metadata\":{\"name\":\"m\"},\"subsets\":[{\"addresses\":[{\"ip\":\"192.0.2."
+                 "7\"}]," APP_PORTS "}]}");
+    world_settle(world);
+    assert_only_valid_protocol(world, "", "endpoints", "s");
+    assert_only_valid_protocol(world, "discovery.k8s.io", "endpointslices", "m-mirror0");
 }
 
 int main(void)
@@ -337,6 +372,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(orphaned_endpoints_do_not_serve_a_new_service, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(rejected_update_still_removes_addresses, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_stored_app_protocol_is_not_copied, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
