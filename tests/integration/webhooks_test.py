@@ -59,6 +59,11 @@ class Webhook:
                 if path == "/stall":
                     hook.stall(self.wfile)
                     return
+                if path == "/interim":
+                    with contextlib.suppress(OSError):  # until the server closes the connection
+                        while True:
+                            self.wfile.write(b"HTTP/1.1 100 Continue\r\n\r\n" * 4096)
+                    return
                 response = hook.respond(path, body.pop("request"))
                 reply = json.dumps({**body, "response": response}).replace("<", "\\u003c")  # as Go
                 self.send_response(200)
@@ -512,6 +517,11 @@ class Webhooks(unittest.TestCase):
                     self.assertEqual(created.code, 201, created.text)
             finally:
                 self.webhook.resumes.set()
+
+    def test_endless_interim_responses_end_the_call(self):
+        self.register("validating", "/interim", ["configmaps"], timeoutSeconds=30)
+        created = self.call("POST", MAPS, {"metadata": {"generateName": "interim-"}})
+        self.assertIn("the response is too large", created.text)
 
     def test_namespace_cannot_take_all_waiting_passes_of_a_controller(self):
         share = 36
