@@ -3,6 +3,7 @@
  * here only if all values are known, and otherwise at apply time. Nested Stacks are checked
  * recursively. Objects are built one at a time in a scratch arena, and issues are copied out of it.
  */
+#include "model/crd/crd.h"
 #include "model/stack/expand.h"
 #include "model/stack/interpolate.h"
 
@@ -56,7 +57,15 @@ static int check_nested(struct check *check, const struct tt_stack_resource *res
                                     check->usage, err);
 }
 
-/* Checks the object as a create would. It contains placeholders if unknown_count > 0. */
+static bool is_definition(const struct tt_kind *kind)
+{
+    return tt_str_eq_c(kind->group, TT_DEFINITION_GROUP) &&
+           tt_str_eq_c(kind->plural, TT_DEFINITION_RESOURCE);
+}
+
+/* Checks the object as a create would. It contains placeholders if unknown_count > 0. The values of
+ * a CustomResourceDefinition are left to the plan and the write: a small one can take seconds to
+ * validate, and this check precedes authorization. */
 static int check_object(struct tt_object *object, size_t unknown_count, struct tt_issues *found,
                         struct tt_err *err)
 {
@@ -67,7 +76,8 @@ static int check_object(struct tt_object *object, size_t unknown_count, struct t
     if (r == TT_OK) {
         r = tt_object_prepare_create(object, &params, err);
     }
-    return r == TT_OK && unknown_count == 0 ? tt_object_validate(object, found, err) : r;
+    bool checks_values = unknown_count == 0 && !is_definition(object->kind);
+    return r == TT_OK && checks_values ? tt_object_validate(object, found, err) : r;
 }
 
 static int check_resource(struct check *check, const struct tt_stack_resource *resource,

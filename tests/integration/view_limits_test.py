@@ -22,6 +22,15 @@ def wide(count):
     return {f"{i:05x}": 0 for i in range(count)}
 
 
+def definition(schema, versions=1):
+    schema = {"openAPIV3Schema": {"type": "object", **schema}}
+    served = [{"name": f"v{i + 1}", "served": True, "storage": i == 0, "schema": schema}
+              for i in range(versions)]  # fmt: skip
+    return {"metadata": {"name": "as.example.com"},
+            "spec": {"group": "example.com", "scope": "Namespaced", "versions": served,
+                     "names": {"plural": "as", "kind": "A"}}}  # fmt: skip
+
+
 class ViewLimits(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -65,6 +74,26 @@ class ViewLimits(unittest.TestCase):
                     spec={"ingressClassName": "other", "rules": [{"http": {"paths": paths}}]})
         graph = self.cheap("GET", f"{ingresses}/wide/graph", user=self.user("slow")).json
         self.assertEqual(graph["truncated"], len(graph["nodes"]) <= len(paths))
+
+    def test_objects_in_a_stack_that_are_expensive_to_validate(self):
+        """The objects of a Stack are validated even if its author may not create them."""
+        user = self.user("author")
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks?dryRun=All"
+        items = {"type": "integer", "allOf": [{"minimum": 0}] * 300}
+        costly = {"type": "array", "items": items, "default": [1] * 3000}
+        limit = {"type": "Container", "max": wide(14000), "min": {"00000": 1}}
+        for code, version, kind, fields in (
+            (422, "v1", "LimitRange", {"spec": {"limits": [limit]}}),
+            (422, "v1", "ResourceQuota", {"spec": {"hard": wide(15000), "scopes": ["a"] * 30000}}),
+            (422, "admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration",
+             {"webhooks": [{"name": "a"}] * 9000}),
+            (403, "apiextensions.k8s.io/v1", "CustomResourceDefinition",
+             definition({"properties": {"a": costly}}, versions=16)),
+        ):  # fmt: skip
+            resource = {"name": "a", "object": {"apiVersion": version, "kind": kind, **fields}}
+            body = {"metadata": {"name": "wide"}, "spec": {"resources": [resource]}}
+            with self.subTest(kind):
+                self.assertEqual(self.cheap("POST", stacks, body, user=user).code, code)
 
     def test_definitions_that_are_expensive_to_draw(self):
         for states in ({**wide(90000), "A": {"Choices": [{"Next": "zzzzz"}] * 5000}},

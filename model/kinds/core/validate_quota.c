@@ -1,4 +1,5 @@
 /* Defaulting and validation of LimitRanges and ResourceQuotas. Source: Kubernetes 1.32. */
+#include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/schema/quantity.h"
 #include "model/schema/validation.h"
@@ -21,12 +22,14 @@ static bool inherit(struct rule_default *ctx, yyjson_mut_val *item, const char *
         target = yyjson_mut_obj(ctx->doc);
         ok = tt_json_put(ctx->doc, item, tt_str_c(to), target);
     }
+    struct tt_json_members present = tt_json_members_of(target);
     yyjson_mut_obj_foreach(yyjson_mut_obj_get(item, from), i, n, key, value)
     {
-        struct tt_str name = tt_json_mut_str_of(key);
-        ok = ok && (tt_json_member(target, name) != NULL ||
-                    tt_json_put_str(ctx->doc, target, name, tt_json_mut_str_of(value)));
+        ok = ok && (tt_json_members_get(&present, tt_json_mut_str_of(key)) != NULL ||
+                    yyjson_mut_obj_add(target, tt_json_copy(ctx->doc, key),
+                                       tt_json_copy(ctx->doc, value)));
     }
+    tt_json_members_fini(&present);
     return ok;
 }
 
@@ -45,11 +48,12 @@ static void check_order(struct rule_check *ctx, yyjson_mut_val *val, const char 
     yyjson_mut_val *key;
     yyjson_mut_val *value;
     size_t i, n;
+    struct tt_json_members highs = tt_json_members_of(yyjson_mut_obj_get(val, high));
     yyjson_mut_obj_foreach(yyjson_mut_obj_get(val, low), i, n, key, value)
     {
         struct tt_quantity least, most;
         here.name = tt_json_mut_str_of(key);
-        yyjson_mut_val *other = tt_json_member(yyjson_mut_obj_get(val, high), here.name);
+        yyjson_mut_val *other = tt_json_members_get(&highs, here.name);
         if (tt_quantity_parse(tt_json_mut_str_of(value), &least) &&
             tt_quantity_parse(tt_json_mut_str_of(other), &most) &&
             tt_quantity_cmp(&least, &most) > 0) {
@@ -59,6 +63,7 @@ static void check_order(struct rule_check *ctx, yyjson_mut_val *val, const char 
                        rule_format_value(ctx, other));
         }
     }
+    tt_json_members_fini(&highs);
 }
 
 static void validate_limit(struct rule_check *ctx, yyjson_mut_val *val,
@@ -130,6 +135,7 @@ static void validate_quota(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_field_path here = {.parent = &list, .is_key = true};
     bool has_scopes = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "scopes")) > 0 ||
                       yyjson_mut_obj_get(val, "scopeSelector") != NULL;
+    bool is_best_effort = has_scope(val, "BestEffort");
     yyjson_mut_val *key;
     yyjson_mut_val *value;
     size_t i, n;
@@ -147,15 +153,15 @@ static void validate_quota(struct rule_check *ctx, yyjson_mut_val *val,
                        "Invalid value: %s: must be greater than or equal to 0",
                        rule_format_value(ctx, value));
         }
-        bool fits_scope = has_scope(val, "BestEffort") ? tt_str_eq_c(here.name, "pods")
-                                                       : is_pod_resource(here.name);
+        bool fits_scope =
+            is_best_effort ? tt_str_eq_c(here.name, "pods") : is_pod_resource(here.name);
         if (has_scopes && !fits_scope) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "scopes",
                        "Invalid value: %s: unsupported scope applied to resource",
                        rule_format_value(ctx, key));
         }
     }
-    if ((has_scope(val, "BestEffort") && has_scope(val, "NotBestEffort")) ||
+    if ((is_best_effort && has_scope(val, "NotBestEffort")) ||
         (has_scope(val, "Terminating") && has_scope(val, "NotTerminating"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "scopes", "Invalid value: conflicting scopes");
     }

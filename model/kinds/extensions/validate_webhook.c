@@ -1,6 +1,7 @@
 /* Validation of webhook configurations and admission policies. Source: Kubernetes 1.32. */
 #include "model/kinds/extensions/expression.h"
 #include "model/kinds/extensions/hooks.h"
+#include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
 enum {
@@ -217,15 +218,24 @@ static void check_name(struct rule_check *ctx, struct tt_str name, const struct 
     }
 }
 
-static size_t count_named(yyjson_mut_val *webhooks, struct tt_str name)
+/* Rejects duplicate webhook names. */
+static void validate_configuration(struct rule_check *ctx, yyjson_mut_val *val,
+                                   const struct tt_field_path *path)
 {
-    size_t i, n, count = 0;
-    yyjson_mut_val *webhook;
-    yyjson_mut_arr_foreach(webhooks, i, n, webhook)
+    const struct tt_field_path list = {.parent = path, .name = TT_STR("webhooks")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *webhooks = yyjson_mut_obj_get(val, "webhooks"), *webhook;
+    struct name_set names;
+    size_t n;
+    name_set_init(&names, ctx->arena, yyjson_mut_arr_size(webhooks));
+    yyjson_mut_arr_foreach(webhooks, here.index, n, webhook)
     {
-        count += tt_str_eq(tt_json_mut_get_str(webhook, "name"), name);
+        struct tt_str name = tt_json_mut_get_str(webhook, "name");
+        if (name.len > 0 && !name_set_add(&names, name)) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
+                       TT_STR_ARG(tt_str_head(name, 128)));
+        }
     }
-    return count;
 }
 
 static void validate_webhook(struct rule_check *ctx, yyjson_mut_val *val,
@@ -235,10 +245,6 @@ static void validate_webhook(struct rule_check *ctx, yyjson_mut_val *val,
     yyjson_mut_val *versions = yyjson_mut_obj_get(val, "admissionReviewVersions");
     check_name(ctx, name, path);
     rule_check_client(ctx, yyjson_mut_obj_get(val, "clientConfig"), path);
-    if (count_named(yyjson_mut_obj_get(ctx->root, "webhooks"), name) > 1) {
-        rule_cause(ctx, TT_ISSUE_DUPLICATE, path, "name", "Duplicate value: \"%.*s\"",
-                   TT_STR_ARG(tt_str_head(name, 128)));
-    }
     if (versions != NULL && count_of(versions, "v1") + count_of(versions, "v1beta1") == 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "admissionReviewVersions",
                    "Invalid value: must include at least one of v1, v1beta1");
@@ -270,6 +276,7 @@ static void validate_webhook_rule(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 const struct tt_rule kinds_validate_webhook[] = {
+    {"webhookConfiguration", NULL, validate_configuration, NULL},
     {"webhook", NULL, validate_webhook, NULL},
     {"webhookRule", NULL, validate_webhook_rule, NULL},
     {"matchCondition", NULL, validate_match_condition, NULL},
