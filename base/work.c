@@ -12,9 +12,9 @@
  * posted to the reply mailbox as a response.
  * Threads start lazily, because each costs memory and an idle server needs only two. The pool
  * begins with one, and the last idle thread starts another before it runs its item.
- * Failure modes: if the queue is full or the pool is stopping, the submitter keeps the item. A
- * reply mailbox that closes before its response arrives is a bug in the submitter's shutdown order
- * and is logged. */
+ * Failure modes: if the queue is full, the pool is stopping, or it cannot create its first thread,
+ * the submitter keeps the item. A reply mailbox that closes before its response arrives is a bug in
+ * the submitter's shutdown order and is logged. */
 
 struct tt_pool {
     pthread_mutex_t lock;  /* guards all non-constant members */
@@ -52,12 +52,14 @@ static void run_item(struct tt_msg *msg)
 
 static void *thread_main(void *arg);
 
-/* Starts a thread. Requires the lock. Threads inherit their priority, so call this only from a pool
- * thread or the pool's creator. */
+/* Tries to start a thread. Requires the lock. Threads inherit their priority, so call this only
+ * from a pool thread or the pool's creator, unless the pool has no thread. */
 static void start_thread(struct tt_pool *pool)
 {
     int r = pthread_create(&pool->threads[pool->thread_count], NULL, thread_main, pool);
-    TT_ASSERT(r == 0 || pool->thread_count > 0); /* only the first thread is essential */
+    if (r != 0 && pool->thread_count == 0) { /* only the first thread is essential */
+        TT_LOG(TT_LOG_WARN, "work", "cannot create a thread", TT_F_I64("errno", r));
+    }
     pool->thread_count += r == 0;
     pool->waiting += r == 0;
 }
@@ -148,9 +150,12 @@ int tt_pool_submit(struct tt_pool *pool, struct tt_work *work)
     int r = TT_OK;
     work->msg.next = NULL;
     pthread_mutex_lock(&pool->lock);
+    if (pool->thread_count == 0 && !pool->stopping) {
+        start_thread(pool);
+    }
     if (pool->stopping) {
         r = TT_ECLOSED;
-    } else if (pool->count >= pool->queue_max) {
+    } else if (pool->count >= pool->queue_max || pool->thread_count == 0) {
         r = TT_EBUSY;
     } else {
         if (pool->first) {

@@ -11,7 +11,8 @@
 #include "lib/tls/address.h"
 
 enum { HOST_SIZE = 256, PORT_SIZE = 16 };
-enum { TENANTS_MAX = 4096, THREADS_MAX = 4, LOOKUPS_MAX = 4096 }; /* the last two per tenant */
+enum { TENANTS_MAX = 128 };                   /* with lookups; bounds the total of threads */
+enum { THREADS_MAX = 4, LOOKUPS_MAX = 4096 }; /* per tenant */
 
 struct tt_dial_resolver {
     struct tt_map *queues; /* owned; tenant to struct lookup_queue */
@@ -141,15 +142,20 @@ static void run_lookup(struct tt_work *work)
     }
 }
 
-static void lookup_done(struct tt_work *work)
+/* Counts a lookup as ended, and frees the queue after its last one. */
+static void leave_queue(struct lookup_queue *queue)
 {
-    struct tt_dial *dial = TT_CONTAINER_OF(work, struct tt_dial, lookup);
-    struct lookup_queue *queue = dial->queue;
     if (--queue->count == 0) {
         tt_pool_free(queue->pool); /* its threads are idle */
         (void)tt_map_remove(queue->resolver->queues, queue->tenant);
         uv_close((uv_handle_t *)&queue->anchor, queue_closed);
     }
+}
+
+static void lookup_done(struct tt_work *work)
+{
+    struct tt_dial *dial = TT_CONTAINER_OF(work, struct tt_dial, lookup);
+    leave_queue(dial->queue);
     resolved(dial, dial->status != 0 ? gai_strerror(dial->status) : NULL, dial->found);
 }
 
@@ -162,8 +168,10 @@ static int start_lookup(struct tt_dial *dial, struct tt_loop *loop, struct tt_er
     dial->queue->count++;
     dial->lookup =
         (struct tt_work){.work = run_lookup, .done = lookup_done, .reply = tt_loop_mailbox(loop)};
-    int r = tt_pool_submit(dial->queue->pool, &dial->lookup);
-    TT_ASSERT(r == TT_OK); /* the limit was checked above */
+    if (tt_pool_submit(dial->queue->pool, &dial->lookup) != TT_OK) {
+        leave_queue(dial->queue);
+        return TT_FAIL(err, TT_EBUSY, "cannot create a thread to resolve the host name");
+    }
     return TT_OK;
 }
 

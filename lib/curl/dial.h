@@ -35,7 +35,7 @@ struct tt_dial_request {
     void *ctx; /* retained until done */
 };
 /* Starts connecting request->socket to request->server. Tries only the first address of a name.
- * Returns TT_EBUSY if the tenant has too many lookups. */
+ * Returns TT_EBUSY if there are too many lookups or no thread is available. */
 int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,
                   struct tt_dial **ret_dial, struct tt_err *err) TT_MUST_USE;
 /* Cancels a connection attempt whose `done` has not run, so that it never does. Do not use `dial`

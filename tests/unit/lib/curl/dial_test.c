@@ -2,6 +2,7 @@
 #include "lib/curl/dial.h"
 
 #include <dlfcn.h>
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "tests/unit/lib/tls/fixture.h"
@@ -95,8 +96,36 @@ static void slow_lookups_delay_only_their_tenant(void **state)
     assert_false(is_done(&slow[0]));
 }
 
+static void lookup_without_a_thread_is_busy(void **state)
+{
+    struct fixture f;
+    struct attempt attempt = {0};
+    struct tt_dial_resolver *resolver = tt_dial_resolver_new();
+    const struct tt_dial_request request = {.server = TT_STR("fast.test"),
+                                            .port = 53,
+                                            .socket = &attempt.socket,
+                                            .resolver = resolver,
+                                            .tenant = TT_STR("a"),
+                                            .done = done};
+    pthread_attr_t normal, oversized;
+    (void)state;
+    fixture_up(&f);
+    assert_int_equal(pthread_getattr_default_np(&normal), 0);
+    assert_int_equal(pthread_attr_init(&oversized), 0);
+    assert_int_equal(pthread_attr_setstacksize(&oversized, SIZE_MAX / 4), 0);
+    assert_int_equal(pthread_setattr_default_np(&oversized), 0); /* pthread_create now fails */
+    int r = tt_dial_start(f.loop, &request, &attempt.dial, NULL);
+    assert_int_equal(pthread_setattr_default_np(&normal), 0);
+    assert_int_equal(r, TT_EBUSY);
+    (void)pthread_attr_destroy(&normal);
+    (void)pthread_attr_destroy(&oversized);
+    fixture_down(&f);
+    tt_dial_resolver_free(resolver);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(slow_lookups_delay_only_their_tenant)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(slow_lookups_delay_only_their_tenant),
+                                       cmocka_unit_test(lookup_without_a_thread_is_busy)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
