@@ -67,6 +67,7 @@ struct tt_web_call {
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
     uint32_t redirects_left;
     bool is_safe;            /* GET or HEAD: no side effects */
+    bool is_resolved;        /* no lookup of the host name can be running */
     bool is_sent;            /* the request may have reached the server */
     struct tt_msg cancelled; /* posted to the loop on cancel */
     void (*done)(void *ctx, const struct tt_web_result *end);
@@ -143,6 +144,7 @@ static void complete(struct tt_web_call *call, struct tt_web_result *end)
     if (end->code != TT_OK && call->is_sent && !call->is_safe) {
         end->code = TT_ETIMEOUT;
     }
+    end->is_resolving = !call->is_resolved && !call->is_sent;
     end->call = call;
     tt_sm_move(&call->sm, ENDED);
     call->client->call_count--;
@@ -260,6 +262,7 @@ static void finished(struct tt_web_call *call, CURLcode result)
     long status = 0;
     CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
     TT_ASSERT(removed == CURLM_OK);
+    call->is_resolved |= result != CURLE_OPERATION_TIMEDOUT;
     bool ok = result == CURLE_OK && call->rejection == NULL;
     if (ok && follow_redirect(call)) {
         return;
@@ -484,6 +487,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
 {
     struct tt_web_call *call = ctx;
     (void)purpose;
+    call->is_resolved = true;
     if (tt_address_is_metadata(&address->addr)) {
         reject(call, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
         return CURL_SOCKET_BAD;

@@ -47,6 +47,7 @@ struct tt_web_result {
     struct tt_str body;             /* response body; valid if code is TT_OK */
     const char *message;            /* human-readable reason if code is not TT_OK */
     bool is_too_large;              /* the response exceeded a size limit */
+    bool is_resolving;              /* curl's thread may still be resolving the host name */
     const struct tt_web_call *call; /* for tt_web_header */
 };
 /* Returns the value of the first response header called `name`, ignoring case, or "" if it is

@@ -18,8 +18,10 @@ enum {
     SHARE_MAX = 512,
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
-    REQUESTS_MAX = 4096,  /* divided among namespaces; excess probes skip the round */
-    FLAP_DELAY_MS = 1000, /* delay for a change in the first round */
+    REQUESTS_MAX = 4096,   /* divided among namespaces; excess probes skip the round */
+    THREADS_MAX = 1024,    /* of curl's lookups; divided like REQUESTS_MAX */
+    LOOKUP_MS_MAX = 30000, /* by default, glibc tries three name servers twice for 5 s */
+    FLAP_DELAY_MS = 1000,  /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
 #define HEALTHY   "Healthy"
@@ -29,6 +31,14 @@ struct check_effector {
     struct tt_web_effector web;
     struct tt_share_pool *shares;      /* owned; one unit per pending probe */
     struct tt_dial_resolver *resolver; /* owned */
+    struct tt_share_pool *threads;     /* owned; one unit per HTTP probe of a name, or its orphan */
+    struct tt_list orphans;            /* owned; oldest first */
+};
+/* A lookup thread that has outlived its probe. curl cannot stop it, and does not report its end. */
+struct orphan {
+    struct tt_list link;
+    struct tt_share *thread;
+    uint64_t end_ms; /* assumed; on the loop's clock */
 };
 struct work;
 struct target {
@@ -38,6 +48,7 @@ struct target {
     uint32_t successes, failures; /* consecutive successes and failures */
     struct tt_probe *probe;       /* pending probe, or NULL */
     struct tt_share *share;       /* held by the pending probe */
+    struct tt_share *thread;      /* like `share`; NULL if the probe needs no thread */
     bool is_late;                 /* its round has ended: counts as failed */
     char why[WHY_SIZE];           /* the last failure */
 };
@@ -107,6 +118,33 @@ static void finish(struct work *work)
     }
 }
 
+/* ---- lookup threads ---- */
+
+/* Releases the thread of an ended probe, or keeps counting it if it may still be running. */
+static void release_thread(struct target *target)
+{
+    struct check_effector *effector = target->work->effector;
+    if (target->thread != NULL && tt_probe_has_thread(target->probe)) {
+        struct orphan *orphan = TT_NEW(struct orphan);
+        orphan->thread = target->thread;
+        orphan->end_ms = tt_loop_now_ms(effector->web.base.loop) + LOOKUP_MS_MAX;
+        tt_list_push_back(&effector->orphans, &orphan->link);
+    } else {
+        tt_share_release(target->thread);
+    }
+}
+
+static void expire_orphans(struct check_effector *effector, uint64_t now_ms)
+{
+    while (!tt_list_empty(&effector->orphans) &&
+           TT_CONTAINER_OF(effector->orphans.next, struct orphan, link)->end_ms <= now_ms) {
+        struct orphan *orphan =
+            TT_CONTAINER_OF(tt_list_pop_front(&effector->orphans), struct orphan, link);
+        tt_share_release(orphan->thread);
+        tt_free(orphan);
+    }
+}
+
 /* ---- rounds ---- */
 
 static void record_result(struct target *target, const char *why)
@@ -157,12 +195,17 @@ static void probe(struct target *target)
                                              .done = probed,
                                              .ctx = target};
     tt_err_init(&err);
-    int r = tt_share_has_room(work->effector->shares, work->call->ns)
+    expire_orphans(work->effector, tt_loop_now_ms(request.loop));
+    bool needs_thread = tt_probe_needs_thread(&request);
+    int r = tt_share_has_room(work->effector->shares, work->call->ns) &&
+                    (!needs_thread || tt_share_has_room(work->effector->threads, work->call->ns))
                 ? tt_probe_start(&request, &target->probe, &err)
                 : TT_EBUSY;
     if (r == TT_OK) {
         work->pending_count++;
         target->share = tt_share_take(work->effector->shares, work->call->ns);
+        target->thread =
+            needs_thread ? tt_share_take(work->effector->threads, work->call->ns) : NULL;
     } else if (r != TT_EBUSY) { /* a local resource limit is not the server's failure */
         record_result(target, tt_err_cause(&err));
     }
@@ -173,6 +216,7 @@ static void probed(void *ctx, const char *why)
     struct target *target = ctx;
     struct work *work = target->work;
     bool was_late = target->is_late;
+    release_thread(target);
     target->probe = NULL;
     target->is_late = false;
     work->pending_count--;
@@ -256,6 +300,8 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 static void free_effector(struct tt_effector *base)
 {
     struct check_effector *self = TT_CONTAINER_OF(base, struct check_effector, web.base);
+    expire_orphans(self, UINT64_MAX);
+    tt_share_pool_free(self->threads);
     tt_share_pool_free(self->shares);
     tt_dial_resolver_free(self->resolver);
     tt_free(self);
@@ -266,6 +312,8 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
     struct check_effector *self = TT_NEW(struct check_effector);
     (void)env; /* the effector has no settings */
     self->shares = tt_share_pool_new(REQUESTS_MAX);
+    self->threads = tt_share_pool_new(THREADS_MAX);
+    tt_list_init(&self->orphans);
     self->resolver = tt_dial_resolver_new();
     self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
     self->web.base = (struct tt_effector){.class = class,

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/elide.h"
 #include "base/mem.h"
+#include "lib/tls/address.h"
 
 enum { URL_SIZE_MAX = 4096, WHY_SIZE = 200 };
 enum { RESPONSE_SIZE_MAX = 10 << 10 }; /* as in Kubernetes, the rest is not read */
@@ -18,6 +19,7 @@ struct tt_probe {
     struct tt_dial *dial;     /* TCP probe, while connecting */
     uv_tcp_t socket;          /* TCP probe, until closed */
     bool is_connected;        /* the TCP probe succeeded */
+    bool has_thread;          /* the lookup of the HTTP probe may outlive it */
     char why[WHY_SIZE];       /* the failure message */
 };
 
@@ -71,6 +73,7 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
 static void responded(void *ctx, const struct tt_web_result *end)
 {
     struct tt_probe *probe = ctx;
+    probe->has_thread = end->is_resolving;
     bool has_status = end->code == TT_OK || (end->is_too_large && end->status != 0);
     bool is_good = has_status && end->status >= 200 && end->status < 400;
     (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u",
@@ -112,6 +115,18 @@ int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret
     int r = request->path.len > 0 ? send_get(probe, request, err) : connect_to(probe, request, err);
     *ret_probe = r == TT_OK ? probe : NULL;
     return r;
+}
+
+bool tt_probe_needs_thread(const struct tt_probe_request *request)
+{
+    TT_AUTO_FREE char *host = tt_str_xdup(request->host);
+    struct sockaddr_storage address;
+    return request->path.len > 0 && !tt_address_parse(host, request->port, &address);
+}
+
+bool tt_probe_has_thread(const struct tt_probe *probe)
+{
+    return probe->has_thread;
 }
 
 void tt_probe_cancel(struct tt_probe *probe)

@@ -31,5 +31,9 @@ int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret
 /* Cancels a health probe whose `done` callback has not been called yet. `done` is still called,
  * later, and reports a failure unless the probe had already succeeded. */
 void tt_probe_cancel(struct tt_probe *probe);
+/* Reports whether curl would resolve the probe's host on a new thread. */
+bool tt_probe_needs_thread(const struct tt_probe_request *request);
+/* Reports whether that thread may outlive the probe. Call it only in `done`. */
+bool tt_probe_has_thread(const struct tt_probe *probe);
 
 #endif
