@@ -97,6 +97,11 @@ class Fidelity(StatesCase):
             "arn:aws:states:::http:invoke", ApiEndpoint=self.endpoint(), Method="PUT", **parameters
         )
 
+    def test_a_deeply_nested_http_response_fails_the_task(self):
+        for depth in 63, 64:
+            found = self.http(Headers={"X-Plain": "[" * depth + "]" * depth})
+            self.assertEqual(found["error"], "States.DataLimitExceeded")
+
     def test_http_responses_do_not_show_the_credentials(self):
         token, hidden = "sk/0123456789abcdefghijklmnopqrstuvwxyz", "(sensitive value)"
         for name, scheme, data in (

@@ -172,13 +172,31 @@ static bool lacks_room(const struct tt_effect_call *call, const struct tt_effect
            !tt_effect_has_room(call->config->store, call->ns);
 }
 
+/* Reports whether the result would make its row unreadable. It is one level deeper there. */
+static bool is_unreadable(const struct tt_effect_call *call, struct tt_str result)
+{
+    bool is_preview = call->ns.len == 0;
+    if (is_preview || result.len == 0 || result.len > TT_EFFECT_RESULT_SIZE_MAX) {
+        return false;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 8 << 20);
+    TT_AUTO_FREE char *nested = tt_xasprintf("[%.*s]", TT_STR_ARG(result));
+    yyjson_doc *doc = NULL;
+    return tt_json_read(arena, tt_str_c(nested), &doc, NULL) == TT_EBADREQUEST;
+}
+
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end)
 {
     const struct tt_effect_end dropped = {
         .code = TT_ENOSPACE,
         .message = TT_STR("the response was not stored, because the namespace or the store has "
                           "exceeded its size limit; delete objects or raise the limit")};
-    call->done(call, lacks_room(call, end) ? &dropped : end);
+    const struct tt_effect_end unreadable = {
+        .code = TT_ETOOLARGE,
+        .message = TT_STR("the result is nested too deeply or is not valid JSON")};
+    call->done(call, lacks_room(call, end)              ? &dropped
+                     : is_unreadable(call, end->result) ? &unreadable
+                                                        : end);
 }
 
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms)
