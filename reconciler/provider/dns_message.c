@@ -46,7 +46,7 @@ int dns_full_name(const struct dns_record_set *set, char out[DNS_NAME_SIZE], str
                : TT_FAIL(err, TT_EINVALID, "the name %s is too long", set->name);
 }
 
-void dns_quote_text(struct tt_str value, struct tt_buf *line)
+void dns_quote_text(struct tt_str value, unsigned base, struct tt_buf *line)
 {
     for (size_t i = 0; i == 0 || i < value.len; i++) {
         if (i % TXT_PART_MAX == 0) {
@@ -57,7 +57,7 @@ void dns_quote_text(struct tt_str value, struct tt_buf *line)
             if (c == '"' || c == '\\') {
                 tt_buf_printf(line, "\\%c", c);
             } else if (c < ' ' || c > '~') {
-                tt_buf_printf(line, "\\%03u", c);
+                tt_buf_printf(line, "\\%u%u%u", c / base / base, c / base % base, c % base);
             } else {
                 tt_buf_char(line, (char)c);
             }
@@ -73,7 +73,7 @@ static int parse_record(const struct dns_record_set *set, const char *name, stru
     tt_buf_init(&line, LINE_SIZE_MAX);
     tt_buf_printf(&line, "%s %u IN %s ", name, (unsigned)set->ttl, set->type);
     if (strcmp(set->type, "TXT") == 0) {
-        dns_quote_text(value, &line);
+        dns_quote_text(value, 10, &line);
     } else {
         tt_buf_str(&line, value);
     }

@@ -79,7 +79,7 @@ int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct 
 int dns_full_name(const struct dns_record_set *set, char out[DNS_NAME_SIZE],
                   struct tt_err *err) TT_MUST_USE;
 /* Appends a TXT value in zone file syntax: quoted, escaped and split into strings of at most 255
- * bytes. */
-void dns_quote_text(struct tt_str value, struct tt_buf *line);
+ * bytes. The escape \ddd has the given `base`: 10 in a zone file, and 8 for Route 53. */
+void dns_quote_text(struct tt_str value, unsigned base, struct tt_buf *line);
 
 #endif

@@ -163,19 +163,19 @@ class Services(AwsTest):
 
         self.create(RECORDS, record_set("www", "A", ["192.0.2.2", "192.0.2.1"]))
         self.aws.lose(f"POST /2013-04-01/hostedzone/{zone}/rrset")
-        self.create(RECORDS, record_set("note", "TXT", ['it "is" & 1']))
+        self.create(RECORDS, record_set("note", "TXT", ['it "is" & \u00e9']))
         self.wait_ready(RECORDS, "www")
         self.wait_ready(RECORDS, "note")
         records = self.records_of(zone)
         self.assertEqual(sorted(records[("www.example.com.", "A")]), ["192.0.2.1", "192.0.2.2"])
-        self.assertIn(("note.example.com.", "TXT"), records)
+        self.assertIn(r"\303\251", records[("note.example.com.", "TXT")][0])  # octal
         changed = self.get(RECORDS, "www")
         changed["spec"]["values"] = ["192.0.2.3"]
         self.call("PUT", f"{RECORDS}/www", changed)
         wait_for("it is changed", lambda: self.records_of(zone).get(
             ("www.example.com.", "A")) == ["192.0.2.3"])  # fmt: skip
         self.remove(RECORDS, "www")
-        for value in ("mine", 'it "is" & 1'):  # even if the values already match
+        for value in ("mine", 'it "is" & \u00e9'):  # even if the values already match
             other = record_set("note", "TXT", [value])
             other["metadata"]["name"] = "other"
             self.create(RECORDS, other)

@@ -31,7 +31,7 @@ static bool is_text(const struct dns_record_set *set)
 
 /* ---- observed state ---- */
 
-/* Unquotes and joins a TXT value's strings, decoding the escapes \c and \ddd. */
+/* Unquotes and joins a TXT value's strings, decoding the escapes \c and \ddd, which is octal. */
 static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
 {
     char *out = tt_arena_alloc(arena, text.len + 1);
@@ -39,12 +39,12 @@ static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
     bool is_inside = false;
     for (size_t i = 0; out != NULL && i < text.len; i++) {
         char c = text.ptr[i];
-        uint64_t code;
+        uint64_t code; /* the digits of \ddd, read as a decimal number */
         if (c == '"') {
             is_inside = !is_inside;
         } else if (c == '\\' && i + 3 < text.len &&
-                   tt_str_to_u64(tt_str(text.ptr + i + 1, 3), &code) && code <= UINT8_MAX) {
-            out[size++] = (char)(unsigned char)code;
+                   tt_str_to_u64(tt_str(text.ptr + i + 1, 3), &code) && code <= 377) {
+            out[size++] = (char)(code / 100 * 64 + code / 10 % 10 * 8 + code % 10);
             i += 3;
         } else if (c == '\\' && i + 1 < text.len) {
             out[size++] = text.ptr[++i];
@@ -193,7 +193,7 @@ static void change(struct aws_work *work, const struct xml_node *set)
         for (size_t i = 0; i < desired->value_count; i++) {
             tt_buf_reset(&text);
             if (is_text(desired)) {
-                dns_quote_text(desired->values[i], &text);
+                dns_quote_text(desired->values[i], 8, &text);
             } else {
                 tt_buf_str(&text, desired->values[i]);
             }
