@@ -103,8 +103,11 @@ int cel_text_copy(struct cel_run *run, struct tt_str text, struct tt_cel_value *
         return r;
     }
     const char *copy = tt_arena_strndup(run->arena, text.len > 0 ? text.ptr : "", text.len);
+    if (copy == NULL) {
+        return cel_out_of_memory(run);
+    }
     *ret = tt_cel_text(tt_str(copy, text.len));
-    return copy != NULL ? TT_OK : cel_out_of_memory(run);
+    return TT_OK;
 }
 
 int cel_text_end(struct cel_run *run, int r, const struct tt_buf *buf, struct tt_cel_value *ret)

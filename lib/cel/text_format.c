@@ -61,7 +61,9 @@ static int write_value(struct cel_run *run, const struct tt_cel_value *value, un
         return TT_OK;
     }
     int r = value->type == TT_CEL_NULL ? TT_OK : cel_string(run, value, &text);
-    tt_buf_str(out, text.text);
+    if (r == TT_OK) {
+        tt_buf_str(out, text.text);
+    }
     return r;
 }
 

@@ -279,6 +279,24 @@ static void referenced_fields_are_listed(void **state)
     assert_string_equal(paths.ptr, ".a.b .c.x-y .e ");
 }
 
+/* A Stack's expression can fill its arena to any level before the call. */
+static void format_survives_an_exhausted_arena(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_cel *cel = NULL;
+    const struct tt_str text = TT_STR("'%s %s'.format([[1, 2u, {3: duration('4s')}], 5])");
+    assert_int_equal(tt_cel_compile(f->arena, text, &given, &cel, NULL), TT_OK);
+    int r = TT_ETOOLARGE;
+    for (size_t room = 0; r == TT_ETOOLARGE && room < 64 << 10; room += 16) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, room);
+        const struct tt_cel_run run = {arena, f->values, &f->work};
+        struct tt_cel_value value;
+        f->work = WORK;
+        r = tt_cel_eval(cel, &run, &value, &f->err);
+    }
+    assert_int_equal(r, TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +308,7 @@ int main(void)
         cmocka_unit_test(referenced_fields_are_listed),
         cmocka_unit_test(result_type_is_inferred),
         cmocka_unit_test(long_arguments_are_charged),
+        cmocka_unit_test(format_survives_an_exhausted_arena),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
