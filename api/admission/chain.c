@@ -11,11 +11,8 @@ enum { PLUGIN_COUNT = sizeof plugins / sizeof plugins[0] };
  * faster. A kind therefore needs no cached list of its plugins. */
 #define UNROLLED _Pragma("GCC unroll 64")
 
-/* Returns the plugins' result `r`, or TT_ETOOLARGE if they admitted the request although the arena
- * has had more than `failure_count` failed allocations. A client can fill the arena, and a plugin
- * that could not copy or parse an object may have taken it for absent. */
-static int check_memory(const struct tt_admission *admission, size_t failure_count, int r,
-                        struct tt_err *err)
+int admission_check_memory(const struct tt_admission *admission, size_t failure_count, int r,
+                           struct tt_err *err)
 {
     return r == TT_OK && tt_arena_failure_count(admission->arena) != failure_count
                ? TT_TOO_LARGE(err, "the request")
@@ -34,7 +31,7 @@ int admission_chain_create(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_create(admission, object, err);
         }
     }
-    return check_memory(admission, failure_count, r, err);
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_update(struct tt_admission *admission, struct tt_object *object,
@@ -49,7 +46,7 @@ int admission_chain_update(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_update(admission, object, old, err);
         }
     }
-    return check_memory(admission, failure_count, r, err);
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_status_update(struct tt_admission *admission, struct tt_object *object,
@@ -64,7 +61,7 @@ int admission_chain_status_update(struct tt_admission *admission, struct tt_obje
             r = plugins[i]->on_status_update(admission, object, old, err);
         }
     }
-    return check_memory(admission, failure_count, r, err);
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_validate(const struct tt_admission *admission, const struct tt_object *object,
@@ -79,7 +76,7 @@ int admission_chain_validate(const struct tt_admission *admission, const struct 
             r = plugins[i]->validate(admission, object, err);
         }
     }
-    return check_memory(admission, failure_count, r, err);
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 int admission_chain_delete(struct tt_admission *admission, struct tt_object *object,
@@ -94,7 +91,7 @@ int admission_chain_delete(struct tt_admission *admission, struct tt_object *obj
             r = plugins[i]->on_delete(admission, object, options, err);
         }
     }
-    r = check_memory(admission, failure_count, r, err);
+    r = admission_check_memory(admission, failure_count, r, err);
     if (r != TT_OK) {
         return r;
     }
@@ -114,5 +111,5 @@ int admission_chain_check_unused(struct tt_admission *admission, const struct tt
             r = plugins[i]->check_unused(admission, ref, err);
         }
     }
-    return check_memory(admission, failure_count, r, err);
+    return admission_check_memory(admission, failure_count, r, err);
 }

@@ -10,6 +10,13 @@
 
 #include "api/admission/object.h"
 
+/* Returns the result `r` of some checks, or TT_ETOOLARGE if they admitted the request although the
+ * arena has had more than `failure_count` failed allocations. A client can fill the arena, and a
+ * check that could not copy or parse an object may have taken it for absent, or ignored the error
+ * because of failurePolicy: Ignore. */
+int admission_check_memory(const struct tt_admission *admission, size_t failure_count, int r,
+                           struct tt_err *err) TT_MUST_USE;
+
 int admission_chain_create(struct tt_admission *admission, struct tt_object *object,
                            struct tt_err *err) TT_MUST_USE;
 int admission_chain_update(struct tt_admission *admission, struct tt_object *object,

@@ -6,9 +6,11 @@
  * the object that was validated is the object that is written.
  *
  * Failure: an unreachable webhook rejects the request unless its failurePolicy is Ignore. A call
- * that was not sent because of a concurrency limit is retried, never skipped. */
+ * that was not sent because of a concurrency limit is retried, never skipped. An exhausted arena
+ * rejects the request regardless of any failurePolicy. */
 #include "api/admission/review.h"
 
+#include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/policy/mutating.h"
 #include "api/admission/review_text.h"
@@ -279,6 +281,7 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
     if (webhooks == NULL || count + webhooks->mutating.binding_count == 0) {
         return TT_OK;
     }
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     struct tt_mutating mutating = {.admission = admission, .review = review, .object = object};
     /* Value of mutating.changes after each webhook. */
     size_t *seen = tt_arena_alloc(admission->arena, (count + 1) * sizeof *seen);
@@ -294,7 +297,7 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
         }
     }
     *ret_changed = mutating.changes > 0;
-    return r;
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 /* ---- validation ---- */
@@ -338,8 +341,12 @@ int tt_review_validate(struct tt_admission *admission, const struct tt_review *r
     if (admission->reviews == NULL) {
         return TT_OK;
     }
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = admission_policies(admission, review, err); /* first, because they need no call */
-    return r ? r : consult_all(admission, review, false, err);
+    if (r == TT_OK) {
+        r = consult_all(admission, review, false, err);
+    }
+    return admission_check_memory(admission, failure_count, r, err);
 }
 
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review, struct tt_err *err)
@@ -347,7 +354,10 @@ int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
     if (admission->reviews == NULL) {
         return TT_OK;
     }
+    size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = consult_all(admission, review, true, err);
-    r = r ? r : admission_policies(admission, review, err);
-    return r ? r : consult_all(admission, review, false, err);
+    if (r == TT_OK) {
+        r = tt_review_validate(admission, review, err);
+    }
+    return admission_check_memory(admission, failure_count, r, err);
 }

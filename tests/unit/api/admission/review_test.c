@@ -217,6 +217,45 @@ static void unreachable_webhook_follows_failure_policy(void **state)
     assert_int_equal(create(b, &map, NULL), TT_OK);
 }
 
+static int review_in_room(struct bench *b, struct tt_object *map, bool is_mutating, size_t room)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, room);
+    struct tt_admission admission = b->admission;
+    struct tt_review review = {.operation = TT_REVIEW_CREATE,
+                               .kind = map->kind,
+                               .ns = TT_STR("live"),
+                               .name = TT_STR("m"),
+                               .doc = map->doc,
+                               .object = map->root};
+    bool is_changed;
+    admission.arena = arena;
+    tt_reviews_begin(&b->reviews, &b->webhooks);
+    return is_mutating ? tt_review_mutate(&admission, &review, map, &is_changed, NULL)
+                       : tt_review_validate(&admission, &review, NULL);
+}
+
+static void a_full_arena_does_not_hide_the_denial_of_an_optional_webhook(void **state)
+{
+    static const char *const keys[] = {CONFIGURATION("validatingwebhookconfigurations", "a"),
+                                       CONFIGURATION("mutatingwebhookconfigurations", "a")};
+    struct bench *b = *state;
+    struct tt_object map;
+    assert_int_equal(create(b, &map, NULL), TT_OK);
+    for (size_t i = 0; i < 2; i++) {
+        put(b, keys[i],
+            ALL(WEBHOOK("no.example.com", RULE("CREATE", "configmaps"),
+                        ",\"failurePolicy\":\"Ignore\"")));
+        assert_int_equal(create(b, &map, NULL), TT_EPENDING);
+        (void)respond(b, "\"allowed\":false,\"status\":{\"code\":403}");
+        int r = TT_OK;
+        for (size_t room = 0; room <= 8 << 10; room += 64) {
+            r = review_in_room(b, &map, i == 1, room);
+            assert_int_not_equal(r, TT_OK);
+        }
+        assert_int_equal(r, TT_EFORBIDDEN);
+    }
+}
+
 static void malformed_response_is_a_call_failure(void **state)
 {
     struct bench *b = *state;
@@ -424,6 +463,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(denial_includes_webhook_message, setup, teardown),
         cmocka_unit_test_setup_teardown(unreachable_webhook_follows_failure_policy, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            a_full_arena_does_not_hide_the_denial_of_an_optional_webhook, setup, teardown),
         cmocka_unit_test_setup_teardown(malformed_response_is_a_call_failure, setup, teardown),
         cmocka_unit_test_setup_teardown(selectors_choose_namespaces_and_objects, setup, teardown),
         cmocka_unit_test_setup_teardown(reinvocation_sees_later_mutations, setup, teardown),
