@@ -257,6 +257,7 @@ static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
     if (name.len == 0 && !is_signed) {
         return TT_OK;
     }
+    size_t failure_count = tt_arena_failure_count(call->arena);
     request->ca_pem = secret_value(call, name, "ca.crt");
     if (request->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "ca.crt of the Secret %.*s exceeds %d KiB",
@@ -267,6 +268,9 @@ static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
                                    is_signed               ? "secretAccessKey"
                                    : request->user.len > 0 ? "password"
                                                            : "token");
+    if (tt_arena_failure_count(call->arena) != failure_count) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the Secret %.*s is too large", TT_STR_ARG(name));
+    }
     request->auth = auth_of(request);
     return request->auth != TT_WEB_AUTH_NONE || (request->ca_pem.len > 0 && !is_signed)
                ? TT_OK

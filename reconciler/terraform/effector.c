@@ -445,7 +445,8 @@ static int add_secrets(struct work *work, yyjson_val *list, yyjson_mut_val *to, 
                              tt_json_get_str(item, "entry"), &text, err);
         if (r == TT_OK) {
             tf_secrets_add(&work->secrets, is_argument ? TF_FROM_ARGUMENT : TF_FROM_PROVIDER, text);
-        } else if (is_argument && work->is_preview && work->op.state_json.len == 0) {
+        } else if (r == TT_ENOTFOUND && is_argument && work->is_preview &&
+                   work->op.state_json.len == 0) {
             text = TT_STR(TT_UNKNOWN); /* the same apply may create the Secret */
         } else {
             return r;
@@ -487,8 +488,12 @@ static int load_imported_state(struct work *work, struct tt_str secret, struct t
     if (r != TT_OK) {
         return r;
     }
-    TT_IGNORE(tt_effect_secret(work->call, ns, secret, TT_STR("schema_version"), &version, NULL));
-    TT_IGNORE(tt_effect_secret(work->call, ns, secret, TT_STR("private"), &private_text, NULL));
+    if (tt_effect_secret(work->call, ns, secret, TT_STR("schema_version"), &version, NULL) ==
+            TT_ETOOLARGE ||
+        tt_effect_secret(work->call, ns, secret, TT_STR("private"), &private_text, NULL) ==
+            TT_ETOOLARGE) {
+        return TT_TOO_LARGE(err, "the imported state");
+    }
     return tt_str_to_i64(version, &work->op.state_version)
                ? load_private(work, private_text, err)
                : TT_FAIL(err, TT_EINVALID, "the imported schema_version is not a number");

@@ -4,6 +4,8 @@
 
 /* ---- Secrets for effectors ---- */
 
+enum { SCRATCH_CHUNK = 16 << 10, SCRATCH_MAX = 64 << 20 };
+
 /* Decodes one key of a Secret's `data` into the arena. */
 static int decode_entry(struct tt_arena *arena, yyjson_val *root, struct tt_str entry,
                         struct tt_str *ret_value)
@@ -19,8 +21,10 @@ static int decode_entry(struct tt_arena *arena, yyjson_val *root, struct tt_str 
     return TT_OK;
 }
 
-int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
-                     struct tt_str entry, struct tt_str *ret_value, struct tt_err *err)
+/* Decrypts the Secret in the call's arena, which thus bounds the work of all reads. The parsed form
+ * is several times larger and is not kept. */
+static int read_entry(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
+                      struct tt_str entry, struct tt_str *ret_value, struct tt_err *err)
 {
     const struct tt_effects_config *config = call->config;
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ns, name};
@@ -33,9 +37,11 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
         return r;
     }
     TT_AUTO(tt_version) version = tt_store_version(config->store);
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(scratch);
     const struct tt_item *item = tt_version_get(version, tt_buf_view(&key));
     if (!tt_item_json(config->seal, item, call->arena, &text) ||
-        tt_json_read(call->arena, text, &doc, NULL) != TT_OK) {
+        tt_json_read(scratch, text, &doc, NULL) != TT_OK) {
         return TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s not found in namespace %.*s",
                        TT_STR_ARG(name), TT_STR_ARG(ns));
     }
@@ -43,6 +49,19 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
     return r == TT_OK ? TT_OK
                       : TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s has no key %.*s", TT_STR_ARG(name),
                                 TT_STR_ARG(entry));
+}
+
+int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
+                     struct tt_str entry, struct tt_str *ret_value, struct tt_err *err)
+{
+    size_t failure_count = tt_arena_failure_count(call->arena);
+    int r = read_entry(call, ns, name, entry, ret_value, err);
+    return tt_arena_failure_count(call->arena) == failure_count
+               ? r
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "cannot read the Secret %.*s: the call exceeds its memory limit; use "
+                         "fewer or smaller Secrets",
+                         TT_STR_ARG(name));
 }
 
 /* ---- encrypted effector state ---- */

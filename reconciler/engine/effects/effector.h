@@ -80,7 +80,7 @@ struct tt_effect_end {
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
 /* Reads the key `entry` of the current Secret ns/name and stores its decoded value, allocated in
  * the call's arena, in *ret_value. Checks no permissions. Returns TT_ENOTFOUND if the Secret or key
- * is missing or cannot be decrypted or decoded. */
+ * is missing or cannot be decrypted or decoded, and TT_ETOOLARGE if the arena is full. */
 int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
                      struct tt_str entry, struct tt_str *ret_value, struct tt_err *err) TT_MUST_USE;
 /* Encrypts sensitive effector state and stores it in *ret_text as base64, in the call's arena. The
