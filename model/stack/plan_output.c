@@ -121,7 +121,6 @@ enum { NAMES_MAX = 1 << 20 };  /* more than two Stacks can contain */
 
 /* Collects the parameters and locals of a Stack that are used in Secrets. */
 struct secrets {
-
     struct tt_map *unvisited; /* owned; the locals that have not been searched */
     struct tt_map *added;     /* owned; the keys of `names` */
     unsigned depth;           /* locals that are being searched */

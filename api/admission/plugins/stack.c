@@ -83,7 +83,6 @@ static int authorize_reference(void *ctx, struct tt_str text, const struct tt_fi
 /* Rejects references in a field, because their resolved values would bypass authorization. */
 static int check_literal(const struct checker *checker, const char *field, struct tt_err *err)
 {
-
     yyjson_val *spec = yyjson_obj_get(checker->part->object, "spec");
     return !yyjson_is_str(spec) && !tt_has_references(yyjson_obj_get(spec, field))
                ? TT_OK
