@@ -65,11 +65,12 @@ static bool charge(struct kinds_fields *ctx, size_t count)
 }
 
 /* Charges the lookup of `count` names among `among` names, as far as it exceeds the square of
- * `count`, which is charged separately. Returns false if the budget is exhausted. */
+ * `count`, which charge covers. The excess has its own budget, because a later comparison charges
+ * for the larger object again. Returns false if a budget is exhausted. */
 static bool charge_excess(struct kinds_fields *ctx, size_t count, size_t among)
 {
-    ctx->steps += among > count ? count * (among - count) : 0;
-    ctx->is_full = ctx->is_full || ctx->steps > STEPS_MAX;
+    ctx->excess_steps += among > count ? count * (among - count) : 0;
+    ctx->is_full = ctx->is_full || ctx->excess_steps > STEPS_MAX;
     return !ctx->is_full;
 }
 

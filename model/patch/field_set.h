@@ -19,6 +19,7 @@ struct kinds_fields {
     yyjson_mut_doc *doc;    /* borrowed; owns all new values */
     struct tt_arena *arena; /* the arena of doc */
     size_t steps;           /* upper bound of lookup steps so far */
+    size_t excess_steps;    /* those in the larger of two objects; limited separately */
     bool is_full;           /* the result is incomplete */
     const char *error;      /* list error, in the arena; NULL: none */
 };

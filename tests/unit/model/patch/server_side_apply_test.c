@@ -182,6 +182,16 @@ static void maps_too_large_to_compare_are_rejected(void **state)
     assert_int_equal(tt_managed_create(&large, &manager, &f->err), TT_ETOOLARGE);
 }
 
+static void part_of_a_large_map_can_be_applied(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_manager first = {.name = TT_STR("a"), .now_ms = NOW_MS};
+    const struct tt_manager second = {.name = TT_STR("b"), .now_ms = NOW_MS};
+    struct tt_object object = config_map(f, 5500), part = config_map(f, 2000);
+    assert_int_equal(tt_managed_create(&object, &first, &f->err), TT_OK);
+    assert_int_equal(tt_managed_apply(&object, &part, &second, &f->issues, &f->err), TT_OK);
+}
+
 static void managers_are_bounded(void **state)
 {
     struct fixture *f = *state;
@@ -214,6 +224,7 @@ int main(void)
         T(golden_cases_match),
         T(repeated_apply_is_a_no_op),
         T(maps_too_large_to_compare_are_rejected),
+        T(part_of_a_large_map_can_be_applied),
         T(managers_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -143,13 +143,13 @@ static void field_sets_charge_for_the_larger_side(void **state)
     struct kinds_fields ctx = fresh;
     yyjson_mut_val *large = parse(f, "{<20000 'f:#':{}>}"), *small = parse(f, "{<100 'k#':{}>}");
     kinds_fields_prune(&ctx, any, small, (yyjson_mut_val *const[]){large, NULL});
-    assert_true(ctx.steps > 1000000);
+    assert_true(ctx.excess_steps > 1000000);
     ctx = fresh;
     kinds_fields_merge(&ctx, any, large, small);
-    assert_true(ctx.steps > 1000000);
+    assert_true(ctx.excess_steps > 1000000);
     ctx = fresh;
     kinds_fields_union(&ctx, large, small);
-    assert_true(ctx.steps > 1000000);
+    assert_true(ctx.excess_steps > 1000000);
 }
 
 static void top_level_fields_are_compared_without_a_quadratic_search(void **state)
