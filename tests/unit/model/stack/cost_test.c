@@ -74,7 +74,6 @@ static void costly_definitions_are_rejected(void **state)
 {
     static const char *const cases[][2] = {
         {"'type':'array','allOf':[{'items':{<100 'k#':0>}}],'items':{'type':'integer'}", "[1]"},
-        {"'type':'array','items':{<5000 'k#':0>}", "[<5000 []>]"},
         {"'type':'object','required':[<6000 'k#'>]", "{<6000 'k#':0>}"},
         {"'type':'object','allOf':[{'properties':{<6000 'p#':{}>}}]", "{<6000 'k#':0>}"},
         {"'type':'object','anyOf':[<600 {'enum':[]}>,{}]", "{'a':[<600 0>]}"},
@@ -105,6 +104,21 @@ static void costly_definitions_are_rejected(void **state)
                    "{<200 'p#':''>}");
     assert_int_equal(f->err.code, TT_OK);
     assert_int_equal(tt_issues_total(&f->issues), 0);
+}
+
+/* Without issues, defaults are applied although the definition has not been validated. */
+static void defaulting_charges_for_wide_definitions(void **state)
+{
+    static const char spec[] =
+        "{'parameterDefinitions':{'p':{'type':'array','items':{<5000 'k#':0>}}},"
+        "'parameters':{'p':[<5000 []>]}}";
+    struct fixture *f = *state;
+    yyjson_doc *doc = NULL;
+    yyjson_val *parameters = NULL;
+    assert_int_equal(tt_json_read(f->arena, expand(f, spec), &doc, NULL), TT_OK);
+    assert_int_equal(
+        tt_parameters_read(f->arena, yyjson_doc_get_root(doc), NULL, NULL, &parameters, NULL),
+        TT_EINVALID);
 }
 
 /* Asserts that rejecting a value allocates little more than accepting it. */
@@ -173,6 +187,7 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(costly_definitions_are_rejected),
+        T(defaulting_charges_for_wide_definitions),
         T(dropped_causes_are_not_formatted),
         T(unchecked_definitions_are_not_used),
         T(field_sets_charge_for_the_larger_side),
