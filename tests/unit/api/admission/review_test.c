@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "api/admission/review.h"
+#include "api/admission/webhooks.h"
 #include "tests/support/store_fixture.h"
 
 #define CONFIGURATION(resource, name) "o/admissionregistration.k8s.io/" resource "//" name
@@ -400,35 +401,45 @@ static int register_object(struct bench *b, const char *resource, struct tt_str 
     return tt_admit_create(&b->admission, &object, &params, err);
 }
 
-/* Registers a webhook whose namespace selector excludes `count` values. */
-static int register_webhook(struct bench *b, int count, struct tt_err *err)
+/* Writes a webhook configuration whose namespace selector excludes `count` values. */
+static void write_webhook(struct tt_buf *text, int count)
 {
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, 1 << 16);
-    tt_buf_printf(&text, "{\"metadata\":{\"name\":\"w\"},\"webhooks\":[{"
-                         "\"name\":\"a.example.com\",\"sideEffects\":\"None\","
-                         "\"clientConfig\":{\"url\":\"https://a.example.com/\"},"
-                         "\"admissionReviewVersions\":[\"v1\"],\"namespaceSelector\":{"
-                         "\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"NotIn\","
-                         "\"values\":[\"b\"");
+    tt_buf_init(text, 1 << 16);
+    tt_buf_printf(text, "{\"metadata\":{\"name\":\"w\"},\"webhooks\":[{"
+                        "\"name\":\"a.example.com\",\"sideEffects\":\"None\","
+                        "\"clientConfig\":{\"url\":\"https://a.example.com/\"},"
+                        "\"admissionReviewVersions\":[\"v1\"],\"namespaceSelector\":{"
+                        "\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"NotIn\","
+                        "\"values\":[\"b\"");
     for (int i = 1; i < count; i++) {
-        tt_buf_printf(&text, ",\"b%d\"", i);
+        tt_buf_printf(text, ",\"b%d\"", i);
     }
-    tt_buf_printf(&text, "]}]}}]}");
-    return register_object(b, "validatingwebhookconfigurations", tt_buf_view(&text), err);
+    tt_buf_printf(text, "]}]}}]}");
 }
 
-/* Storing it would make every later write in the cluster fail. */
+/* Storing it would make every later write in the cluster fail. The schema rejects this one, and the
+ * trial load would reject it if the schema did not. */
 static void unloadable_configuration_is_rejected(void **state)
 {
     struct bench *b = *state;
-    struct tt_object map;
+    const char *resource = "validatingwebhookconfigurations";
+    const struct tt_kind *kind = tt_kinds_resource(b->kinds, TT_STR("admissionregistration.k8s.io"),
+                                                   TT_STR("v1"), tt_str_c(resource));
+    struct tt_object map, object;
     struct tt_err err;
+    TT_AUTO_BUF struct tt_buf small;
+    TT_AUTO_BUF struct tt_buf large;
+    write_webhook(&small, 2);
+    write_webhook(&large, 1000);
     tt_err_init(&err);
     assert_int_equal(create(b, &map, NULL), TT_OK);
-    assert_int_equal(register_webhook(b, 2, NULL), TT_OK);
-    assert_int_equal(register_webhook(b, 1000, &err), TT_EFORBIDDEN);
+    assert_int_equal(register_object(b, resource, tt_buf_view(&small), NULL), TT_OK);
+    assert_int_equal(tt_object_decode(kind, tt_buf_view(&large), TT_FIELDS_STRICT,
+                                      b->admission.causes, &object, NULL),
+                     TT_OK);
+    assert_int_equal(admission_webhooks_try(&b->admission, &object, &err), TT_EFORBIDDEN);
     assert_non_null(strstr(tt_err_cause(&err), "would be unable to load it"));
+    assert_int_equal(register_object(b, resource, tt_buf_view(&large), NULL), TT_EINVALID);
 }
 
 #define BOUND(more)                                                                                \
