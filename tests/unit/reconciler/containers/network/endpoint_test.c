@@ -315,8 +315,18 @@ static void rejected_update_still_removes_addresses(void **state)
 }
 
 #define APP_PORTS                                                                                  \
-    "\"ports\":[{\"name\":\"a\",\"port\":80,\"appProtocol\":\"not valid\"},"                       \
+    "\"ports\":[{\"name\":\"a\",\"port\":80,\"appProtocol\":\"replaced\"},"                        \
     "{\"name\":\"b\",\"port\":81,\"appProtocol\":\"kubernetes.io/h2c\"}]"
+
+/* Gives the first port of a Service or Endpoints a value that the API rejects. */
+static void invalidate_protocol(struct tt_object *object)
+{
+    yyjson_mut_val *subset = yyjson_mut_arr_get_first(tt_json_mut_get(object->root, "subsets"));
+    yyjson_mut_val *ports = subset != NULL ? tt_json_mut_get(subset, "ports")
+                                           : tt_json_mut_get(object->root, "spec.ports");
+    assert_true(tt_json_set_str(object->doc, yyjson_mut_arr_get_first(ports), "appProtocol",
+                                TT_STR("not valid")));
+}
 
 static void assert_only_valid_protocol(struct world *world, const char *group, const char *resource,
                                        const char *name)
@@ -344,6 +354,8 @@ static void invalid_stored_app_protocol_is_not_copied(void **state)
     world_create(world, "v1", "Endpoints", "default",
                  "{\"metadata\":{\"name\":\"m\"},\"subsets\":[{\"addresses\":[{\"ip\":\"192.0.2."
                  "7\"}]," APP_PORTS "}]}");
+    world_edit(world, world_ref("", "services", "default", "s"), invalidate_protocol);
+    world_edit(world, world_ref("", "endpoints", "default", "m"), invalidate_protocol);
     world_settle(world);
     assert_only_valid_protocol(world, "", "endpoints", "s");
     assert_only_valid_protocol(world, "discovery.k8s.io", "endpointslices", "m-mirror0");
