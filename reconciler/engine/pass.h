@@ -223,7 +223,7 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
 /* Records a Kubernetes Event about an object once the pass commits or its reconcile function fails.
- * `reason` must be static; the message is printf-style. Drops the Event if the object's kind is
+ * `reason` is copied, and the message is printf-style. Drops the Event if the object's kind is
  * unknown or the pass already has TT_PASS_EVENTS_MAX Events or 1 MiB of their text. */
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);

@@ -36,13 +36,13 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
                                        .component = pass->component != NULL ? pass->component
                                                                             : "tutti-server",
                                        .warning = type == TT_EVENT_WARNING,
-                                       .reason = reason,
                                        .message = tt_str(message, size)};
     if (pass->event_arena == NULL) {
         pass->event_arena = tt_arena_new(EVENT_ARENA_CHUNK, EVENT_ARENA_MAX);
     }
-    if (keep_text(pass, &note.ns) && keep_text(pass, &note.name) && keep_text(pass, &note.uid) &&
-        keep_text(pass, &note.message)) {
+    note.reason = tt_arena_strndup(pass->event_arena, reason, strlen(reason));
+    if (note.reason != NULL && keep_text(pass, &note.ns) && keep_text(pass, &note.name) &&
+        keep_text(pass, &note.uid) && keep_text(pass, &note.message)) {
         pass->events[pass->event_count++] = note;
     }
 }

@@ -72,9 +72,30 @@ static void conflicts_of_one_namespace_do_not_block_others(void **state)
     assert_int_equal(stats.written, 2);
 }
 
+/* A reason can come from the pass's arena, which is freed before the Event is recorded. */
+static void event_keeps_a_copy_of_its_reason(void **state)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", "a", "m");
+    struct world *world = world_new();
+    struct tt_view view;
+    char reason[] = "Failed";
+    (void)state;
+    world_create(world, "v1", "ConfigMap", "a", "{\"metadata\":{\"name\":\"m\"}}");
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    tt_pass_event(pass, &view, TT_EVENT_WARNING, reason, "text");
+    reason[0] = 'x';
+    tt_pass_keep_events(pass);
+    assert_int_equal(pass->event_count, 1);
+    assert_string_equal(pass->events[0].reason, "Failed");
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others)};
+        cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
+        cmocka_unit_test(event_keeps_a_copy_of_its_reason)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
