@@ -174,10 +174,9 @@ static void list_running(void *ctx, struct pod *pod, const struct rt_pod *observ
     }
     struct pod_usage *usage = usages_add(usages, pod);
     usage->memory = memory_of(eviction, pod);
-    for (size_t i = 0; meter != NULL && i < meter->part_count; i++) {
-        const char *cgroup = meter->parts[i].cgroup;
-        usage->pids += cgroup != NULL ? (int64_t)counters_read_pids(&eviction->host, cgroup) : 0;
-    }
+    char cgroup[POD_CGROUP_SIZE];
+    pod_cgroup_path(pod, cgroup);
+    usage->pids = (int64_t)meter_read_pids(meter, &eviction->host, cgroup);
 }
 
 static void subtract_memory(void *ctx, struct pod *pod, const struct rt_pod *observed)

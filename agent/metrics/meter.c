@@ -115,6 +115,17 @@ void meter_read(struct meter *meter, const struct counters_host *host, const str
     }
 }
 
+uint64_t meter_read_pids(const struct meter *meter, const struct counters_host *host,
+                         const char *pod_cgroup)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; meter != NULL && i < meter->part_count; i++) {
+        const char *cgroup = meter->parts[i].cgroup;
+        sum += cgroup != NULL ? counters_read_pids(host, cgroup) : 0;
+    }
+    return tt_u64_max(sum, counters_read_pids(host, pod_cgroup));
+}
+
 static uint64_t per_second(uint64_t amount, uint64_t elapsed_ns)
 {
     return (uint64_t)((tt_u128)amount * 1000000000 / elapsed_ns);

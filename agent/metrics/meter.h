@@ -46,6 +46,10 @@ void meter_add_part(struct meter *meter, const char *name, const char *id, int64
  * readings instead. Unreadable traffic is only marked as unknown. */
 void meter_read(struct meter *meter, const struct counters_host *host,
                 const struct tt_clock *clock);
+/* Returns the number of a pod's processes and threads: those in `pod_cgroup`, or the sum of the
+ * parts if the runtime has placed them elsewhere. `meter` may be NULL. */
+uint64_t meter_read_pids(const struct meter *meter, const struct counters_host *host,
+                         const char *pod_cgroup);
 /* Computes the CPU and network rates between two readings, with the memory usage at `to`. Returns
  * false if a reading is missing, a CPU counter decreased, or the interval is below 100 ms or above
  * TT_METRICS_SAMPLE_WINDOW_MAX_MS. */

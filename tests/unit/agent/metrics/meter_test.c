@@ -139,6 +139,27 @@ static void a_reset_counter_or_unreadable_container_is_unknown(void **state)
     assert_false(step(f, &sample));
 }
 
+static void processes_are_counted_in_a_pod_without_samples(void **state)
+{
+    const char *pod = "/k8s.io/ns-shop/pod-uid";
+    struct fixture *f = *state;
+    struct tt_metrics sample;
+    put_v2(f, 9000, 0, 0);
+    put(f, V2 "c1/pids.current", "7\n");
+    const struct counters_host host = counters_host(f->root);
+    assert_false(step(f, &sample));
+    assert_int_equal(meter_read_pids(f->meter, &host, pod), 7);
+
+    meter_reset(f->meter, "sandbox");
+    for (int i = 0; i <= TT_METRICS_CONTAINERS_MAX; i++) {
+        meter_add_part(f->meter, "app", "c1", 0);
+    }
+    put(f, V2 "pod-uid/pids.current", "5000\n");
+    assert_false(step(f, &sample));
+    assert_int_equal(meter_read_pids(f->meter, &host, pod), 5000);
+    assert_int_equal(meter_read_pids(NULL, &host, pod), 5000);
+}
+
 static void a_change_is_reported_undiluted(void **state)
 {
     struct fixture *f = *state;
@@ -188,6 +209,7 @@ int main(void)
         TEST(cgroup_v2_yields_rates),
         TEST(cgroup_v1_of_the_systemd_driver_is_found),
         TEST(a_reset_counter_or_unreadable_container_is_unknown),
+        TEST(processes_are_counted_in_a_pod_without_samples),
         TEST(a_change_is_reported_undiluted),
         TEST(the_node_excludes_idle_and_stolen_time),
     };
