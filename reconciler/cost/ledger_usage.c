@@ -27,6 +27,21 @@ static int64_t excess_cost(const struct tt_prices *prices, yyjson_val *container
     return tt_money_scale(rate, (int64_t)tt_u64_min(hour->replica_s, INT64_MAX), 3600);
 }
 
+/* Returns the container or init container called `name`, or NULL if the pod spec has none. */
+static yyjson_val *find_container(yyjson_val *spec, const char *name)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        yyjson_arr_iter containers = yyjson_arr_iter_with(yyjson_obj_get(spec, lists[i]));
+        for (yyjson_val *container; (container = yyjson_arr_iter_next(&containers)) != NULL;) {
+            if (tt_str_eq_c(tt_json_get_str(container, "name"), name)) {
+                return container;
+            }
+        }
+    }
+    return NULL;
+}
+
 int ledger_usage_charge(struct tt_pass *pass, const struct tt_prices *prices,
                         const struct tt_ledger_target *target, yyjson_val *object,
                         struct tt_err *err)
@@ -34,25 +49,22 @@ int ledger_usage_charge(struct tt_pass *pass, const struct tt_prices *prices,
     TT_AUTO_FREE struct tt_usage_hour *hours = tt_xmalloc(TT_USAGE_HOURS_MAX * sizeof *hours);
     struct tt_usage_query query = {
         .workload = {.ns = target->ns, .kind = target->kind, .name = target->name},
+        .container = TT_STR(TT_USAGE_ALL_CONTAINERS),
         .from_hour = pass->now_ms / TT_HOUR_MS - HOURS};
     int64_t costs[HOURS] = {0};
-    yyjson_arr_iter containers =
-        yyjson_arr_iter_with(tt_json_get(tt_price_pod_spec(object), "containers"));
-    for (yyjson_val *container; (container = yyjson_arr_iter_next(&containers)) != NULL;) {
-        size_t count;
-        query.container = tt_json_get_str(container, "name");
-        int r = tt_pass_usage(pass, &query, hours, &count, err);
-        if (r != TT_OK) {
-            return r;
-        }
-        for (const struct tt_usage_hour *h = hours;
-             h < hours + count && h->hour - query.from_hour < HOURS; h++) {
-            int64_t *cost = &costs[h->hour - query.from_hour];
-            *cost = tt_money_add(*cost, excess_cost(prices, container, "cpu",
-                                                    h->cpu_average_nanocores / 1000000, h));
-            *cost = tt_money_add(
-                *cost, excess_cost(prices, container, "memory", h->memory_average_bytes, h));
-        }
+    size_t count;
+    int r = tt_pass_usage(pass, &query, hours, &count, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    for (const struct tt_usage_hour *h = hours;
+         h < hours + count && h->hour - query.from_hour < HOURS; h++) {
+        yyjson_val *container = find_container(tt_price_pod_spec(object), h->container);
+        int64_t *cost = &costs[h->hour - query.from_hour];
+        *cost = tt_money_add(
+            *cost, excess_cost(prices, container, "cpu", h->cpu_average_nanocores / 1000000, h));
+        *cost = tt_money_add(*cost,
+                             excess_cost(prices, container, "memory", h->memory_average_bytes, h));
     }
     return costs[0] > 0 || costs[1] > 0
                ? tt_pass_ledger_charge(pass, target, query.from_hour, costs, HOURS, err)

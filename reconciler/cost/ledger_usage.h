@@ -10,8 +10,9 @@
 #include "reconciler/engine/cost/ledger.h"
 
 /* Charges the ledger for each container's average usage beyond its request (its limit if it has no
- * request) in the last two whole hours, skipping hours up to the last one charged. Ignores init
- * containers and usage without a price. `object` is the workload that `target` describes. */
+ * request) in the last two whole hours, skipping hours up to the last one charged. A container
+ * that `object` does not declare has no request. Ignores usage without a price. `object` is the
+ * workload that `target` describes. */
 int ledger_usage_charge(struct tt_pass *pass, const struct tt_prices *prices,
                         const struct tt_ledger_target *target, yyjson_val *object,
                         struct tt_err *err) TT_MUST_USE;

@@ -1,4 +1,4 @@
-/* Collects one container's summaries from a workload's daily rows. Missing rows are skipped. */
+/* Collects the selected summaries from a workload's daily rows. Missing rows are skipped. */
 #include "reconciler/engine/pass_usage.h"
 
 #include "base/intmath.h"
@@ -12,8 +12,12 @@ struct collector {
 static void collect(void *ctx, const struct tt_usage_hour *hour)
 {
     struct collector *collector = ctx;
-    if (hour->hour >= collector->query->from_hour && collector->count < TT_USAGE_HOURS_MAX &&
-        tt_str_eq_c(collector->query->container, hour->container)) {
+    struct tt_str container = collector->query->container;
+    bool is_selected = tt_str_eq_c(container, TT_USAGE_ALL_CONTAINERS)
+                           ? hour->container[0] != '\0'
+                           : tt_str_eq_c(container, hour->container);
+    if (is_selected && hour->hour >= collector->query->from_hour &&
+        collector->count < TT_USAGE_HOURS_MAX) {
         collector->hours[collector->count++] = *hour;
     }
 }

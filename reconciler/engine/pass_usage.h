@@ -9,6 +9,9 @@
 #include "model/metrics/usage.h"
 #include "reconciler/engine/pass.h"
 
+/* As the container of a query, selects the summaries of all containers but not of whole pods. */
+#define TT_USAGE_ALL_CONTAINERS "*"
+
 struct tt_usage_query {
     /* The top-level controller of the pods: a Deployment or CronJob rather than its ReplicaSets or
      * Jobs. A pod without a controller has the kind "Pod", and a node the kind "Node". */

@@ -198,19 +198,14 @@ static void allocation_adds_up_and_idle_is_never_negative(void **state)
            "\"overhead\":1.000000000,\"excess\":20.000000000");
 }
 
-/* Runs a Deployment that requests `cores` for 4.5 hours. It uses 0.5 cores in the first hour and 3
- * in the second. */
-static void run_with_usage(struct world *world, int cores)
+/* Stores the usage of the Deployment dev/web, and runs it for 4.5 hours. */
+static void run_with_hours(struct world *world, const struct tt_usage_hour *hours, size_t count)
 {
     const struct tt_workload_ref web = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
-    const struct tt_usage_hour hours[] = {
-        {"c", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 500000000},
-        {"c", MONDAY / TT_HOUR_MS + 1, 3600, 3600, .cpu_average_nanocores = 3000000000}};
     char id[TT_USAGE_ID_SIZE];
     TT_AUTO_BUF struct tt_buf row;
-    create_deployment(world, "dev", cores);
     tt_buf_init(&row, 4096);
-    assert_true(tt_usage_row_merge(TT_STR(""), hours, 2, &row));
+    assert_true(tt_usage_row_merge(TT_STR(""), hours, count, &row));
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_put_row(pass, TT_STR(TT_USAGE_TABLE),
                                      tt_usage_row_id(&web, MONDAY / TT_DAY_MS, id), &row, NULL),
@@ -222,10 +217,40 @@ static void run_with_usage(struct world *world, int cores)
     }
 }
 
+/* Runs a Deployment that requests `cores` for 4.5 hours. It uses 0.5 cores in the first hour and 3
+ * in the second. */
+static void run_with_usage(struct world *world, int cores)
+{
+    const struct tt_usage_hour hours[] = {
+        {"c", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 500000000},
+        {"c", MONDAY / TT_HOUR_MS + 1, 3600, 3600, .cpu_average_nanocores = 3000000000}};
+    create_deployment(world, "dev", cores);
+    run_with_hours(world, hours, 2);
+}
+
 static void usage_beyond_the_request_is_charged_once(void **state)
 {
     run_with_usage(*state, 1);
     expect(*state, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":6.500000000");
+}
+
+static void usage_of_sidecars_and_undeclared_containers_is_charged(void **state)
+{
+    struct world *world = *state;
+    const struct tt_usage_hour hours[] = {
+        {"", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 23000000000},
+        {"adopted", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 20000000000},
+        {"sidecar", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 3000000000}};
+    world_create(world, "apps/v1", "Deployment", "dev",
+                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":"
+                 "{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"initContainers\":[{"
+                 "\"name\":\"sidecar\",\"image\":\"i\",\"restartPolicy\":\"Always\","
+                 "\"resources\":{\"requests\":{\"cpu\":\"1\"}}}]}}}}");
+    set_status(world, world_ref("apps", "deployments", "dev", "web"), "{\"replicas\":1}");
+    world_settle(world);
+    run_with_hours(world, hours, 3);
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":26.500000000");
 }
 
 static void usage_without_requests_is_exported(void **state)
@@ -412,6 +437,7 @@ int main(void)
         TEST(new_price_applies_from_its_start_date),
         TEST(allocation_adds_up_and_idle_is_never_negative),
         TEST(usage_beyond_the_request_is_charged_once),
+        TEST(usage_of_sidecars_and_undeclared_containers_is_charged),
         TEST(usage_without_requests_is_exported),
         TEST(server_that_is_a_node_is_billed_once),
         TEST(account_of_another_controller_closes_with_its_owner_and_expires),
