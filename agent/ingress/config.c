@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "agent/ingress/runtime.h"
+#include "agent/network/proxy/owners.h"
 #include "base/cidr.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/virtual_host.h"
@@ -108,8 +109,10 @@ static void free_declared(void *value)
     }
 }
 
-void ingress_config_init(struct ingress_config *config, const char *listen, bool is_shared)
+void ingress_config_init(struct ingress_config *config, const struct services *services,
+                         const char *listen, bool is_shared)
 {
+    config->services = services;
     config->domains = tt_map_new(INGRESS_FILE_SIZE_MAX, free_declared);
     for (size_t i = 0; i < INGRESS_FILE_COUNT; i++) {
         tt_buf_init(&config->files[i], INGRESS_FILE_SIZE_MAX);
@@ -140,7 +143,8 @@ static void add_route(struct ingress_config *config, struct tt_str host, struct 
     }
     if (port > 0 && port <= UINT16_MAX && tt_cidr_parse(TT_STR(TT_SERVICE_RANGE_TEXT), &services) &&
         tt_ipv4_parse(tt_json_get_str(route, "address"), &address) &&
-        tt_cidr_has(services, address)) {
+        tt_cidr_has(services, address) &&
+        owners_has_cluster_ip(config->services, namespace, address)) {
         tt_ipv4_format(address, text);
     }
     tt_buf_printf(&config->files[INGRESS_ROUTES], "%s%.*s|%.*s%s %s:%u:%.*s:%s\n",

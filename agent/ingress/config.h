@@ -9,6 +9,7 @@
 #ifndef AGENT_INGRESS_CONFIG_H
 #define AGENT_INGRESS_CONFIG_H
 
+#include "agent/network/services.h"
 #include "base/map.h"
 #include "lib/json/json.h"
 
@@ -29,20 +30,23 @@ enum ingress_file {
 };
 struct ingress_config {
     struct tt_buf files[INGRESS_FILE_COUNT];
-    struct tt_map *domains; /* owned; the declared hosts, by their parent domain */
+    const struct services *services; /* borrowed */
+    struct tt_map *domains;          /* owned; the declared hosts, by their parent domain */
 };
 extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
 
 /* Initializes a configuration without hosts that listens on the IPv4 address `listen`. If
  * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free. */
-void ingress_config_init(struct ingress_config *config, const char *listen, bool is_shared);
+void ingress_config_init(struct ingress_config *config, const struct services *services,
+                         const char *listen, bool is_shared);
 /* Declares the VirtualHost with this `spec`, which must outlive `config`. Declare all hosts before
  * adding any, so that a wildcard's certificate is not presented for another namespace's host. */
 void ingress_config_declare(struct ingress_config *config, yyjson_val *spec);
 /* Adds the VirtualHost with this `spec`. Unless `is_served` is set, its requests receive 404, so
- * that they do not reach a wildcard. A route whose backend is not a cluster IP and port responds
- * with 503. `certificate` is a file name or NULL, and is ignored for the host "*". Returns false if
- * the certificate is omitted because its wildcard covers too many hosts of other namespaces. */
+ * that they do not reach a wildcard. A route responds with 503 unless its backend is a port and a
+ * cluster IP of the host's namespace. `certificate` is a file name or NULL, and is ignored for the
+ * host "*". Returns false if the certificate is omitted because its wildcard covers too many hosts
+ * of other namespaces. */
 bool ingress_config_add(struct ingress_config *config, yyjson_val *spec, bool is_served,
                         const char *certificate);
 void ingress_config_fini(struct ingress_config *config);

@@ -1,5 +1,6 @@
 /* Each sync writes the files if something changed, and reloads HAProxy if it could not apply them
- * at runtime. Until the Node and all VirtualHosts are known, HAProxy runs with the stored files.
+ * at runtime. Until the Node, all VirtualHosts and all Services are known, HAProxy runs with the
+ * stored files.
  *
  * A certificate's file is named after the UID of its VirtualHost. It therefore survives an invalid
  * update of the Secret, and is never passed on to the next owner of the host. */
@@ -12,6 +13,7 @@
 
 #include "agent/ingress/config.h"
 #include "agent/ingress/haproxy.h"
+#include "agent/network/proxy/owners.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
 #include "base/file.h"
@@ -50,6 +52,8 @@ struct host {
 struct ingress {
     const struct agent_options *options;
     struct tt_tls_context *tls;
+    const struct services *services;
+    uint64_t services_version; /* owners_version at the last sync */
     char dir[HAPROXY_PATH_SIZE - FILE_NAME_SIZE - 1];
     struct tt_loop *loop; /* owned */
     struct tt_api_client *client;
@@ -273,7 +277,7 @@ static const char *generate(const struct ingress *ingress, struct ingress_config
         }
     }
     qsort(hosts, count, sizeof *hosts, compare_hosts);
-    ingress_config_init(ret_config, ingress->options->ingress_listen, is_shared);
+    ingress_config_init(ret_config, ingress->services, ingress->options->ingress_listen, is_shared);
     for (size_t i = 0; i < count; i++) {
         ingress_config_declare(ret_config, ((const struct host *)hosts[i])->spec);
     }
@@ -398,7 +402,11 @@ static void sync_fired(struct tt_timer *timer)
 {
     struct ingress *ingress = TT_CONTAINER_OF(timer, struct ingress, timer);
     uint64_t now_ms = tt_loop_now_ms(ingress->loop);
-    bool is_synced = ingress->node != NULL && tt_informer_is_synced(ingress->informers[0]);
+    uint64_t version = owners_version(ingress->services);
+    bool is_synced =
+        ingress->node != NULL && tt_informer_is_synced(ingress->informers[0]) && version > 0;
+    ingress->is_dirty |= version != ingress->services_version;
+    ingress->services_version = version;
     ingress->sync_at_ms = UINT64_MAX;
     if (is_synced && ingress->is_dirty) {
         select_hosts(ingress);
@@ -574,7 +582,7 @@ static void loop_stopping(void *ctx)
 }
 
 int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
-                struct ingress **ret_ingress, struct tt_err *err)
+                const struct services *services, struct ingress **ret_ingress, struct tt_err *err)
 {
     struct ingress *ingress = TT_NEW(struct ingress);
     const struct tt_loop_config loop = {.name = "ingress",
@@ -585,6 +593,7 @@ int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
                                         .ctx = ingress};
     ingress->options = options;
     ingress->tls = tls;
+    ingress->services = services;
     ingress->sync_at_ms = UINT64_MAX;
     ingress->hosts = tt_map_new(HOSTS_MAX, free_host);
     ingress->node_arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);

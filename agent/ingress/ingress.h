@@ -3,7 +3,7 @@
  *
  * It has its own thread and API connection, because writing files and starting HAProxy block.
  *
- * Ownership: borrows the options and the TLS context; owns its thread.
+ * Ownership: borrows the options, the TLS context and the Service table; owns its thread.
  * Thread: call these functions from another thread.
  * Errors: ingress_new reports permanent errors; others are logged and retried. */
 #ifndef AGENT_INGRESS_INGRESS_H
@@ -13,8 +13,10 @@
 #include "api/client/api_client.h"
 
 struct ingress;
+struct services;
 int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
-                struct ingress **ret_ingress, struct tt_err *err) TT_MUST_USE;
+                const struct services *services, struct ingress **ret_ingress,
+                struct tt_err *err) TT_MUST_USE;
 /* Stops the thread and frees `ingress`. HAProxy keeps running. Accepts NULL. */
 void ingress_free(struct ingress *ingress);
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/cidr.h"
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "base/json.h"
@@ -252,4 +253,30 @@ void cni_server_close(struct cni_server *server)
     }
     tt_timer_close(&server->pause, NULL);
     uv_close((uv_handle_t *)&server->listener, NULL);
+}
+
+void cni_write_result(const struct cni_request *request, const struct pod_link *link,
+                      struct tt_buf *out)
+{
+    struct tt_json_writer json;
+    char text[TT_CIDR_TEXT_SIZE];
+    tt_json_begin(&json, out);
+    tt_json_object(&json, NULL);
+    tt_json_c(&json, "cniVersion", "1.0.0");
+    tt_json_array(&json, "interfaces");
+    tt_json_object(&json, NULL);
+    tt_json_str(&json, "name", request->interface);
+    tt_json_str(&json, "sandbox", request->namespace);
+    tt_json_object_end(&json);
+    tt_json_array_end(&json);
+    tt_json_array(&json, "ips");
+    tt_json_object(&json, NULL);
+    tt_cidr_format((struct tt_cidr){link->address, 32}, text);
+    tt_json_c(&json, "address", text);
+    tt_ipv4_format(link->gateway, text);
+    tt_json_c(&json, "gateway", text);
+    tt_json_u64(&json, "interface", 0);
+    tt_json_object_end(&json);
+    tt_json_array_end(&json);
+    tt_json_object_end(&json);
 }

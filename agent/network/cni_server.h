@@ -12,6 +12,7 @@
 #ifndef AGENT_NETWORK_CNI_SERVER_H
 #define AGENT_NETWORK_CNI_SERVER_H
 
+#include "agent/network/pod_link.h"
 #include "base/loop.h"
 #include "lib/json/json.h"
 
@@ -47,5 +48,8 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
 /* Closes the CNI server's listener and connections. Call only if cni_server_start succeeded.
  * Closing is asynchronous, so `server` must stay valid until the loop exits. */
 void cni_server_close(struct cni_server *server);
+/* Appends the result of an ADD call that has connected the pod through `link`. */
+void cni_write_result(const struct cni_request *request, const struct pod_link *link,
+                      struct tt_buf *out);
 
 #endif

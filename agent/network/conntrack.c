@@ -11,7 +11,10 @@
 #include "agent/network/netlink.h"
 #include "base/file.h"
 
-enum { SYSCTL_SIZE_MAX = 64 };
+enum {
+    SYSCTL_SIZE_MAX = 64,
+    FILTER_IP_SRC = 1 /* CTA_FILTER_F_CTA_IP_SRC, which the kernel's headers do not export */
+};
 
 static uint32_t number_of(struct tt_str value)
 {
@@ -38,7 +41,20 @@ static int add_entry(void *ctx, struct tt_str body)
     return tt_map_set(ctx, tt_str((const char *)&address, sizeof address), ctx, NULL);
 }
 
-static int visit_entries(netlink_visit *visit, void *ctx, struct tt_err *err)
+static void add_endpoint_filter(struct netlink *netlink, uint32_t endpoint)
+{
+    size_t tuple = netlink_nest(netlink, CTA_TUPLE_REPLY | NLA_F_NESTED, NULL, 0);
+    size_t addresses = netlink_nest(netlink, CTA_TUPLE_IP | NLA_F_NESTED, NULL, 0);
+    netlink_u32(netlink, CTA_IP_V4_SRC, htonl(endpoint));
+    netlink_nest_end(netlink, addresses);
+    netlink_nest_end(netlink, tuple);
+    size_t filter = netlink_nest(netlink, CTA_FILTER | NLA_F_NESTED, NULL, 0);
+    netlink_u32(netlink, CTA_FILTER_REPLY_FLAGS, FILTER_IP_SRC);
+    netlink_nest_end(netlink, filter);
+}
+
+/* Visits all entries. Unless `endpoint` is 0, Linux 5.8 and later omit those of other endpoints. */
+static int visit_entries(uint32_t endpoint, netlink_visit *visit, void *ctx, struct tt_err *err)
 {
     struct netlink netlink;
     const struct nfgenmsg header = {.nfgen_family = AF_INET};
@@ -48,6 +64,9 @@ static int visit_entries(netlink_visit *visit, void *ctx, struct tt_err *err)
     }
     netlink_begin(&netlink, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP, &header,
                   sizeof header);
+    if (endpoint != 0) {
+        add_endpoint_filter(&netlink, endpoint);
+    }
     r = netlink_dump(&netlink, visit, ctx, err);
     netlink_close(&netlink);
     return r == TT_OK ? TT_OK : TT_WRAP(err, r, "list the tracked connections");
@@ -55,7 +74,7 @@ static int visit_entries(netlink_visit *visit, void *ctx, struct tt_err *err)
 
 int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err)
 {
-    return visit_entries(add_entry, addresses, err);
+    return visit_entries(0, add_entry, addresses, err);
 }
 
 struct deletion {
@@ -112,7 +131,36 @@ int conntrack_delete_udp(bool (*is_stale)(void *ctx, const struct conntrack_flow
     if (r != TT_OK) {
         return r;
     }
-    r = visit_entries(delete_if_stale, &deletion, err);
+    r = visit_entries(0, delete_if_stale, &deletion, err);
+    netlink_close(&deletion.netlink);
+    return r;
+}
+
+struct endpoint_deletion {
+    struct netlink netlink; /* for deletions */
+    uint32_t endpoint;
+};
+
+static int delete_if_translated(void *ctx, struct tt_str body)
+{
+    struct endpoint_deletion *deletion = ctx;
+    struct tt_str entry = tt_str_skip(body, sizeof(struct nfgenmsg));
+    struct tt_str reply = netlink_find(netlink_find(entry, CTA_TUPLE_REPLY), CTA_TUPLE_IP);
+    if ((number_of(netlink_find(entry, CTA_STATUS)) & IPS_DST_NAT) != 0 &&
+        number_of(netlink_find(reply, CTA_IP_V4_SRC)) == deletion->endpoint) {
+        delete_entry(&deletion->netlink, netlink_find(entry, CTA_TUPLE_ORIG));
+    }
+    return TT_OK;
+}
+
+int conntrack_delete_endpoint(uint32_t endpoint, struct tt_err *err)
+{
+    struct endpoint_deletion deletion = {.endpoint = endpoint};
+    int r = netlink_open_netfilter(&deletion.netlink, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = visit_entries(endpoint, delete_if_translated, &deletion, err);
     netlink_close(&deletion.netlink);
     return r;
 }
@@ -149,7 +197,7 @@ int conntrack_count_sources(const struct tt_map *sources, uint64_t *ret_total, s
     if (r != TT_OK) {
         return r;
     }
-    r = visit_entries(count_entry, &counter, err);
+    r = visit_entries(0, count_entry, &counter, err);
     netlink_close(&counter.netlink);
     *ret_total = counter.total;
     return r;

@@ -16,6 +16,7 @@
 #include "agent/network/activators.h"
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"
+#include "agent/network/conntrack.h"
 #include "agent/network/dns_server.h"
 #include "agent/network/isolation.h"
 #include "agent/network/node_link.h"
@@ -24,11 +25,11 @@
 #include "agent/network/plugin_files.h"
 #include "agent/network/pod_link.h"
 #include "agent/network/pod_rules.h"
+#include "agent/network/proxy/owners.h"
 #include "agent/network/proxy/proxy.h"
 #include "agent/network/services.h"
 #include "agent/network/throttle.h"
 #include "api/client/informer.h"
-#include "base/json.h"
 #include "base/log.h"
 #include "model/kinds/core/service_range.h"
 
@@ -39,6 +40,7 @@ enum {
     BATCH_MS = 5,
     CONNECTIONS_MAX = 2,
     INFORMERS = 5,
+    SERVICE_INFORMER = 1,
     STALL_MS = 1000, /* this thread is expected to block */
     RANGE_BITS_MIN = 8,
     RANGE_BITS_MAX = 29,
@@ -91,32 +93,6 @@ static void path_in(const struct network *network, const char *name, char out[PA
 
 /* ---- CNI calls ---- */
 
-static void write_result(const struct cni_request *request, const struct pod_link *link,
-                         struct tt_buf *out)
-{
-    struct tt_json_writer json;
-    char text[TT_CIDR_TEXT_SIZE];
-    tt_json_begin(&json, out);
-    tt_json_object(&json, NULL);
-    tt_json_c(&json, "cniVersion", "1.0.0");
-    tt_json_array(&json, "interfaces");
-    tt_json_object(&json, NULL);
-    tt_json_str(&json, "name", request->interface);
-    tt_json_str(&json, "sandbox", request->namespace);
-    tt_json_object_end(&json);
-    tt_json_array_end(&json);
-    tt_json_array(&json, "ips");
-    tt_json_object(&json, NULL);
-    tt_cidr_format((struct tt_cidr){link->address, 32}, text);
-    tt_json_c(&json, "address", text);
-    tt_ipv4_format(link->gateway, text);
-    tt_json_c(&json, "gateway", text);
-    tt_json_u64(&json, "interface", 0);
-    tt_json_object_end(&json);
-    tt_json_array_end(&json);
-    tt_json_object_end(&json);
-}
-
 static struct isolation_target target_of(const struct network *network, struct ruleset *rules)
 {
     return (struct isolation_target){.pods = network->attachments,
@@ -145,6 +121,26 @@ static int commit_rules(struct network *network, const struct isolation_target *
     return r;
 }
 
+static int apply_changes(struct network *network, struct ruleset *rules, bool is_new,
+                         struct tt_err *err)
+{
+    const struct peers_local own = {.node = network->own,
+                                    .gateway = attachments_gateway(network->attachments),
+                                    .rules = rules,
+                                    .table = network->table};
+    peers_apply(network->peers, &own, is_new);
+    services_set_node(network->services, network->config.node_name, own.node.address, own.gateway);
+    uint64_t began_ns = tt_clock_thread_ns();
+    int r = services_apply(network->services, rules, network->table, is_new, err);
+    const struct isolation_target target = target_of(network, rules);
+    network->is_dirty = r != TT_OK;
+    r = r != TT_OK ? r : commit_rules(network, &target, began_ns, err);
+    if (r == TT_OK) {
+        service_proxy_sync(network->proxy);
+    }
+    return r;
+}
+
 static int detach(struct network *network, struct tt_str sandbox, struct tt_err *err)
 {
     char name[IFNAMSIZ];
@@ -160,7 +156,8 @@ static int detach(struct network *network, struct tt_str sandbox, struct tt_err 
         r = commit_rules(network, &target, tt_clock_thread_ns(), err);
         service_proxy_sync_pod(network->proxy, pod);
     }
-    if (r == TT_OK) { /* the address is now safe to reuse */
+    if (r == TT_OK && pod != NULL) { /* the address is now safe to reuse */
+        (void)owners_set_pod(network->services, pod->address, NULL); /* the next sync applies it */
         attachments_remove(network->attachments, sandbox);
     }
     return r;
@@ -175,8 +172,18 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     const struct isolation_target target = target_of(network, network->rules);
     int r = pod_rules_put(network->rules, network->table, pod, err);
     r = r != TT_OK ? r : isolation_add_pod(network->isolation, pod, &target, err);
-    r = r != TT_OK ? r : commit_rules(network, &target, tt_clock_thread_ns(), err);
-    r = r != TT_OK ? r : pod_link_remove(link->name, err); /* left by an interrupted attempt */
+    if (r != TT_OK) {
+        return r;
+    }
+    r = owners_set_pod(network->services, pod->address, pod->name)
+            ? apply_changes(network, network->rules, false, err)
+            : commit_rules(network, &target, tt_clock_thread_ns(), err);
+    if (r != TT_OK) {
+        return r;
+    }
+    /* A retransmitted SYN keeps the endpoint that earlier rules have chosen for it. */
+    TT_IGNORE(conntrack_delete_endpoint(pod->address, NULL)); /* the pod must start regardless */
+    r = pod_link_remove(link->name, err);                     /* left by an interrupted attempt */
     return r != TT_OK ? r : pod_link_add(link, err);
 }
 
@@ -208,7 +215,7 @@ static int attach(struct network *network, const struct cni_request *request,
     (void)close(link.namespace_fd); /* the interface is set up by now */
     if (r == TT_OK) {
         service_proxy_sync_pod(network->proxy, pod);
-        write_result(request, &link, response);
+        cni_write_result(request, &link, response);
     }
     return r;
 }
@@ -322,26 +329,6 @@ void network_wait_drained(struct network *network, struct network_request *reque
 
 /* ---- the node ---- */
 
-static int apply_changes(struct network *network, struct ruleset *rules, bool is_new,
-                         struct tt_err *err)
-{
-    const struct peers_local own = {.node = network->own,
-                                    .gateway = attachments_gateway(network->attachments),
-                                    .rules = rules,
-                                    .table = network->table};
-    peers_apply(network->peers, &own, is_new);
-    services_set_node(network->services, network->config.node_name, own.node.address, own.gateway);
-    uint64_t began_ns = tt_clock_thread_ns();
-    int r = services_apply(network->services, rules, network->table, is_new, err);
-    const struct isolation_target target = target_of(network, rules);
-    network->is_dirty = r != TT_OK;
-    r = r != TT_OK ? r : commit_rules(network, &target, began_ns, err);
-    if (r == TT_OK) {
-        service_proxy_sync(network->proxy);
-    }
-    return r;
-}
-
 static int rebuild_rules(struct network *network, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf base;
@@ -355,6 +342,7 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
     int r = TT_OK;
     while (r == TT_OK && (pod = attachments_next(network->attachments, &cursor)) != NULL) {
         throttle_add_pod(network->throttle, pod->address, tt_str_c(pod->name));
+        (void)owners_set_pod(network->services, pod->address, pod->name); /* all are applied */
         r = pod_rules_put(rules, network->table, pod, err);
     }
     r = r != TT_OK ? r : apply_changes(network, rules, true, err);
@@ -557,6 +545,10 @@ static void synced(void *ctx)
         count += is_waived || tt_informer_is_synced(network->informers[i]) ? 1 : 0;
     }
     network->synced_count = count;
+    if (network->informer_count > SERVICE_INFORMER &&
+        tt_informer_is_synced(network->informers[SERVICE_INFORMER])) {
+        owners_set_synced(network->services);
+    }
     sync_network(network);
 }
 
@@ -633,6 +625,11 @@ static void limits_changed(void *ctx)
     struct network *network = ctx;
     network->is_dirty = true;
     sync_network(network);
+}
+
+const struct services *network_services(const struct network *network)
+{
+    return network->services;
 }
 
 void network_write_metrics(struct network *network, struct tt_buf *out)

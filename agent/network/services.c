@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "agent/network/proxy/flows.h"
+#include "agent/network/proxy/owners.h"
 #include "agent/network/proxy/rules.h"
 #include "base/cidr.h"
 #include "base/log.h"
@@ -90,7 +91,13 @@ static bool is_valid_endpoint(uint32_t address)
     return first != 0 && first != 127 && first < 224 && address >> 16 != (169u << 8 | 254u);
 }
 
-static void read_endpoints(yyjson_val *endpoints, struct slice *slice)
+static bool is_pod_in(yyjson_val *target, struct tt_str ns)
+{
+    return tt_str_eq_c(tt_json_get_str(target, "kind"), "Pod") &&
+           tt_str_eq(tt_json_get_str(target, "namespace"), ns);
+}
+
+static void read_endpoints(yyjson_val *endpoints, struct tt_str ns, struct slice *slice)
 {
     size_t index;
     size_t count;
@@ -109,6 +116,7 @@ static void read_endpoints(yyjson_val *endpoints, struct slice *slice)
             is_valid_endpoint(endpoint.address) && slice->endpoint_count < SERVICE_ENDPOINTS_MAX) {
             struct tt_str host = tt_json_get_str(from, "hostname");
             endpoint.host = host.len > 0 ? tt_str_xdup(host) : NULL;
+            endpoint.is_own_pod = is_pod_in(yyjson_obj_get(from, "targetRef"), ns);
             slice->endpoints[slice->endpoint_count++] = endpoint;
         }
     }
@@ -152,6 +160,7 @@ static void service_free(void *value)
     tt_free(service->key);
     tt_free(service->ports.all);
     tt_free(service->external_name);
+    tt_free(service->pod_addresses);
     external_fini(&service->external);
     tt_free(service);
 }
@@ -184,7 +193,7 @@ static struct service *ensure_service(struct services *services, struct tt_str k
     return service;
 }
 
-static void mark_changed(struct services *services, struct service *service)
+void services_mark_changed(struct services *services, struct service *service)
 {
     if (tt_list_empty(&service->changed)) {
         tt_list_push_back(&services->changed, &service->changed);
@@ -219,7 +228,7 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
     flows_mark_service(services, service); /* the addresses that it may lose */
     write_lock(services);
-    service->address = read_cluster_ip(spec, ns, tt_str_c(service->key));
+    owners_set_cluster_ip(services, service, read_cluster_ip(spec, ns, tt_str_c(service->key)));
     /* externalName can be left over after the type changes. */
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
                               ? tt_json_get_str(spec, "externalName")
@@ -236,7 +245,7 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
     write_unlock(services);
     external_read(service, object);
     (void)external_probe(service, services->address); /* it has changed anyway */
-    mark_changed(services, service);
+    services_mark_changed(services, service);
 }
 
 static void replace_slice(struct services *services, struct tt_str ns, struct tt_str name,
@@ -246,7 +255,7 @@ static void replace_slice(struct services *services, struct tt_str ns, struct tt
     struct tt_str key = key_of(ns, name, text);
     struct slice *old = tt_map_get(services->slices, key);
     if (old != NULL) {
-        mark_changed(services, old->service);
+        services_mark_changed(services, old->service);
         (void)tt_map_remove(services->slices, key); /* always present */
     }
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
@@ -264,8 +273,8 @@ static void replace_slice(struct services *services, struct tt_str ns, struct tt
     }
     tt_list_push_back(&slice->service->slices, &slice->link);
     read_ports(yyjson_obj_get(object, "ports"), &slice->ports);
-    read_endpoints(yyjson_obj_get(object, "endpoints"), slice);
-    mark_changed(services, slice->service);
+    read_endpoints(yyjson_obj_get(object, "endpoints"), ns, slice);
+    services_mark_changed(services, slice->service);
 }
 
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
@@ -287,7 +296,7 @@ bool services_set_mode(struct services *services, struct tt_str key, enum servic
         return false;
     }
     service->mode = mode;
-    mark_changed(services, service);
+    services_mark_changed(services, service);
     return true;
 }
 
@@ -306,7 +315,7 @@ void services_probe_ports(struct services *services)
     void *value;
     while (tt_map_next(services->all, &cursor, &key, &value)) {
         if (external_probe(value, services->address)) {
-            mark_changed(services, value);
+            services_mark_changed(services, value);
         }
     }
 }
@@ -449,20 +458,6 @@ size_t services_hosts(const struct services *services, uint32_t address, struct 
         }
     }
     return count;
-}
-
-const char *services_owner(const struct services *services, uint32_t address)
-{
-    size_t at = 0;
-    struct tt_str key;
-    void *value;
-    while (tt_map_next(services->all, &at, &key, &value)) {
-        const struct service *service = value;
-        if (service->exists && service->address == address && address != 0) {
-            return service->key;
-        }
-    }
-    return NULL;
 }
 
 /* ---- environment variables ---- */
@@ -666,6 +661,7 @@ static int put_rules(struct services *services, struct service *service, struct 
     bool is_complete = tt_buf_ok(&all.add) && tt_buf_ok(&all.remove);
     pacer_add(services->pacer, namespace_of(service), all.size);
     service->frontends = service_rules_frontends(service);
+    owners_record_rules(service);
     if (!charge_rules(services, service, is_complete ? all.size : 2 * RULES_SIZE_MAX) ||
         all.add.len == 0) {
         ruleset_drop(rules, "service", tt_str_c(service->key));
@@ -696,7 +692,7 @@ static int apply_service(struct services *services, struct service *service, str
 {
     int r = put_rules(services, service, rules, table, err);
     if (r != TT_OK) {
-        mark_changed(services, service);
+        services_mark_changed(services, service);
         return r;
     }
     tt_list_remove(&service->changed);
@@ -711,7 +707,7 @@ static int apply_service(struct services *services, struct service *service, str
 }
 
 /* Applies the Service if the pacer allows it. Otherwise removes at once a section with outdated
- * addresses or ports, because another Service may receive them. */
+ * addresses or ports, because another Service or pod may receive them. */
 static int apply_paced(struct services *services, struct service *service, struct ruleset *rules,
                        const char *table, struct tt_err *err)
 {
@@ -719,7 +715,8 @@ static int apply_paced(struct services *services, struct service *service, struc
         pacer_add(services->pacer, namespace_of(service), service->rules_size);
         return apply_service(services, service, rules, table, err);
     }
-    if (service->rules_size > 0 && service->frontends != service_rules_frontends(service)) {
+    if (service->rules_size > 0 &&
+        (service->has_stale_rules || service->frontends != service_rules_frontends(service))) {
         pacer_add(services->pacer, namespace_of(service), service->rules_size);
         ruleset_drop(rules, "service", tt_str_c(service->key));
         set_rules_size(services, service, 0);
@@ -771,6 +768,8 @@ struct services *services_new(struct pacer *pacer)
     services->all = tt_map_new(ENTRIES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
     services->usage = tt_map_new(ENTRIES_MAX, tt_free);
+    services->pods = tt_map_new(ENTRIES_MAX, tt_free);
+    services->cluster_ips = tt_map_new(ENTRIES_MAX, tt_free);
     services->udp_frontends = tt_map_new(UDP_FRONTENDS_MAX, tt_free);
     return services;
 }
@@ -781,6 +780,8 @@ void services_free(struct services *services)
         tt_map_free(services->slices); /* first: slices are linked into Services */
         tt_map_free(services->all);
         tt_map_free(services->usage);
+        tt_map_free(services->pods);
+        tt_map_free(services->cluster_ips);
         tt_map_free(services->udp_frontends);
         (void)pthread_rwlock_destroy(services->lock); /* unlocked */
         tt_free(services->lock);

@@ -110,14 +110,15 @@ class IngressTest(unittest.TestCase):
         cls.cluster.call("PATCH", f"{path}?fieldManager=test", item, APPLY, (200, 201))
 
     @classmethod
-    def add_service(cls, name, namespace):
+    def add_service(cls, name, namespace, **spec):
         server = ThreadingHTTPServer((lan.HUB, 0), Echo)
         server.name = name
         threading.Thread(target=server.serve_forever, daemon=True).start()
         cls.addClassCleanup(server.server_close)
         cls.addClassCleanup(server.shutdown)
         cls.apply("services", {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
-                               "spec": {"ports": [{"name": "http", "port": 80}]}}, namespace)
+                               "spec": {"ports": [{"name": "http", "port": 80}], **spec}},
+                  namespace)  # fmt: skip
         cls.apply("endpointslices", {
             "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
             "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
@@ -346,6 +347,79 @@ class IngressTest(unittest.TestCase):
         self.assertLessEqual(os.path.getmtime(files[-1]), max(map(os.path.getmtime, files[:-1])))
         for namespace in ("evil", "default"):
             self.cluster.call("DELETE", f"{NETWORKING}/namespaces/{namespace}/ingresses/fetch")
+
+    def test_5e_outdated_endpoint_does_not_reach_a_pod_of_another_namespace(self):
+        def put_endpoint(namespace):
+            self.apply("endpointslices", {
+                "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+                "metadata": {"name": "old", "labels": {"kubernetes.io/service-name": "outdated"}},
+                "endpoints": [{"addresses": [address], "targetRef": {
+                    "kind": "Pod", "namespace": namespace, "name": "victim"}}],
+                "ports": [{"name": "http", "port": 8080}]}, "evil")  # fmt: skip
+
+        def rules():
+            return lan.sh("nft list ruleset", self.node.enter)
+
+        pod_range = self.cluster.call("GET", "/api/v1/nodes/n1")["spec"]["podCIDR"]
+        address = pod_range.rpartition(".")[0] + ".2"  # of the node's first pod
+        lan.sh(f"ip route add blackhole {pod_range}")  # no ICMP error may end the early connection
+        service = self.cluster.call("POST", "/api/v1/namespaces/evil/services", {
+            "metadata": {"name": "outdated"}, "spec": {"ports": [{"name": "http", "port": 80}]}},
+            codes=(201,))  # fmt: skip
+        put_endpoint("evil")
+        wait_for("the endpoint has a rule", lambda: f"{address}:8080" in rules(), HANG_S, 0.1)
+        with self.node.place.inside():
+            early = self.enterContext(socket.socket())
+        early.setsockopt(socket.IPPROTO_TCP, socket.TCP_SYNCNT, 127)
+        early.bind((address[:-1] + "1", 0))  # a masqueraded connection would end with its route
+        early.setblocking(False)
+        early.connect_ex((service["spec"]["clusterIP"], 80))
+        self.add_service("outdated", "evil")
+        self.put("outdated", rule("outdated.test", ("Prefix", "/", "outdated")), namespace="evil")
+        script = """mkdir /www; cd /www; echo '{"name": "victim"}' >index.html; httpd -fp 8080"""
+        self.apply("pods", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "victim"},
+                            "spec": {"terminationGracePeriodSeconds": 0, "containers": [{
+                                "name": "main", "image": "tutti.local/sys:busybox",
+                                "command": ["/bin/sh", "-c", script]}]}})  # fmt: skip
+        early.settimeout(HANG_S)
+        early.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        with early.makefile() as response:
+            self.assertIn('"name": "outdated"', response.read())
+        self.wait_served("outdated", "outdated.test")
+        self.assertNotIn(f"{address}:8080", rules())
+
+        path = "/api/v1/namespaces/default/pods/victim"
+        wait_for("the pod runs", lambda: self.cluster.call("GET", path)["status"].get(
+            "phase") == "Running", HANG_S, 0.1)  # fmt: skip
+        self.node.agent.stop()
+        lan.sh("nft flush ruleset", self.node.enter)
+        self.node.agent.start()
+        wait_for("the rules are back", lambda: "service/evil/outdated" in rules(), HANG_S, 0.1)
+        self.assertNotIn(f"{address}:8080", rules())
+        put_endpoint("default")  # an administrator can select another namespace's pod
+        self.wait_served("victim", "outdated.test")
+        self.cluster.call("DELETE", path)
+
+    def test_5f_outdated_route_does_not_reach_a_service_of_another_namespace(self):
+        self.add_service("first", "evil")
+        path = "/api/v1/namespaces/evil/services/first"
+        address = self.cluster.call("GET", path)["spec"]["clusterIP"]
+        # The controller does not update a host without an Ingress, and the finalizer preserves it.
+        hosts = "/apis/network.tutti.dev/v1/virtualhosts"
+        self.cluster.call("POST", hosts, {
+            "metadata": {"name": "frozen.test", "finalizers": ["example.com/keep"]},
+            "spec": {"host": "frozen.test", "namespace": "evil", "className": "tutti", "routes": [
+                {"match": "Default", "address": address, "port": 80}]}}, codes=(201,))  # fmt: skip
+        self.addCleanup(self.cluster.call, "PATCH", f"{hosts}/frozen.test",
+                        {"metadata": {"finalizers": None}}, MERGE)  # fmt: skip
+        self.wait_served("first", "frozen.test")
+        self.cluster.call("DELETE", path)
+        wait_for("the route is withdrawn",
+                 lambda: "frozen.test| none:" in self.admin("show map routes.map"), HANG_S, 0.1)
+        self.add_service("second", "default", clusterIP=address)
+        self.put("second", rule("second.test", ("Prefix", "/", "second")))
+        self.wait_served("second", "second.test")
+        self.assertEqual(self.request("frozen.test")["name"], 503)
 
     def test_6_replacing_certificates_and_the_agent_drops_no_request(self):
         renewed = [ingress.Certificate(self.cluster.dir, SITE, key=[key])

@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "agent/network/packets.h"
+#include "agent/network/proxy/owners.h"
 #include "base/hash.h"
 #include "base/siphash.h"
 #include "model/kinds/network/service_address.h"
@@ -105,7 +106,8 @@ static void select_targets(const struct writer *w, bool is_local, struct targets
     bool has_ready = false;
     out->count = 0;
     while ((endpoint = endpoint_next(&cursor)) != NULL) {
-        if (is_local && endpoint->node != w->services->node) {
+        if ((is_local && endpoint->node != w->services->node) ||
+            owners_is_stale(w->services, w->service, endpoint)) {
             continue;
         }
         if (endpoint->is_ready && !has_ready) {

@@ -2,8 +2,9 @@
  * are IPv4, in host byte order.
  *
  * Ownership: the table owns its entries.
- * Thread: the network thread. It holds `lock` while it changes `all`, a Service's slices, or the
- * key, ports, address, external_name or existence of a Service, because the DNS thread reads those.
+ * Thread: the network thread. It holds `lock` while it changes `all`, `cluster_ips`, a Service's
+ * slices, or the key, ports, address, external_name or existence of a Service, because the DNS and
+ * ingress threads read those.
  * Errors: none. */
 #ifndef AGENT_NETWORK_PROXY_TABLE_H
 #define AGENT_NETWORK_PROXY_TABLE_H
@@ -38,7 +39,8 @@ struct endpoint {
     char *host;    /* owned; hostname or NULL */
     uint64_t node; /* tt_str_hash of nodeName */
     uint32_t address;
-    bool is_ready; /* false: terminating, but still serving */
+    bool is_ready;   /* false: terminating, but still serving */
+    bool is_own_pod; /* its targetRef is a pod in the Service's namespace */
 };
 struct slice {
     struct tt_list link;     /* in the Service's slice list */
@@ -70,6 +72,10 @@ struct service {
     size_t rules_size;   /* bytes of its section in the ruleset */
     size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
     uint64_t frontends;  /* hash of the addresses and ports of its section */
+    /* Owned; the addresses of the endpoints with is_own_pod when its section was generated. */
+    uint32_t *pod_addresses;
+    size_t pod_address_count;
+    bool has_stale_rules; /* a pod of another namespace has since received one of those */
     enum services_mode mode;
     bool exists;     /* false if known only from its slices */
     bool is_ignored; /* a label leaves its routing to another proxy */
@@ -79,6 +85,10 @@ struct services {
     struct tt_map *all;    /* owned; key -> struct service */
     struct tt_map *slices; /* owned; namespace/name -> struct slice */
     struct tt_map *usage;  /* owned; namespace -> size_t, the sum of its rules_size */
+    struct tt_map *pods;   /* owned; address of a local pod -> its namespace */
+    /* Owned; cluster IP and namespace -> size_t, the number of their Services. */
+    struct tt_map *cluster_ips;
+    _Atomic uint64_t version; /* see owners_version */
     /* Owned; struct udp_frontend -> key of its Service. Their flows may be stale (flows.h). */
     struct tt_map *udp_frontends;
     struct tt_list changed; /* of Services, oldest change first */
@@ -90,6 +100,9 @@ struct services {
     bool is_dirty;          /* at least one Service has changed */
     pthread_rwlock_t *lock; /* owned */
 };
+
+/* Marks the Service for the next services_apply. */
+void services_mark_changed(struct services *services, struct service *service);
 
 /* Iterates over a Service's endpoints. Initialize `service` and, optionally, `port`. */
 struct endpoint_cursor {

@@ -16,11 +16,58 @@ static void add(struct ingress_config *config, const char *json, bool is_served)
     ingress_config_add(config, yyjson_doc_get_root(doc), is_served, "1.crt");
 }
 
+/* Sets the cluster IP of a Service, or deletes the Service if `address` is NULL. */
+static void put_service(struct services *services, const char *ns, const char *name,
+                        const char *address)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    yyjson_doc *doc = NULL;
+    if (address != NULL) {
+        const char *json = tt_arena_printf(arena, "{\"spec\":{\"clusterIP\":\"%s\"}}", address);
+        assert_int_equal(tt_json_read(arena, tt_str_c(json), &doc, NULL), 0);
+    }
+    services_set(services, tt_str_c(ns), tt_str_c(name), yyjson_doc_get_root(doc));
+}
+
+static bool is_routed(const struct services *services)
+{
+    struct ingress_config config;
+    ingress_config_init(&config, services, "0.0.0.0", false);
+    add(&config,
+        "{\"host\":\"a.test\",\"namespace\":\"n\",\"routes\":["
+        "{\"match\":\"Default\",\"address\":\"10.96.0.20\",\"port\":80}]}",
+        true);
+    bool is_found = strstr(config.files[INGRESS_ROUTES].ptr, "10.96.0.20") != NULL;
+    assert_true(is_found || strstr(config.files[INGRESS_ROUTES].ptr, "a.test| none:") != NULL);
+    ingress_config_fini(&config);
+    return is_found;
+}
+
+static void a_route_needs_a_cluster_ip_of_its_namespace(void **state)
+{
+    struct services *services = services_new(NULL);
+    (void)state;
+    put_service(services, "n", "old", "10.96.0.20");
+    assert_true(is_routed(services));
+    put_service(services, "n", "new", "10.96.0.20"); /* a relist reports deletions last */
+    put_service(services, "n", "old", NULL);
+    assert_true(is_routed(services));
+    put_service(services, "n", "new", NULL);
+    assert_false(is_routed(services));
+    put_service(services, "other", "new", "10.96.0.20");
+    assert_false(is_routed(services));
+    services_free(services);
+}
+
 static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
 {
     struct ingress_config config;
+    struct services *services = services_new(NULL);
     (void)state;
-    ingress_config_init(&config, "0.0.0.0", false);
+    put_service(services, "n", "a", "10.96.0.20");
+    put_service(services, "n", "b", "10.96.0.21");
+    put_service(services, "n", "c", "169.254.169.254");
+    ingress_config_init(&config, services, "0.0.0.0", false);
     add(&config, "{\"host\":\"a.test b.test\",\"routes\":[{\"match\":\"Default\"}]}", true);
     add(&config, "{\"host\":\"elsewhere.test\",\"routes\":[{\"match\":\"Default\"}]}", false);
     add(&config, "{\"host\":\"c.test\",\"namespace\":\"n\\n\",\"routes\":[{}]}", true);
@@ -39,6 +86,7 @@ static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
     assert_string_equal(config.files[INGRESS_CERTIFICATES].ptr,
                         "fallback.pem !*\n1.crt *.a.test\n");
     ingress_config_fini(&config);
+    services_free(services);
 }
 
 /* Returns the number of exclusions of a wildcard that covers `count` hosts of another namespace and
@@ -48,7 +96,7 @@ static int count_exclusions(int count, int label_size)
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 16 << 20);
     struct ingress_config config;
     int found = 0;
-    ingress_config_init(&config, "0.0.0.0", false);
+    ingress_config_init(&config, NULL, "0.0.0.0", false);
     for (int i = 0; i <= count; i++) {
         const char *json = tt_arena_printf(arena, "{\"host\":\"%0*d.a\",\"namespace\":\"%s\"}",
                                            label_size, i, i == 0 ? "own" : "other");
@@ -77,6 +125,7 @@ static void a_wildcard_certificate_excludes_all_foreign_hosts_or_is_omitted(void
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_route_needs_a_cluster_ip_of_its_namespace),
         cmocka_unit_test(only_valid_hosts_paths_and_cluster_ips_are_written),
         cmocka_unit_test(a_wildcard_certificate_excludes_all_foreign_hosts_or_is_omitted),
     };

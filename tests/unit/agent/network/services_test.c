@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include <stdio.h>
 
+#include "agent/network/proxy/owners.h"
 #include "agent/network/proxy/rules.h"
 #include "agent/network/services.h"
 #include "base/buf.h"
@@ -294,6 +295,69 @@ static void deferred_changes_delay_drains_and_held_connections(void **state)
     pacer_free(pacer);
 }
 
+/* Adds the Service shop/db with the endpoint `address`, which refers to a pod in `target_ns`. */
+static void put_endpoint(struct fixture *f, const char *address, const char *target_ns)
+{
+    TT_AUTO_FREE char *slice = tt_xasprintf(
+        "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"db\"}},\"addressType\":"
+        "\"IPv4\",\"ports\":[{\"port\":80}],\"endpoints\":[{\"addresses\":[\"%s\"],"
+        "\"targetRef\":{\"kind\":\"Pod\",\"namespace\":\"%s\"}}]}",
+        address, target_ns);
+    put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":80}]");
+    set(f, services_set_slice, "shop", "db", slice);
+}
+
+static void endpoint_is_omitted_while_another_namespace_has_its_address(void **state)
+{
+    const uint32_t pod = 0x0af40002;
+    struct fixture *f = *state;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    put_endpoint(f, "10.244.0.2", "shop");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(rules_contain(f, "shop/db", "10.244.0.2")); /* no local pod has it */
+    assert_false(owners_set_pod(f->services, pod, "shop/db-0"));
+    assert_true(rules_contain(f, "shop/db", "10.244.0.2"));
+    assert_false(owners_set_pod(f->services, pod, NULL));
+    assert_false(owners_set_pod(f->services, pod, "/")); /* the runtime omits the namespace */
+    assert_true(rules_contain(f, "shop/db", "10.244.0.2"));
+
+    assert_true(owners_set_pod(f->services, pod, "shopping/db-0"));
+    assert_true(services_are_dirty(f->services));
+    assert_false(rules_contain(f, "shop/db", "10.244.0.2"));
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(owners_set_pod(f->services, pod, NULL));
+    assert_true(rules_contain(f, "shop/db", "10.244.0.2"));
+
+    assert_true(owners_set_pod(f->services, pod, "shopping/db-0"));
+    put_endpoint(f, "10.244.0.2", "shopping"); /* written by a user */
+    assert_true(rules_contain(f, "shop/db", "10.244.0.2"));
+    ruleset_free(rules);
+}
+
+static void deferred_rules_are_removed_when_their_endpoint_is_reused(void **state)
+{
+    struct pacer *pacer = pacer_new(tt_clock_real());
+    struct fixture own = {.services = services_new(pacer)}, *f = &own;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    (void)state;
+    put_endpoint(f, "10.244.0.2", "shop");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    pacer_add(pacer, TT_STR("shop"), PACER_BATCH_SIZE);
+    put_endpoint(f, "10.244.0.3", "shop");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(has_rules(f, "shop", "db"));
+    assert_true(owners_set_pod(f->services, 0x0af40002, "other/db-0"));
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_false(has_rules(f, "shop", "db"));
+
+    assert_int_equal(pacer_commit(pacer, 0), PACER_PAUSE_MS);
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(has_rules(f, "shop", "db"));
+    ruleset_free(rules);
+    services_free(f->services);
+    pacer_free(pacer);
+}
+
 static void one_namespace_cannot_fill_the_ruleset(void **state)
 {
     enum { COUNT = 16 };
@@ -359,6 +423,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(anonymous_maps_and_affinity_rules_are_limited, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(all_ports_that_the_api_accepts_are_read, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(endpoint_is_omitted_while_another_namespace_has_its_address,
+                                        set_up, tear_down),
+        cmocka_unit_test(deferred_rules_are_removed_when_their_endpoint_is_reused),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
         cmocka_unit_test_setup_teardown(deleted_activator_leaves_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slices_without_a_service_do_not_displace_services, set_up,
