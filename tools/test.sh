@@ -6,6 +6,7 @@
 #
 # TT_FULL=1 (./dev test --full) selects the long variant of each stage and of each test.
 # TT_STALL=1 (./dev test --stall) injects stalls into the integration tests.
+# TT_SANITIZED=1 (./dev test --sanitize) runs the integration tests against the asan preset.
 
 TEST_STAGES=(lint unit simulator fuzz integration delivery)
 
@@ -132,16 +133,42 @@ install_peers() {
     done
 }
 
+# Prints the preset for tests that normally use PRESET.
+preset_or_asan() {
+    [ -z "${TT_SANITIZED:-}" ] && echo "$1" || echo asan
+}
+
+# check_sanitizer_reports DIR: prints the reports in DIR, and fails if there are any.
+check_sanitizer_reports() {
+    [ -z "$(ls -A "$1")" ] || ! cat "$1"/* >&2
+}
+
+# run_sanitized COMMAND...: runs a command and counts the sanitizers' reports as one more test. A
+# test can miss a report, because its cluster survives the crash of one server.
+run_sanitized() {
+    local reports status=0
+    reports=$(mktemp -d)
+    chmod 1777 "$reports" # some tests run programs as other users
+    # Some tests preload a library, which the sanitizer's check of the link order would reject.
+    ASAN_OPTIONS=log_path=$reports/asan:quarantine_size_mb=64:verify_asan_link_order=0 \
+        UBSAN_OPTIONS=log_path=$reports/ubsan:print_stacktrace=1 "$@" || status=1
+    tally_run "sanitizer reports" check_sanitizer_reports "$reports" || status=1
+    rm -rf "$reports"
+    return "$status"
+}
+
 # run_integration PRESET SELECTION...
 run_integration() {
-    local preset=$1
+    local preset=$1 wrapper=()
     shift
     install_peers "$preset" "$@"
+    [ "$preset" != asan ] || wrapper=(run_sanitized)
     if [ -n "${TT_STALL:-}" ]; then
         local -x LD_PRELOAD
         LD_PRELOAD=$(realpath "$(build_dir "$preset")/tests/libstall.so")
     fi
-    PATH=$PATH:$TT_ROOT/.cache/terraform/cli/bin run_ctest "$preset" "$(integration_jobs)" "$@"
+    PATH=$PATH:$TT_ROOT/.cache/terraform/cli/bin \
+        "${wrapper[@]}" run_ctest "$preset" "$(integration_jobs)" "$@"
 }
 
 stage_lint() {
@@ -184,9 +211,11 @@ stage_fuzz() {
 }
 
 stage_integration() {
+    local preset
+    preset=$(preset_or_asan release)
     set_excluded
-    build_preset release integration_programs &&
-        run_integration release -L '^integration$' "${EXCLUDED[@]}"
+    build_preset "$preset" integration_programs &&
+        run_integration "$preset" -L '^integration$' "${EXCLUDED[@]}"
 }
 
 # Installs a cluster on three test machines; --full also upgrades, restores and monitors it.
@@ -247,9 +276,10 @@ tests_matching() {
     grep -E "(^|/)$name(_test)?(/|\$)" <<<"$all" || grep -F "$name" <<<"$all"
 }
 
-# run_tests TEST...: builds the tests with these exact names in the dev preset and runs them.
+# run_tests TEST...: builds the tests with these exact names and runs them.
 run_tests() {
-    local name unit=() integration=() targets=() status=0
+    local name preset unit=() integration=() targets=() status=0
+    preset=$(preset_or_asan dev)
     for name in "$@"; do
         case $name in
         unit/*) unit+=("$name") && targets+=("$(tr / _ <<<"${name#unit/}")") ;;
@@ -257,14 +287,15 @@ run_tests() {
         esac
     done
     [ ${#integration[@]} -eq 0 ] || targets+=(integration_programs)
-    build_targets dev "${targets[@]}" || return 1
+    [ "$preset" = dev ] || configure "$preset"
+    build_targets "$preset" "${targets[@]}" || return 1
     local verbose=()
     [ $# -gt 1 ] || verbose=(--verbose)
     if [ ${#unit[@]} -gt 0 ]; then
-        run_ctest dev "$(unit_jobs)" -R "$(any_of "${unit[@]}")" "${verbose[@]}" || status=1
+        run_ctest "$preset" "$(unit_jobs)" -R "$(any_of "${unit[@]}")" "${verbose[@]}" || status=1
     fi
     if [ ${#integration[@]} -gt 0 ]; then
-        run_integration dev -R "$(any_of "${integration[@]}")" "${verbose[@]}" || status=1
+        run_integration "$preset" -R "$(any_of "${integration[@]}")" "${verbose[@]}" || status=1
     fi
     return "$status"
 }
@@ -324,10 +355,12 @@ dev_test() {
         case $word in
         --full) export TT_FULL=1 ;;
         --stall) export TT_STALL=1 ;;
+        --sanitize) export TT_SANITIZED=1 ;;
         -*) usage_error "test has no option '$word'" ;;
         *) words+=("$word") ;;
         esac
     done
+    [ -z "${TT_SANITIZED:-}" ] || [ ${#words[@]} -gt 0 ] || words=(integration)
     need build test
     if [ ${#words[@]} -eq 0 ]; then
         with_tally run_all_stages
