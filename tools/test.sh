@@ -150,8 +150,9 @@ run_sanitized() {
     reports=$(mktemp -d)
     chmod 1777 "$reports" # some tests run programs as other users
     # Some tests preload a library, which the sanitizer's check of the link order would reject.
+    # With gcc, UBSan writes only its summary to log_path, and the rest of a report to stderr.
     ASAN_OPTIONS=log_path=$reports/asan:quarantine_size_mb=64:verify_asan_link_order=0 \
-        UBSAN_OPTIONS=log_path=$reports/ubsan:print_stacktrace=1 "$@" || status=1
+        UBSAN_OPTIONS=log_path=$reports/ubsan:print_stacktrace=1:print_summary=1 "$@" || status=1
     tally_run "sanitizer reports" check_sanitizer_reports "$reports" || status=1
     rm -rf "$reports"
     return "$status"
