@@ -16,9 +16,8 @@ yyjson_val *tt_view_condition(const struct tt_view *view, const char *type);
 bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64_t *ret_since_ms);
 
 /* Sets a status condition in `object`, the edited copy of `about`. If the condition is new or its
- * reason has changed, also records an Event, which is a warning unless the status is True;
- * condition->reason must therefore be static. The caller still writes `object`. Returns false if
- * the pass's arena is full. */
+ * reason has changed, also records an Event, which is a warning unless the status is True. The
+ * caller still writes `object`. Returns false if the pass's arena is full. */
 bool tt_pass_set_condition(struct tt_pass *pass, const struct tt_view *about,
                            struct tt_object *object,
                            const struct tt_condition *condition) TT_MUST_USE;

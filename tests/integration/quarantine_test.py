@@ -73,6 +73,7 @@ class CrashingCluster(Cluster):
         return server, server.wait_exit()
 
 
+@unittest.skipIf(os.environ.get("TT_SANITIZED"), "the sanitizer reports the injected crashes")
 class Quarantine(unittest.TestCase):
     def check_quarantined(self, cluster, signal_name):
         """Checks that only the poisoned object is skipped, and returns its Quarantine's name."""
