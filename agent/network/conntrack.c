@@ -141,13 +141,12 @@ struct endpoint_deletion {
     uint32_t endpoint;
 };
 
-static int delete_if_translated(void *ctx, struct tt_str body)
+static int delete_if_to_endpoint(void *ctx, struct tt_str body)
 {
     struct endpoint_deletion *deletion = ctx;
     struct tt_str entry = tt_str_skip(body, sizeof(struct nfgenmsg));
     struct tt_str reply = netlink_find(netlink_find(entry, CTA_TUPLE_REPLY), CTA_TUPLE_IP);
-    if ((number_of(netlink_find(entry, CTA_STATUS)) & IPS_DST_NAT) != 0 &&
-        number_of(netlink_find(reply, CTA_IP_V4_SRC)) == deletion->endpoint) {
+    if (number_of(netlink_find(reply, CTA_IP_V4_SRC)) == deletion->endpoint) {
         delete_entry(&deletion->netlink, netlink_find(entry, CTA_TUPLE_ORIG));
     }
     return TT_OK;
@@ -160,7 +159,7 @@ int conntrack_delete_endpoint(uint32_t endpoint, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    r = visit_entries(endpoint, delete_if_translated, &deletion, err);
+    r = visit_entries(endpoint, delete_if_to_endpoint, &deletion, err);
     netlink_close(&deletion.netlink);
     return r;
 }

@@ -23,8 +23,8 @@ struct conntrack_flow {
 int conntrack_delete_udp(bool (*is_stale)(void *ctx, const struct conntrack_flow *flow), void *ctx,
                          struct tt_err *err) TT_MUST_USE;
 
-/* Deletes each entry whose destination was translated to `endpoint` (host byte order). Ignores a
- * deletion that fails. */
+/* Deletes each entry whose destination, after any translation, is `endpoint` (host byte order).
+ * Ignores a deletion that fails. */
 int conntrack_delete_endpoint(uint32_t endpoint, struct tt_err *err) TT_MUST_USE;
 
 struct conntrack_source {

@@ -181,7 +181,7 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     if (r != TT_OK) {
         return r;
     }
-    /* A retransmitted SYN keeps the endpoint that earlier rules have chosen for it. */
+    /* A packet that matches a tracked connection bypasses the Service and policy rules. */
     TT_IGNORE(conntrack_delete_endpoint(pod->address, NULL)); /* the pod must start regardless */
     r = pod_link_remove(link->name, err);                     /* left by an interrupted attempt */
     return r != TT_OK ? r : pod_link_add(link, err);

@@ -275,8 +275,19 @@ class NetworkTest(unittest.TestCase):
         left = names[found.index(None)]
         wait_for("an Event reports it", lambda: "no free address in the node's pod CIDR" in
                  self.ctl.ok("events", f"pod/{left}"), 20, 0.2)  # fmt: skip
+        # Policies accept the packets of a tracked flow, so the new pod must not inherit one.
+        node, reused = self.nodes["n2"], found[found.index(None) - 1]
+        lan.sh("nft 'add table ip flows; add chain ip flows new { type filter hook output priority"
+               " 0; }; add rule ip flows new udp dport 9 ct mark 0 counter ct mark set 1'",
+               node.enter)  # fmt: skip
+        self.addCleanup(lan.sh, "nft delete table ip flows", node.enter)
+        with node.place.inside():
+            flow = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        flow.sendto(b"", (reused, 9))
         self.delete(names[found.index(None) - 1])
         self.wait_ready(left)
+        flow.sendto(b"", (reused, 9))
+        self.assertIn("counter packets 2 ", lan.sh("nft list table ip flows", node.enter))
 
     # ---- services ----
 
