@@ -21,8 +21,16 @@ void tt_thread_set_name(pthread_t thread, const char *name)
 {
     (void)thread, (void)name; /* POSIX has no thread names */
 }
+
+bool tt_thread_set_nice(int value)
+{
+    (void)value; /* in POSIX, the nice value belongs to the process */
+    errno = ENOTSUP;
+    return false;
+}
 #else
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 
 int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
 {
@@ -37,6 +45,11 @@ int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
 void tt_thread_set_name(pthread_t thread, const char *name)
 {
     (void)pthread_setname_np(thread, name); /* the name is cosmetic */
+}
+
+bool tt_thread_set_nice(int value)
+{
+    return setpriority(PRIO_PROCESS, (id_t)gettid(), value) == 0;
 }
 #endif
 

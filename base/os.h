@@ -8,6 +8,7 @@
 #define BASE_OS_H
 
 #include <pthread.h>
+#include <stdbool.h>
 
 #include "base/err.h"
 
@@ -23,5 +24,8 @@ void tt_wakeup_close(const struct tt_wakeup *wakeup);
 /* Sets the name that debuggers and top show for a thread. Does nothing with TT_PORTABLE, or if
  * `name` is longer than 15 bytes. */
 void tt_thread_set_name(pthread_t thread, const char *name);
+/* Sets the nice value of the calling thread. Returns false and sets errno if that fails, as it
+ * always does with TT_PORTABLE. */
+bool tt_thread_set_nice(int value);
 
 #endif

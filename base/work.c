@@ -2,11 +2,10 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/os.h"
 
 /* Happy path: submitted items are queued in FIFO order, a pool thread runs `work`, and `done` is
  * posted to the reply mailbox as a response.
@@ -94,8 +93,8 @@ static void mark_idle(struct tt_pool *pool)
 static void *thread_main(void *arg)
 {
     struct tt_pool *pool = arg;
-    (void)pthread_setname_np(pthread_self(), "pool"); /* the name is cosmetic */
-    if (pool->nice != 0 && setpriority(PRIO_PROCESS, (id_t)gettid(), pool->nice) != 0) {
+    tt_thread_set_name(pthread_self(), "pool");
+    if (pool->nice != 0 && !tt_thread_set_nice(pool->nice)) {
         TT_LOG(TT_LOG_WARN, "work", "cannot lower the pool's priority", TT_F_I64("errno", errno));
     }
     struct tt_msg *msg;
