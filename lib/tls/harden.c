@@ -7,8 +7,9 @@
 
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/seal.h"
+#include "lib/tls/secret_internal.h"
 
-enum { SECURE_HEAP_SIZE = 1 << 20, SECURE_BLOCK_SIZE = 32 };
+enum { SECURE_BLOCK_SIZE = 32 };
 
 /* Allocates OpenSSL's ordinary memory. Returns NULL for size 0, as OpenSSL's own allocator does. */
 static void *crypto_alloc(size_t size, const char *file, int line)

@@ -31,8 +31,7 @@ enum {
 /* A secret in memory. It is kept out of core dumps and swap where the system allows, is wiped when
  * freed, and cannot be passed to a format function. */
 struct tt_secret;
-/* Creates a secret from a copy of `bytes`, at most TT_SEAL_SIZE_MAX. The caller frees it with
- * tt_secret_free. */
+/* Creates a secret from a copy of `bytes`. The caller frees it with tt_secret_free. */
 struct tt_secret *tt_secret_new(struct tt_str bytes);
 /* Copies `bytes` into a new secret and wipes the source, but does not free it. Use it for text read
  * from a file or a terminal. */

@@ -7,20 +7,40 @@
 #include "lib/tls/secret_internal.h"
 
 /* Secrets are allocated in OpenSSL's secure heap (locked and excluded from core dumps) once
- * tt_process_harden has set it up. Before that, or when the heap is full, they use ordinary memory.
- * Both kinds are wiped when freed. */
+ * tt_process_harden has set it up. Before that, or beyond their share of the heap, they use
+ * ordinary memory. Both kinds are wiped when freed.
+ *
+ * OpenSSL has no such fallback: while the heap is full, every signature and handshake fails.
+ * Secrets, whose number and size tenants control, therefore leave most of it free. */
+
+enum {
+    SECURE_SIZE_MAX = 8 << 10, /* of one secret, so that concurrent threads overshoot little */
+    SECURE_USED_MAX = SECURE_HEAP_SIZE / 4,
+    SECURE_USED_MAX_FOR_KEYS = SECURE_HEAP_SIZE / 2, /* other secrets do not displace root keys */
+};
 
 struct tt_secret {
     size_t size;  /* excluding the NUL */
     char bytes[]; /* NUL-terminated */
 };
 
+static bool fits_secure_heap(size_t size)
+{
+    size_t used_max = size <= TT_SEAL_KEY_SIZE ? SECURE_USED_MAX_FOR_KEYS : SECURE_USED_MAX;
+    return size <= SECURE_SIZE_MAX && CRYPTO_secure_malloc_initialized() == 1 &&
+           CRYPTO_secure_used() < used_max;
+}
+
 struct tt_secret *tt_secret_new_uninit(size_t size, uint8_t **ret_bytes)
 {
-    TT_ASSERT(size <= TT_SEAL_SIZE_MAX);
-    struct tt_secret *secret = OPENSSL_secure_malloc(sizeof *secret + size + 1);
+    struct tt_secret *secret = NULL;
+    if (fits_secure_heap(size)) {
+        secret = OPENSSL_secure_malloc(sizeof *secret + size + 1);
+        if (secret == NULL) {
+            ERR_clear_error(); /* the secure heap is full */
+        }
+    }
     if (secret == NULL) {
-        ERR_clear_error(); /* the secure heap is full */
         secret = OPENSSL_malloc(sizeof *secret + size + 1);
     }
     TT_ASSERT(secret != NULL); /* abort when out of memory, as tt_xmalloc does */

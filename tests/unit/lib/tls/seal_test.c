@@ -216,6 +216,15 @@ static void taking_a_secret_overwrites_its_source(void **state)
     assert_false(tt_secret_equal(secret, other));
 }
 
+static void a_secret_can_exceed_the_size_of_an_encrypted_value(void **state)
+{
+    (void)state;
+    const size_t size = 2 * (size_t)TT_SEAL_SIZE_MAX;
+    TT_AUTO_FREE char *bytes = tt_xcalloc(1, size);
+    TT_AUTO(tt_secret) secret = tt_secret_new(tt_str(bytes, size));
+    assert_int_equal(tt_secret_reveal(secret).len, size);
+}
+
 static void a_hardened_process_leaves_no_core(void **state)
 {
     (void)state;
@@ -242,6 +251,7 @@ int main(void)
         SEAL_TEST(root_key_files_are_private_and_never_overwritten),
         cmocka_unit_test(encryption_fails_without_root_key),
         cmocka_unit_test(taking_a_secret_overwrites_its_source),
+        cmocka_unit_test(a_secret_can_exceed_the_size_of_an_encrypted_value),
         cmocka_unit_test(a_hardened_process_leaves_no_core),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <unistd.h>
 
+#include "lib/tls/seal.h"
 #include "tests/unit/lib/tls/world.h"
 
 static bool client_got_hello(void *ctx)
@@ -298,6 +299,22 @@ static void port_sharing_requires_opt_in(void **state)
     assert_null(second);
 }
 
+/* An agent holds a secret for each token of its pods, and a handshake needs secure memory too. */
+static void secrets_leave_secure_memory_for_handshakes(void **state)
+{
+    enum { TOKEN_COUNT = 3072, TOKEN_SIZE = 700 };
+    static const char token[TOKEN_SIZE];
+    static struct tt_secret *secrets[TOKEN_COUNT];
+    assert_int_equal(tt_process_harden(NULL), TT_OK);
+    for (size_t i = 0; i < TOKEN_COUNT; i++) {
+        secrets[i] = tt_secret_new(tt_str(token, sizeof token));
+    }
+    both_ends_authenticate_and_exchange_data(state);
+    for (size_t i = 0; i < TOKEN_COUNT; i++) {
+        tt_secret_free(secrets[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +331,7 @@ int main(void)
         cmocka_unit_test(refused_connection_is_reported_once),
         cmocka_unit_test(unresponsive_peer_times_out),
         cmocka_unit_test(close_before_open_reports_no_error),
+        cmocka_unit_test(secrets_leave_secure_memory_for_handshakes),
     };
     return cmocka_run_group_tests(tests, world_up, world_down);
 }
