@@ -117,6 +117,9 @@ struct tt_revocation tt_revocation_read(struct tt_str id, uint64_t revision, str
 {
     struct tt_str part = TT_STR_NONE;
     bool has_actor = tt_str_cut(&text, ' ', &part) && tt_str_cut(&text, ' ', &part);
+    while (tt_str_find(text, ' ') >= 0) { /* an impersonated user's name can contain spaces */
+        (void)tt_str_cut(&text, ' ', &part);
+    }
     return (struct tt_revocation){
         .id = id, .revision = revision, .store_id = has_actor ? text : TT_STR_NONE};
 }

@@ -47,7 +47,7 @@ bool tt_revocation_covers(const struct tt_revocation *revocation, const char *st
                           const struct tt_peer_identity *identity);
 
 /* Formats the stored value of a certificate revocation, "<wall_ms> <actor> <store id>". The Unix
- * time `wall_ms` and the revoking identity `actor`, which must contain no space, are informational.
+ * time `wall_ms` and the revoking identity `actor` are informational.
  * Truncates `actor` to 255 bytes. */
 void tt_revocation_format(uint64_t wall_ms, struct tt_str actor, const char *store_id,
                           char out[TT_REVOCATION_TEXT_SIZE]);

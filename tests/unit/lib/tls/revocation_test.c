@@ -140,6 +140,8 @@ static void row_records_its_store(void **state)
     assert_true(tt_str_eq_c(row.store_id, STORE));
     assert_true(tt_str_eq_c(row.id, "user.a"));
     assert_int_equal(row.revision, 7);
+    tt_revocation_format(12, TT_STR("Jane Q. Doe"), STORE, text); /* an impersonated user */
+    assert_true(tt_str_eq_c(tt_revocation_read(row.id, 7, tt_str_c(text)).store_id, STORE));
     const char *others[] = {"", "12", "spiffe://test/user/admin", "12 spiffe://test/user/admin"};
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         assert_int_equal(tt_revocation_read(row.id, 7, tt_str_c(others[i])).store_id.len, 0);
