@@ -26,7 +26,7 @@ enum {
     /* Exceeds the servers' limits on Services, EndpointSlices and Activators together, because each
      * can have its own entry: an orphan deletion of a Service leaves the other two behind. */
     ENTRIES_MAX = 1 << 20,
-    SLICES_MAX = 1 << 17,
+    SLICES_MAX = 1 << 19, /* a relist adds new slices before it removes the deleted ones */
     UDP_FRONTENDS_MAX = 1 << 20,
     VARIABLE_SIZE = 64, /* one DNS label in a variable name */
     AFFINITY_DEFAULT_S = 10800,

@@ -430,7 +430,8 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
 {
     struct deliver *deliver = TT_NEW(struct deliver);
     deliver->config = *config;
-    deliver->tasks = tt_map_new(TASKS_MAX, NULL);
+    /* A relist adds new Deliveries before it removes the deleted ones. */
+    deliver->tasks = tt_map_new(4 * (size_t)TASKS_MAX, NULL);
     deliver->watches = tt_map_new(WATCHES_MAX, NULL);
     deliver->slots = tt_share_pool_new(RUNNING_MAX);
     /* Heartbeats and proxied requests need the loop too. */

@@ -27,6 +27,8 @@ enum {
     ARENA_CHUNK = 16 << 10, /* most events fit */
     ARENA_MAX = 256 << 20,
     OBJECTS_DEFAULT = 100000,
+    /* The cache keeps the objects of earlier lists, also incomplete ones, until a list ends. */
+    GENERATIONS_MAX = 4,
     BACKOFF_MS_MIN = 100,
     BACKOFF_MS_MAX = 5000,
     JSON_PADDING = 64
@@ -62,6 +64,7 @@ struct tt_informer {
     bool is_broken;                   /* the watch sent an error or a malformed event */
     bool is_synced;                   /* set after the first complete list */
     uint64_t generation;              /* of the newest list; starts at 1 */
+    size_t current_count;             /* objects of that generation; at most object_count_max */
     uint64_t list_version;            /* resourceVersion of that list's first page; 0 before it */
     uint64_t resource_version;        /* where to watch from; 0 to list first */
     uint64_t backoff_ms;              /* before the next retry */
@@ -154,8 +157,11 @@ static int upsert(struct tt_informer *informer, const struct tt_informer_object 
     struct item *old = tt_buf_ok(&key) ? tt_map_get(informer->items, tt_buf_view(&key)) : NULL;
     bool is_same = old && old->resource_version == object->resource_version;
     enum tt_informer_change change = old ? TT_INFORMER_MODIFIED : TT_INFORMER_ADDED;
+    bool is_counted = old && old->generation == informer->generation;
     int r = 0;
-    if (is_same) {
+    if (!is_counted && informer->current_count == informer->config.object_count_max) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "more than %zu objects", informer->current_count);
+    } else if (is_same) {
         old->generation = informer->generation;
     } else {
         struct item *item = item_new(object, informer->config.keep_json);
@@ -167,6 +173,7 @@ static int upsert(struct tt_informer *informer, const struct tt_informer_object 
         }
     }
     tt_buf_fini(&key);
+    informer->current_count += r == 0 && !is_counted;
     if (r == 0 && !is_same) {
         notify_changed(informer, change, object);
     }
@@ -180,6 +187,7 @@ static void drop(struct tt_informer *informer, const struct tt_informer_object *
     bool was_known = tt_buf_ok(&key) && tt_map_remove(informer->items, tt_buf_view(&key));
     tt_buf_fini(&key);
     if (was_known) {
+        informer->current_count--; /* a watch follows a complete list, so every object counts */
         notify_changed(informer, TT_INFORMER_DELETED, object);
     }
 }
@@ -427,6 +435,7 @@ static void start_list(struct tt_informer *informer)
     informer->state = LISTING;
     if (informer->page_next.len == 0) {
         informer->generation++;
+        informer->current_count = 0;
         informer->list_version = 0;
     }
     struct tt_buf query;
@@ -589,7 +598,8 @@ int tt_informer_new(const struct tt_informer_config *config, struct tt_informer 
     informer->selectors = tt_xstrndup(selectors.len ? selectors.ptr : "", selectors.len);
     tt_buf_fini(&selectors);
     size_t count_max = config->object_count_max ? config->object_count_max : OBJECTS_DEFAULT;
-    informer->items = tt_map_new(count_max, tt_free);
+    informer->config.object_count_max = count_max;
+    informer->items = tt_map_new(GENERATIONS_MAX * count_max, tt_free);
     tt_buf_init(&informer->path, 128 << 10);
     tt_buf_init(&informer->line, LINE_BYTES_MAX);
     tt_buf_init(&informer->page_next, 8 << 10);

@@ -481,7 +481,7 @@ static bool informer_is_closed(void *ctx)
     return ((struct informer_test *)ctx)->closed;
 }
 
-static int informer_up(void **state)
+static int informer_up_with(void **state, size_t count_max)
 {
     struct informer_test *p = test_calloc(1, sizeof *p);
     web_up(&p->web, NULL);
@@ -493,6 +493,7 @@ static int informer_up(void **state)
                                         .client = p->client,
                                         .resource = {"", "v1", "pods"},
                                         .field_selector = TT_STR("spec.nodeName=n1"),
+                                        .object_count_max = count_max,
                                         .keep_json = true,
                                         .changed = on_changed,
                                         .synced = on_synced,
@@ -500,6 +501,16 @@ static int informer_up(void **state)
     assert_int_equal(tt_informer_new(&config, &p->informer, NULL), 0);
     *state = p;
     return 0;
+}
+
+static int informer_up(void **state)
+{
+    return informer_up_with(state, 0);
+}
+
+static int full_informer_up(void **state)
+{
+    return informer_up_with(state, 2);
 }
 
 static int informer_down(void **state)
@@ -568,6 +579,18 @@ static void informer_lists_again_after_410(void **state)
     assert_non_null(strstr(p->watched_from, "resourceVersion=30&"));
 }
 
+/* The cache holds the deleted object until the list ends, but it does not count. */
+static void full_informer_relists_replaced_objects(void **state)
+{
+    struct informer_test *p = *state;
+    informer_lists_again_after_410(state);
+    int lists = p->lists;
+    send_event(p, "{\"type\":\"ADDED\",\"object\":" OBJECT("c", "31") "}\n");
+    p->watch = NULL;
+    wait_log(p, "+a +b S +d -a S S "); /* c exceeds the limit */
+    assert_int_equal(p->lists, lists + 1);
+}
+
 /* The informer slices the object out of the line, so extra whitespace would yield the wrong
  * bytes. */
 static void informer_relists_after_non_compact_event(void **state)
@@ -620,6 +643,8 @@ int main(void)
         INFORMER_TEST(informer_completes_a_list_whose_token_expires),
         INFORMER_TEST(informer_resumes_where_a_watch_ended),
         INFORMER_TEST(informer_lists_again_after_410),
+        cmocka_unit_test_setup_teardown(full_informer_relists_replaced_objects, full_informer_up,
+                                        informer_down),
         INFORMER_TEST(informer_relists_after_non_compact_event),
         INFORMER_TEST(informer_relists_when_watch_is_rejected),
     };
