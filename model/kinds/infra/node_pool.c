@@ -24,6 +24,9 @@ int64_t tt_pool_size(yyjson_val *pool)
 
 yyjson_val *tt_pool_location(yyjson_val *pool, size_t index)
 {
+    if (index >= TT_POOL_LOCATIONS_MAX) {
+        return NULL;
+    }
     return index == 0 ? tt_json_get(pool, "spec.server")
                       : yyjson_arr_get(tt_json_get(pool, "spec.additionalLocations"), index - 1);
 }

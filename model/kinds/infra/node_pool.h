@@ -15,7 +15,8 @@
 #define TT_NODE_DRAINING         "Draining"
 #define TT_NODE_DRAINED          "Drained"
 
-enum { TT_POOL_AUTOSCALED_LOCATIONS_MAX = 16 };
+/* These limits include spec.server. */
+enum { TT_POOL_LOCATIONS_MAX = 128, TT_POOL_AUTOSCALED_LOCATIONS_MAX = 16 };
 
 /* Returns the value of an object's annotation, or "". */
 struct tt_str tt_node_annotation(yyjson_val *node, const char *name);
@@ -30,7 +31,8 @@ uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool);
 int64_t tt_pool_size(yyjson_val *pool);
 
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
- * spec.additionalLocations. Returns NULL past the last one. */
+ * spec.additionalLocations. Returns NULL past the last one, and past TT_POOL_LOCATIONS_MAX, which
+ * a stored pool may exceed. */
 yyjson_val *tt_pool_location(yyjson_val *pool, size_t index);
 
 /* Reports whether a Server spec requests spot capacity. */

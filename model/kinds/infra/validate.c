@@ -69,6 +69,13 @@ static void validate_server_pool(struct rule_check *ctx, yyjson_mut_val *val,
                    "Forbidden: one member stays on-demand; add spot capacity in "
                    "additionalLocations");
     }
+    size_t count = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "additionalLocations"));
+    /* A stored pool that exceeds the limit must be able to drop its finalizer. */
+    if (count >= TT_POOL_LOCATIONS_MAX &&
+        count > yyjson_mut_arr_size(tt_json_mut_get(ctx->old, "spec.additionalLocations"))) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "additionalLocations",
+                   "Too many: must have at most %d items", TT_POOL_LOCATIONS_MAX - 1);
+    }
     if (!has(val, "nodeAutoscaling")) {
         return;
     }

@@ -1,5 +1,6 @@
 /* Gathers the prices and members of a pool's locations for pool_choose_location, and protects the
  * last on-demand member of a pool with spot members. */
+#include "base/intmath.h"
 #include "model/kinds/infra/node_pool.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
@@ -23,9 +24,7 @@ static bool is_dependable(const struct member *member)
 static bool has_spot_location(const struct pool *pool)
 {
     yyjson_val *location;
-    size_t i, count;
-    yyjson_arr_foreach(yyjson_obj_get(pool->spec, "additionalLocations"), i, count, location)
-    {
+    for (size_t i = 1; (location = pool_location(pool, i)) != NULL; i++) {
         if (tt_server_is_spot(location)) {
             return true;
         }
@@ -91,7 +90,9 @@ static struct pool_place place_of(const struct pool *pool, size_t index, yyjson_
 yyjson_val *pool_best_location(const struct pool *pool)
 {
     struct pool_policy policy = {.prefers_price = prefers_price(pool), .needs_on_demand = true};
-    size_t count = 1 + yyjson_arr_size(yyjson_obj_get(pool->spec, "additionalLocations"));
+    size_t count =
+        tt_size_min(1 + yyjson_arr_size(yyjson_obj_get(pool->spec, "additionalLocations")),
+                    TT_POOL_LOCATIONS_MAX);
     TT_AUTO_FREE struct pool_place *places = tt_xcalloc(count, sizeof *places);
     for (size_t i = 0; i < pool->count; i++) {
         policy.needs_on_demand &= !is_dependable(&pool->members[i]);

@@ -2,6 +2,7 @@
 #include "tests/unit/model/fixture.h"
 
 #include "base/file.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/object/object.h"
 
 static const struct {
@@ -139,6 +140,38 @@ static void new_app_protocol_must_be_a_qualified_name(void **state)
     }
 }
 
+/* Returns a case whose spec is a ServerPool with `count` additional locations. */
+static yyjson_mut_val *pool_case(struct fixture *f, size_t count)
+{
+    yyjson_mut_doc *doc = NULL;
+    tt_buf_reset(&f->buf);
+    tt_buf_c(&f->buf, "{\"spec\":{\"server\":{\"provider\":\"p\"},\"additionalLocations\":[");
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_printf(&f->buf, "%s{\"provider\":\"p\"}", i > 0 ? "," : "");
+    }
+    tt_buf_c(&f->buf, "]}}");
+    assert_int_equal(
+        tt_json_parse(f->arena, tt_buf_view(&f->buf), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
+        TT_OK);
+    return yyjson_mut_doc_get_root(doc);
+}
+
+/* A pass compares each member with each location. */
+static void locations_of_a_pool_are_limited(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_kind *kind =
+        tt_kinds_kind(f->kinds, TT_STR("infra.tutti.dev/v1"), TT_STR("ServerPool"));
+    yyjson_doc *stored = NULL;
+    assert_int_equal(check(f, kind, pool_case(f, TT_POOL_LOCATIONS_MAX - 1)), TT_OK);
+    assert_int_equal(check(f, kind, pool_case(f, TT_POOL_LOCATIONS_MAX)), TT_EINVALID);
+
+    (void)pool_case(f, TT_POOL_LOCATIONS_MAX); /* its text stays in the buffer */
+    assert_int_equal(tt_json_read(f->arena, tt_buf_view(&f->buf), &stored, NULL), TT_OK);
+    assert_non_null(tt_pool_location(yyjson_doc_get_root(stored), TT_POOL_LOCATIONS_MAX - 1));
+    assert_null(tt_pool_location(yyjson_doc_get_root(stored), TT_POOL_LOCATIONS_MAX));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +179,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(records_too_large_for_an_update_are_rejected, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(new_app_protocol_must_be_a_qualified_name, setup, teardown),
+        cmocka_unit_test_setup_teardown(locations_of_a_pool_are_limited, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
