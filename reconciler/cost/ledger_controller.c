@@ -144,7 +144,9 @@ static void read_provider_kind(struct entry *entry)
 /* A machine is billed while it starts and stops, too. */
 static void read_server(struct entry *entry)
 {
-    bool exists = tt_view_str(&entry->view, "status.provisionTime").len > 0;
+    /* provisionTime is unset if the run that created the machine was interrupted. */
+    bool exists = tt_view_str(&entry->view, "status.provisionTime").len > 0 ||
+                  tt_view_str(&entry->view, "status.address").len > 0;
     entry->state.running = exists && !has_value(entry, "status.powerState", "Stopped");
     entry->desired = exists && !has_value(entry, "spec.powerState", "Stopped");
     entry->decision = tt_scaling_decide(entry->view.root, entry->desired);

@@ -566,6 +566,28 @@ static int repair(struct server_pass *server, struct tt_err *err)
     return ok ? run(server, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
 
+/* Reports whether only the effect row records the machine that the last apply created or found. */
+static bool is_identity_unsaved(const struct server_pass *server)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    struct tt_str when = tt_str(text, tt_time_format(server->run.ended_ms, text));
+    struct tt_str address = tt_json_get_str(server->run.result, "address");
+    bool is_created = yyjson_is_true(yyjson_obj_get(server->run.result, "created"));
+    return server->run.state == TT_EFFECT_DONE && server->run.code == TT_OK &&
+           last_run(server) == SERVER_RUN_APPLY && address.len > 0 &&
+           (is_created ? !tt_str_eq(when, tt_view_str(&server->view, "status.provisionTime"))
+                       : tt_view_str(&server->view, "status.address").len == 0);
+}
+
+/* Saves only the machine's identity, and leaves the rest to the next pass. */
+static int save_identity(struct server_pass *server, struct tt_err *err)
+{
+    tt_pass_requeue_after(server->pass, 1);
+    return set_identity(server)
+               ? tt_pass_update_status(server->pass, &server->view, &server->object, err)
+               : TT_TOO_LARGE(err, "the server status");
+}
+
 /* Stops the machine. The result of the previous run is saved first, because it may be the only
  * record of a new machine. */
 static int stop(struct server_pass *server, struct tt_err *err)
@@ -578,13 +600,13 @@ static int stop(struct server_pass *server, struct tt_err *err)
     return ok ? run(server, "stop", err) : TT_TOO_LARGE(err, "the server status");
 }
 
-/* Creates, updates or starts the machine. */
+/* Creates, updates or starts the machine. Like stop, it first saves the previous run's result. */
 static int apply(struct server_pass *server, struct tt_err *err)
 {
     bool is_start = server->state.last == SERVER_RUN_STOP;
-    return !is_start || report_power(server, "Starting", "the machine is being started")
-               ? run(server, "apply", err)
-               : TT_TOO_LARGE(err, "the server status");
+    bool ok = (!is_identity_unsaved(server) || set_identity(server)) &&
+              (!is_start || report_power(server, "Starting", "the machine is being started"));
+    return ok ? run(server, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
 
 static int reconcile_machine(struct server_pass *server, struct tt_err *err)
@@ -622,6 +644,10 @@ static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
     int r = tt_pass_edit(pass, &server.view, &server.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &server.view, RUN, &server.run, err);
+    }
+    /* The earlier passes may have failed, for example because the next request is too large. */
+    if (r == TT_OK && left_ms(&server) == 0 && is_identity_unsaved(&server)) {
+        return save_identity(&server, err);
     }
     if (r == TT_OK) {
         r = firewall_desired_rules(pass, &server.view, server.object.doc, &server.firewall.desired,

@@ -169,6 +169,15 @@ static void unpriced_is_not_free(void **state)
     expect(world, SPENDING, "\"unpricedSeconds\":3600");
 }
 
+static void machine_without_a_provision_time_is_billed(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "big");
+    set_server(world, "{\"address\":\"10.0.0.1\"}");
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING, "\"runningSeconds\":3600,");
+}
+
 static void new_price_applies_from_its_start_date(void **state)
 {
     struct world *world = *state;
@@ -430,6 +439,7 @@ int main(void)
         TEST(transition_before_an_outage_keeps_its_time),
         TEST(clock_set_back_books_no_hour_twice),
         TEST(unpriced_is_not_free),
+        TEST(machine_without_a_provision_time_is_billed),
         TEST(forged_owner_reference_does_not_hide_a_pod),
         TEST(impossible_owner_name_does_not_hide_a_pod),
         TEST(crafted_owner_of_a_bound_does_not_overflow_an_account),

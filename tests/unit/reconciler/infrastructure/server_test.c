@@ -289,6 +289,46 @@ static void server_is_deleted_when_the_store_is_full(void **state)
     assert_runs(world, "delete", NULL);
 }
 
+static void assert_machine_is_recorded(struct world *world)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = server_ref();
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_true(tt_view_str(&view, "status.provisionTime").len > 0);
+    assert_true(tt_str_eq_c(tt_view_str(&view, "status.address"), "10.0.0.1"));
+    tt_pass_free(pass);
+}
+
+static void change_during_creation_does_not_hide_the_machine(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, rule_ref("a"), set_port);
+    end_run(world, TT_OK, CREATED);
+    assert_runs(world, "apply", NULL);
+    assert_machine_is_recorded(world);
+}
+
+static void set_large_tag(struct tt_object *server)
+{
+    const char *value = tt_arena_printf(server->arena, "%0*d", TT_EFFECT_REQUEST_SIZE_MAX, 0);
+    assert_true(tt_json_set_str(server->doc, server->root, "spec.tags.a", tt_str_c(value)));
+}
+
+static void oversized_request_does_not_hide_the_machine(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, server_ref(), set_large_tag);
+    world->controller_count = 0; /* stands in for the passes that fail */
+    end_run(world, TT_OK, CREATED);
+    world->controller_count = 1;
+    world->now_ms += REFRESH_MS;
+    world_show_all(world);
+    assert_true(world_step(world, 0));
+    world->controller_count = 2;
+    assert_machine_is_recorded(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -300,6 +340,8 @@ int main(void)
                                        TEST(rule_change_does_not_recreate_a_terminated_machine),
                                        TEST(timed_out_run_does_not_fail_a_running_machine),
                                        TEST(provider_without_refresh_is_not_polled),
+                                       TEST(change_during_creation_does_not_hide_the_machine),
+                                       TEST(oversized_request_does_not_hide_the_machine),
                                        TEST(server_is_deleted_when_the_store_is_full)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
