@@ -4,6 +4,8 @@
  * the candidates for the last word from the command tables and from the cluster. The output has the
  * format that kubectl expects from a plugin: one "CANDIDATE<tab>DESCRIPTION" per line, and then
  * ":4", or ":0" if the shell should complete file names. A failed request yields no candidates. */
+#include <ctype.h>
+
 #include "ctl/commands.h"
 #include "ctl/common/targets.h"
 #include "lib/json/json.h"
@@ -69,6 +71,19 @@ struct line {
     struct tt_str word; /* what the user has typed so far */
     struct tt_str lead; /* the part of `word` before the candidate: "deploy/" or "--namespace=" */
 };
+
+/* Reports whether a shell reads `word` as one literal argument. Some kinds allow any character in a
+ * name, and bash inserts a candidate without quoting it. */
+static bool is_literal(struct tt_str word)
+{
+    for (size_t i = 0; i < word.len; i++) {
+        unsigned char c = (unsigned char)word.ptr[i];
+        if (!isalnum(c) && (c == '\0' || strchr("-._:@", c) == NULL)) {
+            return false;
+        }
+    }
+    return word.len > 0 && isalnum((unsigned char)word.ptr[0]);
+}
 
 static void offer(const struct line *line, struct tt_str candidate, const char *description)
 {
@@ -196,7 +211,10 @@ static void offer_from_cluster(const struct line *line, struct tt_str type)
     yyjson_arr_iter items =
         yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(list.doc), "items"));
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        offer(line, tt_json_get_str(item, "metadata.name"), NULL);
+        struct tt_str name = tt_json_get_str(item, "metadata.name");
+        if (is_literal(name)) {
+            offer(line, name, NULL);
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "api/client/credentials.h"
+#include "ctl/common/output.h"
 #include "ctl/common/program.h"
 #include "ctl/common/session.h"
 
@@ -49,10 +50,13 @@ const struct ctl_option ctl_connection_options[] = {
 
 void ctl_print(const char *fmt, ...)
 {
+    TT_AUTO_BUF struct tt_buf text;
     va_list args;
+    tt_buf_init(&text, SIZE_MAX);
     va_start(args, fmt);
-    (void)vprintf(fmt, args); /* a closed pipe ends the process by SIGPIPE */
+    tt_buf_vprintf(&text, fmt, args);
     va_end(args);
+    ctl_print_buf(&text); /* a closed pipe ends the process by SIGPIPE */
 }
 
 const char *ctl_plain_name(const char *word, const char *singular)

@@ -153,13 +153,14 @@ static void write_quoted(struct tt_buf *text, struct tt_str name)
 
 static void write_id(struct tt_buf *text, const struct node *node, struct tt_str resource)
 {
-    /* A DNS label; needs no escaping. */
-    tt_buf_printf(text, "\"%.*s/", TT_STR_ARG(text_of(node, "stack")));
+    tt_buf_char(text, '"');
+    write_quoted(text, text_of(node, "stack"));
+    tt_buf_char(text, '/');
     write_quoted(text, resource);
     tt_buf_char(text, '"');
 }
 
-/* Writes the graph in DOT. Kinds are identifiers and need no escaping. */
+/* Writes the graph in DOT. A kind may be any text, because an owner reference can name it. */
 static void write_dot(const struct graph *graph, struct tt_buf *text)
 {
     tt_buf_c(text, "digraph {\n  node [shape=box, style=filled];\n");
@@ -171,8 +172,9 @@ static void write_dot(const struct graph *graph, struct tt_buf *text)
         write_id(text, node, text_of(node, "resource"));
         tt_buf_c(text, " [label=\"");
         write_quoted(text, text_of(node, "resource"));
-        tt_buf_printf(text, "\\n%.*s\", fillcolor=\"%s\"];\n", TT_STR_ARG(text_of(node, "kind")),
-                      colour_of(node));
+        tt_buf_c(text, "\\n");
+        write_quoted(text, text_of(node, "kind"));
+        tt_buf_printf(text, "\", fillcolor=\"%s\"];\n", colour_of(node));
         yyjson_arr_foreach(yyjson_obj_get(node->change, "needs"), at, n, need)
         {
             tt_buf_c(text, "  ");
@@ -243,8 +245,10 @@ static void write_svg(const struct graph *graph, struct tt_buf *text)
                       x_of(node), y_of(node), BOX_WIDTH, BOX_HEIGHT, colour_of(node),
                       x_of(node) + 10, y_of(node) + 18);
         write_escaped(text, text_of(node, "resource"));
-        tt_buf_printf(text, "</text>\n<text x=\"%u\" y=\"%u\" fill=\"#666\">%.*s</text>\n",
-                      x_of(node) + 10, y_of(node) + 35, TT_STR_ARG(text_of(node, "kind")));
+        tt_buf_printf(text, "</text>\n<text x=\"%u\" y=\"%u\" fill=\"#666\">", x_of(node) + 10,
+                      y_of(node) + 35);
+        write_escaped(text, text_of(node, "kind"));
+        tt_buf_c(text, "</text>\n");
     }
     tt_buf_c(text, "</svg>\n");
 }

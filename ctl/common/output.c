@@ -1,6 +1,7 @@
 /* Implements standard output and the formats that are generated directly from JSON values. */
 #include "ctl/common/output.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -79,10 +80,50 @@ double ctl_number(yyjson_val *val)
     return yyjson_is_raw(val) ? strtod(yyjson_get_raw(val), NULL) : yyjson_get_num(val);
 }
 
+/* Appends `text` as ctl_write_printable does, but keeps newlines and tabs. */
+static void write_printable_lines(struct tt_buf *buf, struct tt_str text)
+{
+    size_t start = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] == '\n' || text.ptr[i] == '\t') {
+            (void)tt_buf_printable(buf, tt_str(text.ptr + start, i - start));
+            tt_buf_char(buf, text.ptr[i]);
+            start = i + 1;
+        }
+    }
+    (void)tt_buf_printable(buf, tt_str_skip(text, start));
+}
+
+void ctl_print_text(FILE *out, struct tt_str text)
+{
+    TT_AUTO_BUF struct tt_buf shown;
+    tt_buf_init(&shown, text.len);
+    if (text.len > 0 && isatty(fileno(out)) == 1) {
+        write_printable_lines(&shown, text);
+        text = tt_buf_view(&shown);
+    }
+    if (text.len > 0) {
+        (void)fwrite(text.ptr, 1, text.len, out); /* ctl_output_end detects failures */
+    }
+}
+
+void ctl_print_to(FILE *out, const char *fmt, ...)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    va_list args;
+    tt_buf_init(&text, VALUE_SIZE_MAX);
+    va_start(args, fmt);
+    tt_buf_vprintf(&text, fmt, args);
+    va_end(args);
+    ctl_print_text(out, tt_buf_view(&text));
+}
+
 void ctl_print_buf(const struct tt_buf *buf)
 {
-    if (buf->len > 0) {
-        (void)fwrite(buf->ptr, 1, buf->len, stdout); /* ctl_output_end detects failures */
+    ctl_print_text(stdout, tt_buf_view(buf));
+    if (!tt_buf_ok(buf)) {
+        (void)fflush(stdout); /* keeps the order if both streams go to one file */
+        (void)fputs("\nwarning: the output is truncated because of its size\n", stderr);
     }
 }
 
@@ -104,12 +145,7 @@ char *ctl_error_text(const struct tt_err *err)
     TT_AUTO_FREE char *text = tt_err_text(err);
     TT_AUTO_BUF struct tt_buf shown;
     tt_buf_init(&shown, VALUE_SIZE_MAX);
-    for (const char *at = text; *at != '\0';) {
-        size_t size = strcspn(at, "\n\t"), space_size = strspn(at + size, "\n\t");
-        (void)tt_buf_printable(&shown, tt_str(at, size));
-        tt_buf_append(&shown, at + size, space_size);
-        at += size + space_size;
-    }
+    write_printable_lines(&shown, tt_str_c(text));
     return tt_str_xdup(tt_buf_view(&shown));
 }
 
@@ -117,8 +153,8 @@ void ctl_print_error(const char *prefix, const struct tt_err *err)
 {
     TT_AUTO_FREE char *text = ctl_error_text(err);
     (void)fflush(stdout); /* keeps the order if both streams go to one file */
-    (void)fprintf(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
-                  text);
+    ctl_print_to(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
+                 text);
 }
 
 int ctl_format_parse_data(const char *text, enum ctl_format *ret, struct tt_err *err)

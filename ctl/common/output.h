@@ -7,6 +7,7 @@
 #ifndef CTL_COMMON_OUTPUT_H
 #define CTL_COMMON_OUTPUT_H
 
+#include <stdio.h>
 #include <yyjson.h>
 
 #include "base/buf.h"
@@ -36,6 +37,12 @@ size_t ctl_write_printable(struct tt_buf *buf, struct tt_str text);
 void ctl_print_value(enum ctl_format format, yyjson_val *val);
 /* Returns the value of a JSON number, parsed or raw, as a double, or 0 for anything else. */
 double ctl_number(yyjson_val *val);
+/* Writes `text` to `out`. On a terminal, replaces control characters other than newline and tab
+ * with '?', because the text may quote what another user has stored. Scripts get the exact text. */
+void ctl_print_text(FILE *out, struct tt_str text);
+/* Writes formatted text as ctl_print_text does. */
+void ctl_print_to(FILE *out, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Writes `buf` to standard output as ctl_print_text does, and warns if it has overflowed. */
 void ctl_print_buf(const struct tt_buf *buf);
 /* Flushes standard output and returns TT_EIO if any write failed. Call it once before exiting. */
 int ctl_output_end(struct tt_err *err) TT_MUST_USE;

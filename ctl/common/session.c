@@ -8,6 +8,7 @@
 #include "api/client/credentials.h"
 #include "base/clock.h"
 #include "base/version.h"
+#include "ctl/common/output.h"
 #include "ctl/common/proxy_env.h"
 #include "lib/http/uri.h"
 #include "lib/tls/pki.h"
@@ -215,7 +216,7 @@ static int add_hint(const struct ctl_session *session, int r, struct tt_err *err
 static void on_warning(struct tt_api_call *call, struct tt_str text)
 {
     (void)call; /* the user knows which request this is about */
-    (void)fprintf(stderr, "Warning: %.*s\n", TT_STR_ARG(text));
+    ctl_print_to(stderr, "Warning: %.*s\n", TT_STR_ARG(text));
 }
 
 int ctl_send(struct ctl_session *session, const struct ctl_request *request,

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/loop.h"
+#include "ctl/common/output.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -148,7 +149,7 @@ static void mark_unavailable(struct site *site, const struct tt_err *cause)
     char text[1024];
     if (!site->is_unavailable) {
         (void)tt_err_format(cause, text, sizeof text); /* truncation is acceptable */
-        (void)fprintf(stderr, "site %s is unavailable: %s\n", site->name, text);
+        ctl_print_to(stderr, "site %s is unavailable: %s\n", site->name, text);
         site->is_unavailable = true;
         site->fanout->unavailable++;
     }

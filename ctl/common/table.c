@@ -7,6 +7,9 @@
 #include "ctl/common/output.h"
 
 enum { TEXT_SIZE_MAX = 1 << 30, GAP = 3 };
+/* A wider cell does not widen its column, so that one object cannot pad all other rows. A name with
+ * its type fits. */
+enum { WIDTH_MAX = 400 };
 
 struct ctl_table {
     struct tt_buf text;  /* cells without separators */
@@ -46,7 +49,7 @@ void ctl_table_cell(struct ctl_table *table, struct tt_str text)
     size_t before = table->text.len;
     size_t width = ctl_write_printable(&table->text, text);
     size_t column = table->cell_count % table->column_count;
-    if (width > table->width[column]) {
+    if (width > table->width[column] && width <= WIDTH_MAX) {
         table->width[column] = width;
     }
     uint32_t size = (uint32_t)(table->text.len - before);
@@ -95,7 +98,8 @@ void ctl_table_write(struct ctl_table *table, struct tt_buf *buf)
             continue;
         }
         size_t column = i % table->column_count;
-        size_t pad = table->width[column] - width_of(cell) + GAP;
+        size_t width = width_of(cell);
+        size_t pad = (width < table->width[column] ? table->width[column] - width : 0) + GAP;
         for (size_t n = 0; n < pad; n++) {
             tt_buf_char(buf, ' ');
         }

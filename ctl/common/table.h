@@ -1,5 +1,5 @@
-/* Formats text in columns that are as wide as their widest cell. Control characters are shown as
- * '?', so that stored text cannot inject terminal escape sequences.
+/* Formats text in columns that are as wide as their widest cell, up to a limit. Control characters
+ * are shown as '?', so that stored text cannot inject terminal escape sequences.
  *
  * Ownership: a table copies its cells.
  * Thread: one at a time.

@@ -363,8 +363,8 @@ static void report_pruned(void *ctx, struct tt_str label)
     if (apply->format == CTL_FORMAT_NAME) {
         ctl_print("%.*s\n", TT_STR_ARG(label));
     } else {
-        (void)fprintf(is_document ? stderr : stdout, "%.*s pruned%s\n", TT_STR_ARG(label),
-                      dry_suffix(apply));
+        ctl_print_to(is_document ? stderr : stdout, "%.*s pruned%s\n", TT_STR_ARG(label),
+                     dry_suffix(apply));
     }
 }
 
@@ -391,7 +391,7 @@ static int apply_one(struct apply *apply, const struct ctl_object *object)
         bool is_rejected = apply->response.status >= 400;
         ctl_explain_rejection(&text, object, tt_buf_view(&subject.label),
                               is_rejected ? tt_buf_view(&apply->response.body) : TT_STR_NONE, &err);
-        (void)fprintf(stderr, "%s", text.ptr);
+        ctl_print_to(stderr, "%s", text.ptr);
     }
     tt_buf_fini(&subject.label);
     return r;

@@ -38,6 +38,7 @@ struct get {
     struct ctl_printer *printer;         /* printer of the current resource type */
     const struct ctl_resource *resource; /* borrowed; the current resource type */
     struct tt_buf version;               /* of the last list; a watch starts here */
+    struct tt_err template_failure;      /* code TT_OK: none */
     size_t found;                        /* number of objects and printed table rows */
 };
 
@@ -162,7 +163,8 @@ static void print_value(struct get *get, yyjson_val *val)
         ctl_print_value(get->format, val);
         return;
     }
-    if (ctl_template(val, tt_str_c(get->template), &text, NULL) == TT_OK) { /* already validated */
+    /* The template is valid, but the objects may exceed its limits. */
+    if (ctl_template(val, tt_str_c(get->template), &text, &get->template_failure) == TT_OK) {
         ctl_print_buf(&text);
     }
 }
@@ -468,6 +470,10 @@ static int run_get(const struct ctl_args *args, struct tt_err *err)
               yyjson_mut_obj_add_val(get->objects, list, "items", get->items) &&
               yyjson_mut_obj_add_str(get->objects, list, "kind", "List");
     int r = ok ? resolve_and_show(get, args, err) : TT_FAIL(err, TT_ENOMEM, "out of memory");
+    if (r == TT_OK && get->template_failure.code != TT_OK) {
+        *err = get->template_failure;
+        r = TT_WRAP(err, err->code, "evaluate the JSONPath template");
+    }
     yyjson_mut_doc_free(get->objects);
     tt_buf_fini(&get->version);
     ctl_printer_free(get->printer);

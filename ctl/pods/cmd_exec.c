@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/rng.h"
+#include "ctl/common/output.h"
 #include "ctl/common/watch.h"
 #include "ctl/pods/companion.h"
 #include "ctl/pods/forward.h"
@@ -331,8 +332,8 @@ static int attach(struct options *options, struct tt_err *err)
         *err = cause;
         return r;
     }
-    (void)fprintf(stderr, "Warning: cannot attach (%s); falling back to logs\n",
-                  tt_err_cause(&cause));
+    ctl_print_to(stderr, "Warning: cannot attach (%s); falling back to logs\n",
+                 tt_err_cause(&cause));
     return show_log(options, err);
 }
 

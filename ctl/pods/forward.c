@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "ctl/common/command.h"
+#include "ctl/common/output.h"
 #include "ctl/pods/link.h"
 #include "lib/tls/address.h"
 
@@ -224,7 +225,7 @@ static void link_event(struct ctl_link *link, const struct tt_spdy_event *event)
     if (event->kind == TT_SPDY_RESET) {
         connection_close(connection);
     } else if (is_status && event->bytes.len > 0) {
-        (void)fprintf(stderr, "%.*s\n", TT_STR_ARG(event->bytes));
+        ctl_print_to(stderr, "%.*s\n", TT_STR_ARG(event->bytes));
         connection_close(connection);
     } else if (!is_status && event->bytes.len > 0) {
         write_to(connection, event->bytes);

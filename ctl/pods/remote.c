@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctl/common/output.h"
 #include "ctl/pods/link.h"
 #include "ctl/pods/terminal.h"
 #include "lib/json/json.h"
@@ -246,7 +247,7 @@ static int exit_code_of(const struct session *session, struct tt_err *err)
         return (int)(code <= UINT8_MAX ? code : FAILED);
     }
     /* Print the runtime's message separately: it is long, and the cause is at its end. */
-    (void)fprintf(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
+    ctl_print_to(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
     return TT_FAIL(err, TT_EBADREQUEST, "the session failed to start");
 }
 

@@ -56,7 +56,7 @@ static void locate_rejections(const struct ctl_manifest *manifest, yyjson_val *p
         }
     }
     (void)fflush(stdout); /* keeps the order if both streams go to one file */
-    (void)fprintf(stderr, "%s%.*s", text.len > 0 ? "\n" : "", TT_STR_ARG(tt_buf_view(&text)));
+    ctl_print_to(stderr, "%s%.*s", text.len > 0 ? "\n" : "", TT_STR_ARG(tt_buf_view(&text)));
 }
 
 static int run_plan(const struct ctl_args *args, struct tt_err *err)
@@ -179,16 +179,32 @@ static void merge_plan(yyjson_mut_doc *doc, yyjson_mut_val *total, yyjson_val *p
     }
 }
 
-/* Plans the Stacks with one request per namespace, and merges the plans into ret->doc. */
+/* Keeps the first failure in `kept` and prints the others. A missing permission is only a warning,
+ * so any later failure replaces it. */
+static void keep_failure(const struct tt_err *cause, struct tt_err *kept)
+{
+    bool replaces = kept->code == TT_OK || kept->code == TT_EFORBIDDEN;
+    if (kept->code != TT_OK) {
+        ctl_print_error("Stacks were not checked", replaces ? kept : cause);
+    }
+    if (replaces) {
+        *kept = *cause;
+    }
+}
+
+/* Plans the Stacks with one request per namespace, and merges the plans into ret->doc, which stays
+ * NULL if there are none. A failure does not stop the other namespaces. */
 static int plan_stacks(struct ctl_session *session, const struct ctl_drift *drift,
                        struct ctl_response *ret, struct tt_err *err)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
     yyjson_mut_val *total = NULL;
     size_t first = 0;
-    int r;
+    int r = TT_OK;
     do {
         CTL_AUTO_RESPONSE struct ctl_response response = {0};
+        struct tt_err cause;
+        tt_err_init(&cause);
         struct ctl_plan_request request = {.stacks = drift->stacks + first};
         request.ns = first < drift->stack_count ? drift->stack_namespaces[first] : TT_STR("");
         while (first < drift->stack_count &&
@@ -196,13 +212,19 @@ static int plan_stacks(struct ctl_session *session, const struct ctl_drift *drif
             request.stack_count++;
             first++;
         }
-        r = ctl_plan_fetch(session, &request, &response, err);
-        if (total == NULL) {
+        int planned = ctl_plan_fetch(session, &request, &response, &cause);
+        if (planned != TT_OK && drift->all_namespaces) {
+            TT_IGNORE(TT_WRAP(&cause, planned, "namespace %.*s", TT_STR_ARG(request.ns)));
+        }
+        if (planned != TT_OK) {
+            keep_failure(&cause, err);
+            r = err->code;
+        } else if (total == NULL) {
             total = yyjson_val_mut_copy(doc, yyjson_doc_get_root(response.doc));
         } else {
             merge_plan(doc, total, yyjson_doc_get_root(response.doc));
         }
-    } while (r == TT_OK && first < drift->stack_count);
+    } while (first < drift->stack_count);
     size_t size = 0;
     TT_AUTO_FREE char *text = yyjson_mut_val_write(total, 0, &size);
     ret->doc = yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW); /* as in any response */
@@ -229,8 +251,7 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     int planned = plan_stacks(session, &drift, &response, &cause);
     int r = planned == TT_ENOTFOUND && stack.len > 0
                 ? planned
-                : show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL,
-                             &drift);
+                : show_drift(planning, yyjson_doc_get_root(response.doc), &drift);
     warn_unchecked(&drift);
     if (r == CTL_CHANGES && found == TT_OK && planning->wants_repair) {
         r = ctl_drift_repair(session, yyjson_doc_get_root(response.doc), &drift, err);

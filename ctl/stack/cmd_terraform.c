@@ -206,8 +206,7 @@ static int pull(struct terraform *terraform, struct tt_err *err)
     const struct ctl_request request = {.method = "GET", .path = tt_buf_view(&path)};
     int r = ctl_send(terraform->session, &request, &response, err);
     if (r == TT_OK) {
-        /* Main checks for write errors. */
-        (void)fwrite(response.body.ptr, 1, response.body.len, stdout);
+        ctl_print_buf(&response.body);
     }
     return r;
 }

@@ -60,7 +60,7 @@ static void request_repair(struct repair *repair, const struct subject *subject)
                      subject->ns.len > 0 ? "/" : "", TT_STR_ARG(subject->name));
     int r = annotate(repair, subject, &cause);
     if (r == TT_OK) {
-        (void)fprintf(stderr, "%s: repair requested\n", label);
+        ctl_print_to(stderr, "%s: repair requested\n", label);
         return;
     }
     ctl_print_error(label, &cause);

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "ctl/common/output.h"
 #include "ctl/common/watch.h"
 #include "ctl/workflow/workflow.h"
 #include "lib/http/uri.h"
@@ -58,7 +59,7 @@ static int retry_if_transient(int r, const struct tt_err *err)
         return r;
     }
     if (r != TT_EEXPIRED && r != TT_ETIMEOUT && r != TT_ECLOSED) {
-        (void)fprintf(stderr, "%s; retrying\n", tt_err_cause(err));
+        ctl_print_to(stderr, "%s; retrying\n", tt_err_cause(err));
     }
     sleep_ms(RETRY_MS);
     return TT_OK;

@@ -275,5 +275,69 @@ class Why(InNamespace):
         self.assertRegex(said, r"is ready\n.*\nNot checked \(no permission to read\): Stack shop")
 
 
+class HostileObjectTest(InNamespace):
+    def create_budget(self, name):
+        cluster.call("POST", f"/apis/policy/v1/namespaces/{self.ns}/poddisruptionbudgets",
+                     {"metadata": {"name": name}, "spec": {}}, codes=(201,))  # fmt: skip
+
+    def on_terminal(self, *args):
+        """Returns the command's output, which must fit in the terminal's buffer."""
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        subprocess.run([ctl.program, "--kubeconfig", ctl.kubeconfig, "-n", self.ns, *args],
+                       stdout=theirs, stderr=theirs, timeout=HANG_S, check=True)  # fmt: skip
+        os.write(theirs, b"END")
+        output = b""
+        while not output.endswith(b"END"):
+            output += os.read(ours, 4096)
+        return output.decode()
+
+    def test_terminal_receives_no_escape_sequences(self):
+        name = "a\x1b]0;b\x07\x9b2J"
+        self.create_budget(name)
+        self.assertEqual(self.names("pdb"), [name])
+        for args in (("get", "pdb", "-o", "name"),
+                     ("get", "pdb", "-o", "jsonpath={.items[*].metadata.name}"),
+                     ("delete", "pdb", "--all", "--wait=false")):  # fmt: skip
+            self.assertIn("a?]0;b??2J", self.on_terminal(*args))
+
+    def test_completion_omits_shell_syntax(self):
+        for name in ("web", "web;id", "web$(id)", "web\nid", "--all", "a=--all"):
+            self.create_budget(name)
+        self.assertEqual(ctl.ok("__complete", "get", "-n", self.ns, "pdb", ""), "web\n:4\n")
+
+    def test_graph_escapes_the_kind_of_an_owner(self):
+        owner = {"apiVersion": "v1", "kind": '<script>"', "name": "o", "uid": "u"}
+        metadata = {"name": "c", "ownerReferences": [owner], "finalizers": ["example.com/keep"]}
+        cluster.call("POST", f"/api/v1/namespaces/{self.ns}/configmaps", {"metadata": metadata},
+                     codes=(201,))  # fmt: skip
+        self.assertIn('>&lt;script>"</text>', self.ok("graph", "cm/c", "-o", "svg"))
+        self.assertIn('<script>\\"", fillcolor', self.ok("graph", "cm/c", "-o", "dot"))
+
+    def test_drift_continues_after_a_namespace_fails(self):
+        self.apply(STACK, "--wait")
+        self.ok("delete", "cm", "settings", "--wait=false")
+        ctl.ok("apply", "-f", "-", stdin=manifest("v1", "Namespace", "a-unplanned"))
+        ctl.ok("apply", "-n", "a-unplanned", "-f", "-", stdin=STACK)
+        rbac = "rbac.authorization.k8s.io"
+        rules = [{"apiGroups": ["infra.tutti.dev"], "resources": ["stacks"], "verbs": ["list"]}]
+        self.apply(manifest(f"{rbac}/v1", "ClusterRole", "lister", rules=rules))
+        for kind, role in (("ClusterRoleBinding", "lister"), ("RoleBinding", "cluster-admin")):
+            self.apply(manifest(f"{rbac}/v1", kind, "lister",
+                                roleRef={"apiGroup": rbac, "kind": "ClusterRole", "name": role},
+                                subjects=[{"kind": "User", "name": "lister"}]))  # fmt: skip
+        ctl.ok("pki", "issue", "--dir", cluster.pki, "user", "lister")
+        lister = Ctl(cluster, cluster.first, user="lister")
+        wait_for("the drift is reported",
+                 lambda: f"ConfigMap {self.ns}/settings" in lister.run("drift", "-A").stdout)
+        self.assertIn("namespace a-unplanned", lister.run("drift", "-A").stderr)
+
+    def test_template_over_its_limit_fails(self):
+        self.apply(manifest("v1", "ConfigMap", "c", data={f"k{i}": "" for i in range(2000)}))
+        template = "{.data..none}" * 1000
+        self.fails(2, "JSONPath", "get", "cm/c", "-o", f"jsonpath={template}")
+
+
 if __name__ == "__main__":
     run_tests(__doc__)

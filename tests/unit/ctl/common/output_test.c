@@ -135,6 +135,22 @@ static void columns_align_and_control_characters_are_masked(void **state)
     ctl_table_free(table);
 }
 
+static void wide_cell_does_not_pad_other_rows(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO(ctl_table) table = ctl_table_new(2);
+    char wide[1000];
+    memset(wide, 'w', sizeof wide);
+    tt_buf_init(&text, 4096);
+    ctl_table_cell(table, tt_str(wide, sizeof wide));
+    ctl_table_c(table, "1");
+    ctl_table_c(table, "a");
+    ctl_table_c(table, "2");
+    ctl_table_write(table, &text);
+    assert_string_equal(text.ptr + sizeof wide, "   1\na   2\n");
+}
+
 /* Asserts that writing `table` prints `expected` to standard error. */
 static void assert_stderr(struct ctl_table *table, const char *expected)
 {
@@ -253,6 +269,7 @@ int main(void)
         cmocka_unit_test(lines_become_a_block),
         cmocka_unit_test(yaml_round_trips),
         cmocka_unit_test(columns_align_and_control_characters_are_masked),
+        cmocka_unit_test(wide_cell_does_not_pad_other_rows),
         cmocka_unit_test(omitted_rows_are_reported),
         cmocka_unit_test(jsonpath_selects_values),
         cmocka_unit_test(templates_are_rendered),
