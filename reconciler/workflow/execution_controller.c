@@ -31,6 +31,7 @@ enum {
     TASKS_SIZE_MAX = 384 << 10,         /* leaves space for the pass's other writes */
     /* The write rate of an execution that never waits: 0.5 MB/s, a few thousand transitions. */
     SHARE_BYTES_PER_MS = 512,
+    ARENA_CHUNK = 32 << 10,
 };
 /* ---- rows (model/execution/journal.h) ---- */
 
@@ -187,13 +188,16 @@ static int compile_machine(struct execution_step *step, yyjson_val *machine, str
     variables = variables != NULL ? tt_json_copy(step->object.doc, variables) : NULL;
     step->source = machine;
     step->limits = tt_journal_limits(machine);
+    /* A state that exhausts the pass's arena would be retried forever instead of failing. */
+    struct tt_arena *arena =
+        step->run.arena != NULL ? step->run.arena : tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
     step->run = (struct tt_asl_run){.machine = step->machine,
                                     .info = tt_journal_context(&step->object, machine),
                                     .variables = variables,
                                     .has_resource = executor_has_activity,
                                     .resources = step,
                                     .limits = &step->limits,
-                                    .arena = step->pass->arena,
+                                    .arena = arena,
                                     .env = {.now_ms = step->pass->now_ms}};
     return r;
 }
@@ -629,6 +633,7 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     }
     tt_journal_close(&step.journal);
     tt_asl_machine_free(step.machine);
+    tt_arena_free(step.run.arena);
     return r;
 }
 

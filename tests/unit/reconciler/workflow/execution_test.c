@@ -734,6 +734,21 @@ static void missing_state_machine_is_reported(void **state)
     assert_status(world, "status.cause", "\"the StateMachine does not exist\"");
 }
 
+#define RANGES(key) "'" key ".$':'States.Array(" RANGE "," RANGE "," RANGE "," RANGE ")'"
+#define RANGE       "States.ArrayRange(1,999,1)"
+
+static void step_that_exhausts_the_memory_fails_the_execution(void **state)
+{
+    run(*state,
+        "{'StartAt':'A','States':{'A':{'Type':'Pass','Next':'B','ResultPath':null,'Parameters':"
+        "{" RANGES("a") "," RANGES(
+            "b") "}},'B':{'Type':'Choice','Default':'A','Choices':[{"
+                 "'Variable':'$','IsNull':true,'Next':'C'}]},'C':{'Type':'Succeed'}}}",
+        "\"stateMachine\":\"m\"");
+    assert_status(*state, "status.phase", "\"Failed\"");
+    assert_status(*state, "status.cause", "\"the execution step exceeds the memory limit\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
@@ -767,6 +782,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(tasks_on_one_object_are_serialized, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_that_fails_fails_its_state, setup, teardown),
         cmocka_unit_test_setup_teardown(an_execution_does_not_delete_itself, setup, teardown),
+        cmocka_unit_test_setup_teardown(step_that_exhausts_the_memory_fails_the_execution, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(deleted_execution_is_removed, setup, teardown),
         cmocka_unit_test_setup_teardown(missing_state_machine_is_reported, setup, teardown),
     };
