@@ -362,7 +362,7 @@ int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pa
 {
     ptrdiff_t slash = tt_str_find(key, '/');
     pass->ns = tt_str_head(key, slash > 0 ? (size_t)slash : 0);
-    int r = reconcile_key(controller, pass, key, err);
+    int r = tt_pass_check_memory(pass, reconcile_key(controller, pass, key, err), err);
     if (r == TT_ETOOLARGE) {
         report_limit(controller, pass, key, err);
     }

@@ -6,6 +6,7 @@
 #include "api/admission/capacity.h"
 
 enum { DELETION_GROWTH_MAX = 1024 }; /* bytes per write, for a deletion mark or a condition */
+enum { ARENA_CHUNK = 64 << 10 };
 
 static struct tt_txn_op op_of(const struct tt_pass_write *write)
 {
@@ -99,6 +100,23 @@ void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
     }
 }
 
+int tt_pass_check_memory(struct tt_pass *pass, int r, struct tt_err *err)
+{
+    if (tt_arena_failure_count(pass->arena) == 0 &&
+        (pass->peeked == NULL || tt_arena_failure_count(pass->peeked) == 0)) {
+        return r;
+    }
+    pass->event_count = 0; /* they may describe decisions that were based on a failed read */
+    if (r == TT_ETOOLARGE) {
+        return r;
+    }
+    if (err != NULL) {
+        tt_err_init(err);
+    }
+    return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB",
+                   TT_PASS_ARENA_MAX >> 20);
+}
+
 void tt_pass_discard(struct tt_pass *pass)
 {
     tt_pass_truncate(pass, 0);
@@ -107,7 +125,9 @@ void tt_pass_discard(struct tt_pass *pass)
     pass->edited = NULL;
     pass->deputy = NULL;
     pass->is_pending = pass->is_essential = false;
-    tt_arena_reset(pass->arena);
+    tt_arena_free(TT_TAKE(pass->peeked));
+    tt_arena_free(pass->arena); /* a reset would keep its count of failures */
+    pass->arena = tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
 }
 
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)

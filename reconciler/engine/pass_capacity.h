@@ -28,8 +28,13 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
  * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
+/* Returns TT_ETOOLARGE and discards the pass's Events if an allocation in its arenas has failed
+ * since it began or was last discarded. Otherwise returns `r`, the result of the pass so far.
+ * tt_controller_reconcile applies it to every pass, because a caller may have mistaken the failure
+ * for a missing value. A controller calls it only to choose a fallback. */
+int tt_pass_check_memory(struct tt_pass *pass, int r, struct tt_err *err) TT_MUST_USE;
 /* Discards the pass's writes and frees its views, so that it can report a failure even if its
- * memory was exhausted. Keeps its Events. Nothing that was allocated in its arena remains valid. */
+ * memory was exhausted. Keeps its Events. Replaces pass->arena with a new arena. */
 void tt_pass_discard(struct tt_pass *pass);
 /* Returns how many bytes the namespace may store, or 0 if only the store's limit applies. */
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);

@@ -783,7 +783,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     run.holds_by_site = tt_map_new(PLACEMENT_ROWS_MAX, NULL);
     run.returned = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     run.stacks = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
-    int r = reconcile_all(&run, err);
+    int r = tt_pass_check_memory(pass, reconcile_all(&run, err), err);
     watch_kinds(cache, &run);
     if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
         settled_set_cursor(cache->settled, key, r == TT_EBUSY ? run.cursor : 0);

@@ -427,7 +427,7 @@ static int sync_endpoints(struct endpoint_pass *rec, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    r = write_all(rec, err);
+    r = tt_pass_check_memory(rec->pass, write_all(rec, err), err);
     if (r == TT_OK || r == TT_EBUSY) {
         return r;
     }

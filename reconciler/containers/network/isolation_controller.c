@@ -246,9 +246,11 @@ static int enforce_policies(struct isolation_pass *rec, const struct tt_object_r
 {
     const struct tt_item *first_policy = rec->first->item; /* outlives the arena's contents */
     int r = rec->text_size > TEXT_MAX ? TT_ETOOLARGE : write_isolation(rec, ref, false, err);
+    r = tt_pass_check_memory(rec->pass, r, err);
     bool is_too_large = r == TT_ETOOLARGE || r == TT_EBADREQUEST; /* the latter: a selector */
     if (is_too_large) {
         tt_pass_discard(rec->pass);
+        rec->pool.arena = rec->pass->arena;
         tt_err_init(err);
         r = write_isolation(rec, ref, true, err);
     }

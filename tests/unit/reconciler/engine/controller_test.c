@@ -1,5 +1,6 @@
 /* Tests how the dispatch interprets a controller's declaration. */
 #include "base/cpu_share.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define FINALIZER "example.com/test"
@@ -231,6 +232,63 @@ static void exceeded_limit_of_a_namespace_is_reported_in_it(void **state)
     world_free(world);
 }
 
+/* Deletes the object if the ConfigMap "owner" seems absent, with too little memory to read it. */
+static int delete_after_failed_read(struct tt_controller *self, struct tt_pass *pass,
+                                    const struct tt_view *view, struct tt_err *err)
+{
+    const struct tt_object_ref ref = world_ref("", "configmaps", "default", "owner");
+    struct tt_view owner;
+    (void)self;
+    assert_non_null(
+        tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX - tt_arena_used(pass->arena) - 4096));
+    assert_int_equal(tt_pass_get(pass, &ref, &owner, NULL), TT_ETOOLARGE);
+    tt_pass_event(pass, view, TT_EVENT_NORMAL, "Deleted", "the owner does not exist");
+    assert_int_equal(tt_pass_delete(pass, view, -1, err), TT_OK);
+    return TT_OK;
+}
+
+static int delete_partially(struct tt_controller *self, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
+{
+    assert_int_equal(delete_after_failed_read(self, pass, view, err), TT_OK);
+    return TT_FAIL(err, TT_EBUSY, "more objects follow");
+}
+
+static int delete_after_discard(struct tt_controller *self, struct tt_pass *pass,
+                                const struct tt_view *view, struct tt_err *err)
+{
+    assert_int_equal(delete_after_failed_read(self, pass, view, err), TT_OK);
+    tt_pass_discard(pass);
+    return tt_pass_remove(pass, view, err);
+}
+
+static void ignored_allocation_failure_commits_nothing(void **state)
+{
+    (void)state;
+    struct world *world = start((struct tt_controller){.name = NULL});
+    struct tt_controller *controller = world->controllers[0];
+    TT_AUTO_FREE char *owner =
+        tt_xasprintf("{\"metadata\":{\"name\":\"owner\"},\"data\":{\"a\":\"%0*d\"}}", 8192, 0);
+    world_create(world, "v1", "ConfigMap", "default", owner);
+    for (size_t i = 0; i < 2; i++) {
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        struct tt_err err;
+        tt_err_init(&err);
+        controller->reconcile_object = i == 0 ? delete_after_failed_read : delete_partially;
+        assert_int_equal(tt_controller_reconcile(controller, pass, TT_STR("default/a"), &err),
+                         TT_ETOOLARGE);
+        assert_int_equal(pass->write_count, 0);
+        assert_int_equal(pass->event_count, 1);
+        assert_true(tt_str_find_str(pass->events[0].message, TT_STR("memory limit")) >= 0);
+    }
+    struct tt_pass *pass = world_pass(world);
+    controller->reconcile_object = delete_after_discard;
+    assert_int_equal(tt_controller_reconcile(controller, pass, TT_STR("default/a"), NULL), TT_OK);
+    assert_int_equal(pass->write_count, 1);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 static void keys_without_a_namespace_are_charged_to_their_controller(void **state)
 {
     struct tt_controller one = {.name = "a"}, other = {.name = "b"};
@@ -255,6 +313,7 @@ int main(void)
         cmocka_unit_test(owner_uid_cannot_name_the_orphans_of_another_namespace),
         cmocka_unit_test(exceeded_limit_is_reported_in_an_event),
         cmocka_unit_test(exceeded_limit_of_a_namespace_is_reported_in_it),
+        cmocka_unit_test(ignored_allocation_failure_commits_nothing),
         cmocka_unit_test(keys_without_a_namespace_are_charged_to_their_controller),
         cmocka_unit_test(watch_enqueues_its_namespace_after_the_delay),
     };
