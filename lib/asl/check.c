@@ -135,6 +135,11 @@ static void check_states(struct asl_check *c, const struct asl_location *loc,
     {
         struct tt_str name = tt_json_mut_str_of(key);
         struct asl_location here = {.parent = loc, .name = name};
+        /* Nothing more can be reported, and each state searches the members of the definition,
+         * of which any number may be unknown. */
+        if (c->diagnostics->dropped > 0) {
+            return;
+        }
         if (name.len == 0 || tt_utf8_count(name) > 80) {
             asl_report(c, &here, "state name must have 1 to 80 characters");
         }

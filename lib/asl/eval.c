@@ -40,6 +40,12 @@ bool asl_spend(struct asl_eval *e, size_t amount)
     return true;
 }
 
+size_t asl_text_cost(yyjson_mut_val *val)
+{
+    bool is_text = yyjson_mut_is_str(val) || yyjson_mut_is_raw(val);
+    return is_text ? yyjson_mut_get_len(val) / ASL_MEASURED_PER_UNIT : 0;
+}
+
 yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val)
 {
     return val != NULL ? val : asl_fail(e, ASL_RUNTIME, "The state exceeds the memory limit");

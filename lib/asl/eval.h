@@ -18,7 +18,8 @@
 #define ASL_INTRINSIC "States.IntrinsicFailure"
 
 enum {
-    ASL_SCANNED_PER_UNIT = 16, /* bytes, members or elements scanned per unit of the budget */
+    ASL_SCANNED_PER_UNIT = 16,  /* bytes, members or elements scanned per unit of the budget */
+    ASL_MEASURED_PER_UNIT = 64, /* bytes measured or converted per unit of the step's total */
     ASL_DEPTH_MAX = 56, /* payload nesting; its envelope needs the rest of TT_JSON_DEPTH_MAX */
 };
 
@@ -60,6 +61,9 @@ static inline bool asl_has_failed(const struct asl_eval *e)
 /* Charges `amount` to the evaluation's work budget. Records an error and returns false if the
  * budget is exceeded. */
 bool asl_spend(struct asl_eval *e, size_t amount);
+/* Returns the cost of converting `val`, such as to a timestamp, in units of the budget. It is 0
+ * unless `val` is a long string or number. */
+size_t asl_text_cost(yyjson_mut_val *val);
 /* Returns `val`, the result of an allocation. If it is NULL, first fails the evaluation with an
  * out-of-memory error, unless it has already failed. */
 yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);

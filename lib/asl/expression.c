@@ -406,7 +406,11 @@ yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text)
     if (x == NULL) {
         return NULL;
     }
-    return x->function == NULL ? path_value(e, x) : value_of(e, x);
+    yyjson_mut_val *val = x->function == NULL ? path_value(e, x) : value_of(e, x);
+    if (e->spent != NULL) {
+        *e->spent += asl_text_cost(val); /* callers parse it as a number or a timestamp */
+    }
+    return val;
 }
 
 /* ---- templates ---- */

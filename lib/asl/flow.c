@@ -6,7 +6,7 @@
 #include "lib/asl/jsonata.h"
 #include "lib/json/members.h"
 
-enum { RETRIERS_MAX = 4096, MEASURED_PER_UNIT = 64 /* bytes per unit of the step's budget */ };
+enum { RETRIERS_MAX = 4096 };
 enum { COMPUTED_MAX = 99999999 }; /* the same as for a literal number of seconds or items */
 
 #define DATA_LIMIT "States.DataLimitExceeded"
@@ -70,7 +70,7 @@ bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val)
 {
     size_t max = x->run->limits->payload_size_max;
     size_t size = val != NULL ? asl_size(val, max, 1) : 0;
-    x->spent += (size < max ? size : max) / MEASURED_PER_UNIT;
+    x->spent += (size < max ? size : max) / ASL_MEASURED_PER_UNIT;
     if (size > max) {
         (void)asl_fail(e, DATA_LIMIT,
                        "The state/task '%.*s' returned a result with a size exceeding the maximum "
@@ -137,6 +137,9 @@ static yyjson_mut_val *apply_result_path(struct asl_eval *e, const struct asl_th
     }
     if (yyjson_mut_is_null(path)) {
         return t->input;
+    }
+    if (!asl_spend(e, text.len / ASL_SCANNED_PER_UNIT)) {
+        return NULL;
     }
     yyjson_mut_val *own = asl_checked(e, tt_json_share(e->doc, result));
     if (own == NULL || asl_expression_parse(e->arena, text, &x, &cause) != TT_OK) {

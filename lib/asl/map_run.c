@@ -196,6 +196,7 @@ static void start_child(struct asl_execution *x, struct asl_thread *t)
     child->is_quiet = true;
     asl_ready(x, child, ASL_ENTER);
     asl_hold(x, child);
+    x->spent += child->held / ASL_MEASURED_PER_UNIT;
     run->items.started += child->item_count;
     run->batch = yyjson_mut_arr(x->doc);
     run->batch_size = 0;

@@ -214,6 +214,7 @@ static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl
     child->item = item;
     child->is_quiet = t->is_quiet || is_distributed(t);
     asl_hold(x, child);
+    x->spent += child->held / ASL_MEASURED_PER_UNIT;
     t->fanout.item = item != NULL && t->fanout.started < t->fanout.count ? item->next : NULL;
     iteration_event(x, t, child, "MapIterationStarted", "mapIterationStartedEventDetails");
     return true;

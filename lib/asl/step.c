@@ -20,6 +20,18 @@ const char *tt_asl_status_name(enum tt_asl_status status)
 
 /* ---- scheduling ---- */
 
+/* Charges the step for the state's own text, because each run reads fields such as Timestamp and
+ * Resource again. */
+static void charge_fields(struct asl_execution *x, const struct asl_thread *t)
+{
+    size_t i, count;
+    yyjson_mut_val *key, *val;
+    yyjson_mut_obj_foreach(t->state, i, count, key, val)
+    {
+        x->spent += asl_text_cost(val);
+    }
+}
+
 static void run_state(struct asl_execution *x, struct asl_thread *t)
 {
     static const struct {
@@ -34,6 +46,7 @@ static void run_state(struct asl_execution *x, struct asl_thread *t)
         i++;
         TT_ASSERT(i < sizeof types / sizeof types[0]); /* the definition was validated */
     }
+    charge_fields(x, t);
     types[i].run(x, t);
 }
 

@@ -187,6 +187,72 @@ static void splitting_without_separators_is_charged(void **state)
     assert_in_range(b->now.spent, 1000, 2000);
 }
 
+static void validation_ends_when_diagnostics_are_dropped(void **state)
+{
+    struct bench *b = *state;
+    struct tt_asl_diagnostics diagnostics = {.arena = b->arena};
+    tt_buf_char(&b->text, '{');
+    for (size_t i = 0; i <= TT_ASL_DIAGNOSTICS_MAX; i++) {
+        tt_buf_printf(&b->text, "\"unknown%zu\":0,", i);
+    }
+    tt_buf_c(&b->text, "\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Fail\",\"Bad\":0}}}");
+    assert_int_equal(tt_asl_machine_new(tt_buf_view(&b->text), &diagnostics, &b->machine, NULL),
+                     TT_EINVALID);
+    assert_int_equal(diagnostics.dropped, 1);
+}
+
+/* Asserts that a state is charged for 64,000 zeros. They are between `head` and `tail` in its
+ * definition or, without a `tail`, in the string $.long[0] of its input. */
+static void assert_charged(struct bench *b, const char *head, const char *tail)
+{
+    size_t spent[2];
+    for (size_t i = 0; i < 2; i++) {
+        tt_buf_reset(&b->text);
+        tt_buf_printf(&b->text, "{'StartAt':'S','States':{'S':{'End':true,'OutputPath':null,%s",
+                      head);
+        if (tail != NULL) {
+            tt_buf_printf(&b->text, "%0*d%s", i > 0 ? 64000 : 1, 0, tail);
+        }
+        tt_buf_c(&b->text, "}}}");
+        assert_int_equal(compile(b), TT_OK);
+        b->run.info.input = tt_str_c(tt_arena_printf(b->arena, "{\"none\":[],\"long\":[\"%0*d\"]}",
+                                                     i > 0 && tail == NULL ? 64000 : 1, 0));
+        assert_int_equal(tt_asl_start(&b->run, &b->now, NULL), TT_OK);
+        assert_int_equal(b->now.status, TT_ASL_SUCCEEDED);
+        spent[i] = b->now.spent;
+    }
+    size_t input_cost = tail == NULL ? 1000 : 0; /* the start measures the input */
+    assert_in_range(spent[1] - spent[0], input_cost + 900, input_cost + 6000);
+}
+
+#define EMPTY_ITEM "'StartAt':'I','States':{'I':{'Type':'Succeed','OutputPath':null}}"
+
+static void long_fields_are_charged(void **state)
+{
+    assert_charged(*state, "'Type':'Wait','Timestamp':'1970-01-01T00:00:00.", "Z'");
+}
+
+static void long_result_paths_are_charged(void **state)
+{
+    assert_charged(*state, "'Type':'Pass','ResultPath':'$.a", "'");
+}
+
+static void long_numeric_strings_are_charged(void **state)
+{
+    assert_charged(
+        *state, "'Type':'Map','ItemsPath':'$.none','MaxConcurrencyPath':'$.long[0]'," INLINE, NULL);
+}
+
+static void large_items_are_charged(void **state)
+{
+    assert_charged(*state, "'Type':'Map','ItemsPath':'$.long','ItemProcessor':{" EMPTY_ITEM "}",
+                   NULL);
+    assert_charged(*state,
+                   "'Type':'Map','ItemsPath':'$.long','ItemProcessor':{'ProcessorConfig':"
+                   "{'Mode':'DISTRIBUTED'}," EMPTY_ITEM "}",
+                   NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +263,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(csv_headers_are_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(finding_a_state_is_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(splitting_without_separators_is_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(validation_ends_when_diagnostics_are_dropped, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(long_fields_are_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(long_result_paths_are_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(long_numeric_strings_are_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(large_items_are_charged, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
