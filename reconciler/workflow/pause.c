@@ -37,6 +37,34 @@ static int authorize(const struct execution_step *step, yyjson_mut_val *task,
     return tt_authorize_connection(admission, ref.ns, tt_json_mut_get(task, "make.input"), err);
 }
 
+/* The result of tt_pass_identity. */
+struct step_identity {
+    struct tt_identity identity;
+    int code;
+    struct tt_err cause;
+};
+
+/* Finds the state machine's identity, like tt_pass_identity. Resolves it only once per pass,
+ * because that can compare a large definition with every resource of a Stack. */
+static int find_identity(struct execution_step *step, struct tt_identity *ret_identity,
+                         struct tt_err *err)
+{
+    struct step_identity *found = step->identity;
+    if (found == NULL) {
+        found = step->identity = tt_arena_alloc(step->pass->arena, sizeof *found);
+        if (found == NULL) {
+            *ret_identity = (struct tt_identity){.deputy = NULL};
+            return TT_TOO_LARGE(err, "the pass");
+        }
+        tt_err_init(&found->cause);
+        found->code = tt_pass_identity(step->pass, step->rbac, step->view.ref.ns, step->source,
+                                       &found->identity, &found->cause);
+    }
+    *ret_identity = found->identity;
+    *err = found->cause;
+    return found->code;
+}
+
 bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_deputy **ret_deputy)
 {
@@ -49,8 +77,7 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
     struct tt_identity identity;
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = tt_pass_identity(step->pass, step->rbac, step->view.ref.ns, step->source, &identity,
-                             &cause);
+    int r = find_identity(step, &identity, &cause);
     if (r == TT_OK && identity.is_restricted) {
         r = authorize(step, task, &identity.admission, &cause);
     }

@@ -27,14 +27,15 @@ struct execution_step {
     struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
     struct tt_asl_limits limits;
-    struct tt_asl_run run;     /* the interpreter's context */
-    struct tt_asl_outcome now; /* of the last step; state "": finished */
-    yyjson_mut_val *tasks;     /* records of the open tasks (tasks.c) */
-    uint64_t wake_ms;          /* Unix time of the next timer; 0: none */
-    struct tt_journal journal; /* history of this pass's steps */
-    uint64_t history_size;     /* approximate bytes of all history rows */
-    bool has_stepped;          /* there are changes to write */
-    bool is_unfinished;        /* work remains for another pass */
+    struct tt_asl_run run;          /* the interpreter's context */
+    struct tt_asl_outcome now;      /* of the last step; state "": finished */
+    yyjson_mut_val *tasks;          /* records of the open tasks (tasks.c) */
+    uint64_t wake_ms;               /* Unix time of the next timer; 0: none */
+    struct tt_journal journal;      /* history of this pass's steps */
+    uint64_t history_size;          /* approximate bytes of all history rows */
+    bool has_stepped;               /* there are changes to write */
+    bool is_unfinished;             /* work remains for another pass */
+    struct step_identity *identity; /* of `source` (pause.c); NULL: not needed yet */
 };
 
 /* Advances the workflow execution by passing one signal (such as a task's result) to the state

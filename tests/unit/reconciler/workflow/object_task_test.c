@@ -70,11 +70,49 @@ static void wait_for_an_allocation_is_reported_with_its_cause(void **state)
     assert_status(world, "status.phase", "\"Succeeded\"");
 }
 
+enum { PADDING_SIZE = 200 << 10 };
+
+static void pad(struct tt_object *account)
+{
+    const char *text = tt_arena_printf(account->arena, "%0*d", (int)PADDING_SIZE, 0);
+    assert_true(tt_json_set_str(account->doc, account->root, "metadata.annotations.padding",
+                                tt_str_c(text)));
+}
+
+static void define_many(struct tt_object *machine)
+{
+    static const char definition[] =
+        "{\"QueryLanguage\":\"JSONata\",\"StartAt\":\"M\",\"States\":{\"M\":{\"Type\":\"Map\","
+        "\"End\":true,\"Items\":\"{% [1..50] %}\",\"ItemProcessor\":{\"StartAt\":\"A\",\"States\":"
+        "{\"A\":{\"Type\":\"Task\",\"End\":true,\"Resource\":\"object:delete\",\"Arguments\":"
+        "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"c\"}}}}}}}}";
+    assert_true(
+        tt_json_set_str(machine->doc, machine->root, "spec.definition", tt_str_c(definition)));
+}
+
+/* Each resolution parses the ServiceAccount into the pass's arena. */
+static void identity_is_resolved_once_for_all_tasks(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    tt_err_init(&err);
+    create_execution(world);
+    world_edit(world, world_ref("", "serviceaccounts", "shop", "flow"), pad);
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), define_many);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/e"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, &err), TT_OK);
+    size_t used = tt_arena_used(pass->arena);
+    world_commit(world, pass);
+    assert_true(world_has_event(world, "delete configmaps"));
+    assert_in_range(used, PADDING_SIZE, 40 * PADDING_SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(wait_for_an_allocation_is_reported_with_its_cause, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(identity_is_resolved_once_for_all_tasks, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
