@@ -15,16 +15,23 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/large.h"
 #include "model/crd/crd.h"
 #include "model/schema/builtin.h"
+#include "model/schema/kind_lookup.h"
 #include "model/schema/load.h"
 
 /* A kind and the unit that owns it. */
 struct entry {
     const struct tt_kind *kind; /* in the unit's arena */
     struct kinds_unit *unit;    /* one reference per entry */
+};
+/* The name or the plural of a kind. */
+struct name {
+    struct tt_str text;
+    const struct tt_kind *kind;
 };
 /* The result of loading a definition. */
 struct defined {
@@ -41,6 +48,7 @@ struct tt_kinds {
     struct kinds_unit *builtin; /* holds one reference */
     struct defined *defined;    /* owned; in the given order */
     size_t defined_count;
+    struct name *names;     /* owned; two per entry, sorted by cmp_name */
     struct entry entries[]; /* sorted by group, version, plural */
 };
 struct tt_registry {
@@ -109,6 +117,29 @@ static int cmp_entry(const void *a, const void *b)
     return cmp_kind(x->kind, y->kind);
 }
 
+/* Orders names by length, and then without regard to case. */
+static int cmp_name(const void *a, const void *b)
+{
+    const struct tt_str x = ((const struct name *)a)->text, y = ((const struct name *)b)->text;
+    if (x.len != y.len) {
+        return x.len < y.len ? -1 : 1;
+    }
+    return x.len > 0 ? strncasecmp(x.ptr, y.ptr, x.len) : 0;
+}
+
+/* Sorts the entries of a complete snapshot, and builds the index of their names. */
+static void snapshot_sort(struct tt_kinds *kinds)
+{
+    qsort(kinds->entries, kinds->count, sizeof(struct entry), cmp_entry);
+    kinds->names = tt_xcalloc(2 * kinds->count + 1, sizeof *kinds->names);
+    for (size_t i = 0; i < kinds->count; i++) {
+        const struct tt_kind *kind = kinds->entries[i].kind;
+        kinds->names[2 * i] = (struct name){kind->kind, kind};
+        kinds->names[2 * i + 1] = (struct name){kind->plural, kind};
+    }
+    qsort(kinds->names, 2 * kinds->count, sizeof *kinds->names, cmp_name);
+}
+
 /* Requires the lock. */
 static void unit_drop(struct kinds_unit *unit)
 {
@@ -154,6 +185,7 @@ static bool snapshot_drop(struct tt_kinds *kinds)
         tt_free(kinds->defined[i].name);
     }
     tt_free(kinds->defined);
+    tt_free(kinds->names);
     unit_drop(kinds->builtin);
     bool last = --kinds->registry->refs == 0;
     tt_free(kinds);
@@ -197,7 +229,7 @@ int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
     for (size_t i = 0; i < unit->kind_count; i++) {
         snapshot_push(kinds, unit->kinds[i], unit);
     }
-    qsort(kinds->entries, kinds->count, sizeof(struct entry), cmp_entry);
+    snapshot_sort(kinds);
     kinds->generation = 1;
     atomic_init(&registry->generation, kinds->generation);
     unit->refs--; /* the loader's reference; the snapshot has its own */
@@ -314,7 +346,7 @@ static void accept(struct tt_kinds *next, struct defined *defined)
 
 static void publish(struct tt_registry *registry, struct tt_kinds *next)
 {
-    qsort(next->entries, next->count, sizeof(struct entry), cmp_entry);
+    snapshot_sort(next);
     next->generation = registry->current->generation + 1;
     struct tt_kinds *old = registry->current;
     registry->current = next;
@@ -408,7 +440,7 @@ struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
             accept(next, &all[i]); /* needs no lock, because the unit is not shared */
         }
     }
-    qsort(next->entries, next->count, sizeof(struct entry), cmp_entry);
+    snapshot_sort(next);
     return next;
 }
 
@@ -489,16 +521,53 @@ const struct tt_kind *tt_kinds_resource(const struct tt_kinds *kinds, struct tt_
     return NULL;
 }
 
+/* Returns the index of the first name that does not sort before `text`. */
+static size_t first_name(const struct tt_kinds *kinds, struct tt_str text)
+{
+    const struct name key = {.text = text};
+    size_t low = 0, high = 2 * kinds->count;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (cmp_name(&kinds->names[mid], &key) < 0) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    return low;
+}
+
+static bool has_name_at(const struct tt_kinds *kinds, size_t index, struct tt_str text)
+{
+    return index < 2 * kinds->count && tt_str_eq_nocase(kinds->names[index].text, text);
+}
+
 const struct tt_kind *tt_kinds_kind(const struct tt_kinds *kinds, struct tt_str api_version,
                                     struct tt_str kind)
 {
-    for (size_t i = 0; i < kinds->count; i++) {
-        const struct tt_kind *at = kinds->entries[i].kind;
+    for (size_t i = first_name(kinds, kind); has_name_at(kinds, i, kind); i++) {
+        const struct tt_kind *at = kinds->names[i].kind;
         if (tt_str_eq(at->kind, kind) && tt_str_eq(at->api_version, api_version)) {
             return at;
         }
     }
     return NULL;
+}
+
+const struct tt_kind *tt_kinds_lookup(const struct tt_kinds *kinds, struct tt_str name)
+{
+    const struct tt_kind *found = NULL;
+    for (size_t i = first_name(kinds, name); has_name_at(kinds, i, name); i++) {
+        const struct tt_kind *at = kinds->names[i].kind;
+        if (at->is_other_version || at == found) { /* the plural of Endpoints equals its name */
+            continue;
+        }
+        if (found != NULL) {
+            return NULL;
+        }
+        found = at;
+    }
+    return found;
 }
 
 const struct tt_type *tt_kinds_type(const struct tt_kinds *kinds, struct tt_str name)

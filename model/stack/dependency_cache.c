@@ -12,6 +12,7 @@ enum {
 
 struct tt_dependency {
     uint32_t waiting_count; /* dependent resources and outputs not planned yet */
+    bool is_output;         /* an output refers to its template */
     struct tt_arena *arena; /* owned; holds the stored object; NULL if not cached */
 };
 
@@ -26,7 +27,12 @@ static int count_output(void *ctx, struct tt_str text, const struct tt_field_pat
     const struct tt_stack_resource *resource = tt_graph_find(cache->graph, name);
     const struct tt_stack_template *template = tt_template_find(cache->graph, name);
     for (uint32_t i = 0; template != NULL && i < template->count; i++) {
-        cache->needs[template->first + i].waiting_count++;
+        struct tt_dependency *need = &cache->needs[template->first + i];
+        if (need->is_output) {
+            break; /* an earlier reference has counted all instances */
+        }
+        need->is_output = true;
+        need->waiting_count++;
     }
     if (resource != NULL) {
         cache->needs[resource - cache->graph->resources].waiting_count++;

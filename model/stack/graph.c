@@ -6,6 +6,7 @@
 #include "base/elided.h"
 #include "base/siphash.h"
 #include "model/kinds/area.h"
+#include "model/schema/kind_lookup.h"
 #include "model/stack/evaluate.h"
 #include "model/stack/expand.h"
 #include "model/stack/ignore.h"
@@ -178,19 +179,7 @@ void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_re
 
 const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word)
 {
-    const struct tt_kind *found = NULL;
-    size_t count = tt_kinds_count(graph->kinds);
-    for (size_t i = 0; i < count; i++) {
-        const struct tt_kind *kind = tt_kinds_at(graph->kinds, i);
-        bool matches = tt_str_eq_nocase(kind->kind, word) || tt_str_eq_nocase(kind->plural, word);
-        if (matches && !kind->is_other_version) {
-            if (found != NULL) {
-                return NULL;
-            }
-            found = kind;
-        }
-    }
-    return found;
+    return tt_kinds_lookup(graph->kinds, word);
 }
 
 /* ---- resources ---- */

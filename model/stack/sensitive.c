@@ -2,6 +2,8 @@
  * describes it. Without a row or a value, the attributes stay unknown and the Stack waits. */
 #include "model/stack/sensitive.h"
 
+#include "model/stack/evaluate.h"
+
 #define TERRAFORM_GROUP "terraform.tutti.dev"
 
 bool tt_path_is_sensitive(const struct tt_kind *kind, struct tt_str path)
@@ -88,11 +90,16 @@ int tt_sensitive_reveal(const struct tt_stack_world *world, const struct tt_obje
         tt_world_may_read(world, &secrets, NULL) != TT_OK) {
         return TT_OK;
     }
+    size_t used = tt_arena_used(world->arena);
     /* The uid of a planned object is user input. */
     int r = tt_world_get(world, ref, &item, &stored, err);
-    if (r != TT_OK || stored == NULL) {
-        return r;
+    if (r == TT_OK && stored != NULL) {
+        r = read_attributes(world, tt_json_get_str(stored, "metadata.uid"), &sensitive, err);
     }
-    r = read_attributes(world, tt_json_get_str(stored, "metadata.uid"), &sensitive, err);
-    return r == TT_OK && sensitive != NULL ? merge(world, sensitive, root, err) : r;
+    if (r == TT_OK && sensitive != NULL) {
+        r = merge(world, sensitive, root, err);
+    }
+    /* Each reference repeats this work, and the row can be much larger than the object. */
+    return r != TT_OK ? r
+                      : tt_work_charge(world->read_size, tt_arena_used(world->arena) - used, err);
 }

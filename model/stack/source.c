@@ -12,8 +12,11 @@
     " can only be used in a Secret's data or a nested Stack's sensitive parameter; a Terraform "   \
     "resource reads a Secret with spec.argumentSecrets"
 
-/* Costs in the bytes of *work. Maps, parameters and kinds are searched linearly. */
-enum { REFERENCE_COST = 128, COMPARISON_COST = 2, COMPARISON_SIZE = 16 };
+/* Costs in the bytes of *work. Maps and parameters are searched linearly. An external reference
+ * costs more, because it is also authorized. */
+enum { REFERENCE_COST = 128, EXTERNAL_COST = 384, COMPARISON_COST = 2, COMPARISON_SIZE = 16 };
+
+enum { RENAMED_DEPTH_MAX = 16 }; /* no renamed field is nested more deeply */
 
 /* Counts a search for `name` among `count` names. */
 static void charge_search(size_t *work, size_t count, struct tt_str name)
@@ -118,7 +121,7 @@ void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand
     *ret_source = (struct tt_source){.path = operand->text};
     TT_IGNORE(tt_work_charge(interp->work, REFERENCE_COST, NULL)); /* the caller checks it */
     if (tt_reference_is_external(operand->text)) {
-        charge_search(interp->work, tt_kinds_count(interp->graph->kinds), root);
+        TT_IGNORE(tt_work_charge(interp->work, EXTERNAL_COST, NULL));
         find_external(interp->graph, operand->text, ret_source);
         return;
     }
@@ -151,7 +154,7 @@ struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf)
     }
     TT_AUTO_BUF struct tt_buf parent;
     tt_buf_init(&parent, TT_JSON_SIZE_MAX);
-    while (rest.len > 0 && tt_path_next(&rest, &member)) {
+    for (unsigned depth = 0; depth < RENAMED_DEPTH_MAX && tt_path_next(&rest, &member); depth++) {
         struct tt_str name = tt_renames_field(source->kind, tt_buf_view(&parent), member);
         tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
         tt_buf_str(buf, name);

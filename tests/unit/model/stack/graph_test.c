@@ -3,8 +3,15 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <time.h>
 
 #include <cmocka.h>
+
+#include "model/crd/crd.h"
+#include "model/stack/dependency_cache.h"
+#include "model/stack/evaluate.h"
+#include "model/stack/sensitive.h"
+#include "tests/support/store_fixture.h"
 
 struct fixture {
     struct tt_registry *registry;
@@ -196,11 +203,179 @@ static void paths_resolve_to_values(void **state)
     assert_null(tt_path_value(root, TT_STR("a[b")));
 }
 
+static yyjson_val *parse(struct fixture *fixture, const char *text)
+{
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(fixture->arena, tt_str_c(text), &doc, NULL), TT_OK);
+    return yyjson_doc_get_root(doc);
+}
+
+static struct tt_graph graph_of(struct fixture *fixture, const char *spec)
+{
+    const struct tt_graph_source source = {.arena = fixture->arena,
+                                           .kinds = fixture->kinds,
+                                           .ns = TT_STR("default"),
+                                           .spec = parse(fixture, spec)};
+    struct tt_issues issues;
+    struct tt_graph graph;
+    tt_issues_init(&issues, fixture->arena);
+    assert_int_equal(tt_graph_read(&source, &issues, &graph, NULL), TT_OK);
+    return graph;
+}
+
+/* Returns `count` copies of `text` in the arena. */
+static const char *repeat(struct fixture *fixture, const char *text, size_t count)
+{
+    TT_AUTO_BUF struct tt_buf all;
+    tt_buf_init(&all, 1 << 20);
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_c(&all, text);
+    }
+    return tt_arena_strndup(fixture->arena, all.ptr, all.len);
+}
+
+/* Fails if `slow` takes over four times as long as `fast`, in CPU time, in each of five runs. */
+#define ASSERT_SIMILAR_TIME(fast, slow)                                                            \
+    for (int run = 0;; run++) {                                                                    \
+        assert_true(run < 5);                                                                      \
+        clock_t start = clock();                                                                   \
+        fast;                                                                                      \
+        clock_t middle = clock();                                                                  \
+        slow;                                                                                      \
+        if (clock() - middle <= 4 * (middle - start) + CLOCKS_PER_SEC / 100) {                     \
+            break;                                                                                 \
+        }                                                                                          \
+    }
+
+static void look_up_kinds(const struct tt_kinds *kinds)
+{
+    const struct tt_graph graph = {.kinds = kinds};
+    for (int i = 0; i < 10000; i++) {
+        assert_non_null(tt_graph_kind(&graph, TT_STR("SECRETS")));
+        assert_null(tt_kinds_kind(kinds, TT_STR("v1"), TT_STR("secret")));
+    }
+}
+
+static void kinds_are_found_without_a_scan(void **state)
+{
+    struct fixture *fixture = *state;
+    TT_AUTO_FREE struct tt_definition *definitions = tt_xcalloc(1000, sizeof *definitions);
+    for (int i = 0; i < 1000; i++) {
+        const char *json = tt_arena_printf(
+            fixture->arena,
+            "{\"spec\":{\"group\":\"g%d.dev\",\"scope\":\"Namespaced\",\"names\":{\"plural\":"
+            "\"p%06d\",\"singular\":\"s\",\"kind\":\"K%06d\",\"listKind\":\"L\"},\"versions\":[{"
+            "\"name\":\"v1\",\"served\":true,\"storage\":true,"
+            "\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]}}",
+            i, i, i / 2);
+        const char *name = tt_arena_printf(fixture->arena, "p%06d.g%d.dev", i, i);
+        definitions[i] = (struct tt_definition){tt_str_c(name), tt_str_c(json), 1};
+    }
+    struct tt_kinds *kinds = tt_kinds_extend(fixture->kinds, definitions, 1000);
+    const struct tt_graph graph = {.kinds = kinds};
+    assert_non_null(tt_graph_kind(&graph, TT_STR("endpoints")));
+    assert_null(tt_graph_kind(&graph, TT_STR("K000003"))); /* ambiguous */
+    assert_non_null(tt_graph_kind(&graph, TT_STR("p000007")));
+    assert_ptr_equal(tt_graph_kind(&graph, TT_STR("p000007")),
+                     tt_kinds_kind(kinds, TT_STR("g7.dev/v1"), TT_STR("K000003")));
+    ASSERT_SIMILAR_TIME(look_up_kinds(fixture->kinds), look_up_kinds(kinds));
+    tt_kinds_unref(kinds);
+}
+
+static void count_dependents(const struct tt_graph *graph, yyjson_val *outputs)
+{
+    struct tt_dependency_cache cache;
+    assert_true(tt_dependency_cache_init(&cache, graph, outputs, graph->arena));
+    assert_true(tt_dependency_is_needed(&cache, &graph->resources[graph->resource_count - 1]));
+    tt_dependency_cache_fini(&cache);
+}
+
+static void outputs_visit_the_instances_of_a_loop_once(void **state)
+{
+    static const char format[] =
+        "{\"locals\":{\"keys\":[%s]},\"resources\":[{\"name\":\"a\",\"forEach\":\"${locals.keys}\","
+        "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}]}";
+    struct fixture *fixture = *state;
+    const struct tt_graph one = graph_of(fixture, tt_arena_printf(fixture->arena, format, "\"k\""));
+    TT_AUTO_BUF struct tt_buf keys;
+    tt_buf_init(&keys, 1 << 20);
+    for (int i = 0; i < TT_STACK_RESOURCES_MAX; i++) {
+        tt_buf_printf(&keys, "%s\"k%d\"", i > 0 ? "," : "", i);
+    }
+    const struct tt_graph many =
+        graph_of(fixture, tt_arena_printf(fixture->arena, format, keys.ptr));
+    yyjson_val *outputs = parse(
+        fixture, tt_arena_printf(fixture->arena, "\"%s\"", repeat(fixture, "${a.k1.kind}", 20000)));
+    ASSERT_SIMILAR_TIME(count_dependents(&one, outputs), count_dependents(&many, outputs));
+}
+
+static void convert_paths(const struct tt_kind *kind, const char *path, size_t size)
+{
+    const struct tt_source source = {.kind = kind, .path = tt_str(path, size)};
+    for (int i = 0; i < 200; i++) {
+        TT_AUTO_BUF struct tt_buf buf;
+        tt_buf_init(&buf, 1 << 20);
+        assert_true(tt_str_eq(tt_source_path(&source, &buf), source.path));
+    }
+}
+
+static void long_paths_are_not_searched_for_renamed_fields(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct tt_kind *kind =
+        tt_kinds_kind(fixture->kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack"));
+    const char *path = repeat(fixture, "a.", 2000);
+    ASSERT_SIMILAR_TIME(convert_paths(kind, path, 39), convert_paths(kind, path, 3999));
+}
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    (void)ctx;
+    (void)arena;
+    *ret_text = item->value.bytes;
+    return true;
+}
+
+static void sensitive_attributes_count_toward_the_cost(void **state)
+{
+    static const char part[] =
+        "{\"metadata\":{\"uid\":\"u\"},\"status\":{\"sensitiveVersion\":1,\"attributes\":{}}}";
+    struct fixture *fixture = *state;
+    struct tt_graph graph = graph_of(fixture, ALL(MAP("a", "")));
+    struct store_fixture store;
+    size_t read_size = 0;
+    graph.resources[0].ref.group = TT_STR("terraform.tutti.dev");
+    assert_int_equal(tt_graph_index(&graph, NULL), TT_OK);
+    store_fixture_init(&store);
+    store_fixture_put(&store, "o/terraform.tutti.dev/configmaps/default/a", part);
+    store_fixture_put(
+        &store, "t/effects/u.run",
+        tt_arena_printf(fixture->arena, "{\"metadata\":{\"a\":\"%0*d\"}}", 100000, 0));
+    const struct tt_stack_world world = {.version = tt_store_version(store.store),
+                                         .arena = fixture->arena,
+                                         .graph = &graph,
+                                         .read_size = &read_size,
+                                         .text = text_of};
+    yyjson_val *root = parse(fixture, part);
+    assert_int_equal(tt_sensitive_reveal(&world, &graph.resources[0].ref, &root, NULL), TT_OK);
+    tt_version_unref(world.version);
+    store_fixture_fini(&store);
+    assert_true(read_size > 100000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_spec_yields_its_order_or_error, setup, teardown),
         cmocka_unit_test_setup_teardown(parameter_expansion_is_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(kinds_are_found_without_a_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(outputs_visit_the_instances_of_a_loop_once, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(long_paths_are_not_searched_for_renamed_fields, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(sensitive_attributes_count_toward_the_cost, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(paths_resolve_to_values, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
