@@ -44,6 +44,7 @@ void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix)
 struct rows {
     struct tt_version *version;     /* borrowed */
     struct tt_str from, to;         /* key range */
+    size_t prefix_size;             /* bytes of a key before the resource name */
     const struct tt_listed *listed; /* rows to skip; NULL: none */
     struct tt_arena *scratch;       /* borrowed; holds one row */
 };
@@ -56,13 +57,13 @@ static bool is_listed(const struct rows *rows, const struct tt_item *item)
     struct tt_inventory_entry entry;
     const struct tt_stack_resource *resource =
         item->mod_revision <= listed->settled_at
-            ? tt_graph_find(listed->graph, tt_str_skip(item->key, rows->from.len))
+            ? tt_graph_find(listed->graph, tt_str_skip(item->key, rows->prefix_size))
             : NULL;
     if (resource != NULL && !listed->is_edited[resource - listed->graph->resources]) {
         return true;
     }
     tt_arena_reset(rows->scratch);
-    return read_row(rows->scratch, item, rows->from.len, &entry) &&
+    return read_row(rows->scratch, item, rows->prefix_size, &entry) &&
            tt_graph_find_object(listed->graph, &entry.ref) != NULL;
 }
 
@@ -94,7 +95,7 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
     for (; r == TT_OK && inventory.count < count; inventory.count++) {
         const struct tt_item *item = next_row(rows, scan);
         TT_ASSERT(item != NULL); /* versions are immutable */
-        if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
+        if (!read_row(arena, item, rows->prefix_size, &inventory.items[inventory.count])) {
             return TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s",
                            TT_STR_ARG(item->key));
         }
@@ -121,7 +122,28 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
     tt_inventory_prefix(stack, &from);
     tt_key_prefix_end(tt_buf_view(&from), &to);
-    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), listed, scratch};
+    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), from.len, listed,
+                              scratch};
+    return read_rows(&rows, arena, ret_inventory, err);
+}
+
+int tt_inventory_formers(struct tt_version *version, struct tt_arena *arena,
+                         const struct tt_stack_id *stack, struct tt_str name,
+                         struct tt_inventory *ret_inventory, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_inventory_prefix(stack, &from);
+    size_t prefix_size = from.len;
+    tt_buf_printf(&from, "%.*s@", TT_STR_ARG(name));
+    if (!tt_buf_ok(&from)) {
+        return TT_TOO_LARGE(err, "the resource name");
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    const struct rows rows = {version, tt_buf_view(&from), tt_buf_view(&to), prefix_size, NULL,
+                              NULL};
     return read_rows(&rows, arena, ret_inventory, err);
 }
 

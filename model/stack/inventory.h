@@ -75,6 +75,11 @@ struct tt_listed {
 int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
                           const struct tt_stack_id *stack, const struct tt_listed *listed,
                           struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
+/* Reads the entries of the former objects of the resource `name`, which are named "NAME@OBJECT",
+ * without scanning other rows. */
+int tt_inventory_formers(struct tt_version *version, struct tt_arena *arena,
+                         const struct tt_stack_id *stack, struct tt_str name,
+                         struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
 /* Appends the store key prefix of the Stack's inventory entries. An entry's key is the prefix plus
  * the resource name. */
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);

@@ -82,6 +82,7 @@ struct stack_pass {
     bool has_read_placements;
     uint64_t placement_steps;          /* spent on matching them with objects */
     struct tt_map *retention;          /* owned; tt_retention_index of the Stack; may be NULL */
+    struct tt_map *searches;           /* owned; the results of stack_search */
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
     struct tt_inventory_index rows;    /* its own inventory, by object */
     /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */

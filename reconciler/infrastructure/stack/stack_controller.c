@@ -32,7 +32,12 @@
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
-enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500, CACHES_MAX = 16384 };
+enum {
+    LONG_MESSAGES_MAX = 128,
+    TEARDOWN_POLL_MS = 500,
+    CACHES_MAX = 16384,
+    SEARCHES_MAX = 1 << 22
+};
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
@@ -646,7 +651,9 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     stack->writes = tt_round_begin(controller->writes, stack->pass, inputs);
     stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
     stack->retention = tt_retention_index(view->root);
+    stack->searches = tt_map_new(SEARCHES_MAX, NULL);
     int r = reconcile_view(stack, err);
+    tt_map_free(TT_TAKE(stack->searches));
     tt_map_free(TT_TAKE(stack->retention));
     r = *stack->has_failed_read ? TT_TOO_LARGE(err, "the stack") : r;
     if (r == TT_OK) {

@@ -189,10 +189,13 @@ static bool has_undecided_parent(const struct stack_pass *stack)
 
 /* ---- protection in nested Stacks ---- */
 
+static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                          unsigned depth);
+
 /* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
  * Returns true if uncertain. */
-static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
-                          unsigned depth)
+static bool find_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                           unsigned depth)
 {
     const struct tt_stack_id id = {ref->ns, ref->name};
     struct tt_inventory inventory;
@@ -206,6 +209,13 @@ static bool has_protected(const struct stack_pass *stack, const struct tt_object
         is_any = entry->is_protected || (is_stack && has_protected(stack, &entry->ref, depth + 1));
     }
     return is_any;
+}
+
+static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                          unsigned depth)
+{
+    static const struct stack_search search = {"protected", find_protected};
+    return stack_search(stack, &search, ref, depth);
 }
 
 /* Reports whether the entry is a nested Stack with a protected resource. Also checks the failed
@@ -466,6 +476,15 @@ static int by_object(const void *a, const void *b)
     return order != 0 ? order : tt_str_cmp(x->group, y->group);
 }
 
+static void merge_settings(const struct tt_inventory_entry *from, struct tt_inventory_entry *to)
+{
+    if (tt_is_same_object(&from->ref, &to->ref)) {
+        to->is_retained |= from->is_retained;
+        to->is_protected |= from->is_protected;
+        to->flags |= from->flags;
+    }
+}
+
 /* Merges the retention settings of rows for the same object. A row can outlive its deleted object,
  * which another resource may then recreate. */
 static void merge_duplicates(struct pruning *pruning)
@@ -476,12 +495,10 @@ static void merge_duplicates(struct pruning *pruning)
     }
     qsort(sorted, pruning->count, sizeof *sorted, by_object);
     for (size_t i = 1; i < pruning->count; i++) {
-        struct tt_inventory_entry *a = sorted[i - 1]->entry, *b = sorted[i]->entry;
-        if (tt_is_same_object(&a->ref, &b->ref)) {
-            a->is_retained = b->is_retained = a->is_retained || b->is_retained;
-            a->is_protected = b->is_protected = a->is_protected || b->is_protected;
-            a->flags = b->flags = a->flags | b->flags;
-        }
+        merge_settings(sorted[i - 1]->entry, sorted[i]->entry);
+    }
+    for (size_t i = pruning->count; i > 1; i--) { /* only the last row of an object has them all */
+        merge_settings(sorted[i - 1]->entry, sorted[i - 2]->entry);
     }
 }
 

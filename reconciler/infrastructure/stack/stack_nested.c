@@ -28,6 +28,21 @@ bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nest
            ret_parent->root != NULL;
 }
 
+bool stack_search(const struct stack_pass *stack, const struct stack_search *search,
+                  const struct tt_object_ref *ref, unsigned depth)
+{
+    static const bool results[] = {false, true};
+    TT_AUTO_FREE char *key = tt_xasprintf("%s/%u/%.*s/%.*s", search->name, depth,
+                                          TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    const bool *result = tt_map_get(stack->searches, tt_str_c(key));
+    if (result == NULL) {
+        result = &results[search->run(stack, ref, depth)];
+        *stack->has_failed_read |=
+            tt_map_set(stack->searches, tt_str_c(key), (void *)(uintptr_t)result, NULL) != TT_OK;
+    }
+    return *result;
+}
+
 /* Checks one manifest. The document's depth bounds the recursion. */
 static bool allows_replacement(yyjson_val *object)
 {
@@ -155,8 +170,8 @@ bool stack_is_from_root(const struct stack_pass *stack, yyjson_val *row)
     return spec.len > 0 && tt_str_eq(spec, tt_json_get_str(root_row(stack, &root), "spec"));
 }
 
-bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_ref *ref,
-                       unsigned depth)
+static bool find_awaiting(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                          unsigned depth)
 {
     const struct tt_stack_id id = {ref->ns, ref->name};
     yyjson_val *row = stack_replacements_row(stack, &id);
@@ -177,6 +192,13 @@ bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_re
         }
     }
     return false;
+}
+
+bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                       unsigned depth)
+{
+    static const struct stack_search search = {"awaiting", find_awaiting};
+    return stack_search(stack, &search, ref, depth);
 }
 
 int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mut_val *row,

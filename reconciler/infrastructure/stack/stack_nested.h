@@ -22,6 +22,15 @@ bool stack_is_stack(const struct tt_object_ref *ref);
  * there is no such annotation, or if that Stack is missing or unreadable. */
 bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nested,
                       struct tt_view *ret_parent);
+/* A search through the inventory of a nested Stack, which may descend into further Stacks. */
+struct stack_search {
+    const char *name; /* unique */
+    bool (*run)(const struct stack_pass *stack, const struct tt_object_ref *ref, unsigned depth);
+};
+/* Returns the result of search->run, which it calls once per Stack and depth in a pass. A row
+ * remains when its object gets another owner, so any number of inventories can list one Stack. */
+bool stack_search(const struct stack_pass *stack, const struct stack_search *search,
+                  const struct tt_object_ref *ref, unsigned depth);
 /* Reports whether a managed resource of the graph, or of a Stack nested in it at any depth, has a
  * spec.replace that is or may evaluate to WhenNeeded. */
 bool stack_allows_replacements(const struct tt_graph *graph);

@@ -19,7 +19,7 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_order.h"
 
-enum { RETRY_MS = 10000, WHY_SIZE_MAX = 200 };
+enum { RETRY_MS = 10000, WHY_SIZE_MAX = 200, UNOWNED_SIZE_MAX = 64 << 20 };
 
 enum outlook {
     OUTLOOK_PLANNED,  /* its planned values are final */
@@ -43,6 +43,8 @@ struct planning {
     bool is_unedited;                /* nested, and its stored spec is the desired one */
     yyjson_mut_doc *doc;             /* holds the decisions */
     struct stack_plan *plan;         /* the result */
+    size_t
+        *unowned_size; /* borrowed; bytes of the objects that nested Stacks list but do not own */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
@@ -469,11 +471,32 @@ static int plan_change(struct planning *planning, struct tt_stack_change *change
     return r == TT_OK ? publish(planning, change, err) : r;
 }
 
+static int plan_object(struct planning *planning, const struct tt_stack_resource *resource,
+                       struct impact *impact, struct tt_err *err)
+{
+    struct tt_stack_change change;
+    int r = tt_stack_change_find(&planning->world, resource, &change, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    /* An object has one owner, but every nested Stack can list it. */
+    if (planning->depth > 0 && change.item != NULL &&
+        !tt_is_marked_by(change.stored, &planning->world.stack)) {
+        *planning->unowned_size += change.item->value.bytes.len;
+    }
+    if (!tt_kind_is_stack(resource->kind)) {
+        return plan_change(planning, &change, impact, err);
+    }
+    return (change.kind == TT_STACK_UNCHANGED || change.kind == TT_STACK_UPDATE) &&
+                   !change.is_adoption
+               ? plan_nested(planning, &change, impact, err)
+               : TT_OK;
+}
+
 static int plan_resource(struct planning *planning, const struct tt_stack_resource *resource,
                          struct impact *impact, struct tt_err *err)
 {
     bool is_stack = tt_kind_is_stack(resource->kind);
-    struct tt_stack_change change;
     *impact = planning->inputs;
     for (uint32_t n = 0; n < resource->need_count; n++) {
         merge(impact, &planning->impacts[resource->needs[n]]);
@@ -483,14 +506,13 @@ static int plan_resource(struct planning *planning, const struct tt_stack_resour
                       planning->depth == STACK_NESTING_MAX))) {
         return TT_OK;
     }
-    int r = tt_stack_change_find(&planning->world, resource, &change, err);
-    if (r != TT_OK || !is_stack) {
-        return r ? r : plan_change(planning, &change, impact, err);
+    if (planning->depth > 0 && *planning->unowned_size > UNOWNED_SIZE_MAX) {
+        item_of(planning, resource)->problem =
+            TT_STR("cannot plan replacements: the nested stacks list more than 64 MiB of "
+                   "objects that they do not own; remove those resources or split the stack");
+        return TT_OK;
     }
-    return (change.kind == TT_STACK_UNCHANGED || change.kind == TT_STACK_UPDATE) &&
-                   !change.is_adoption
-               ? plan_nested(planning, &change, impact, err)
-               : TT_OK;
+    return plan_object(planning, resource, impact, err);
 }
 
 static int plan_resources(struct planning *planning, struct tt_err *err)
@@ -529,13 +551,14 @@ static int plan_resources(struct planning *planning, struct tt_err *err)
 /* Plans all resources and records the decisions, if they are complete and new. */
 static int plan_all(struct stack_pass *stack, struct tt_err *err)
 {
-    size_t read_size = 0;
+    size_t read_size = 0, unowned_size = 0;
     yyjson_mut_doc *doc = tt_json_new(stack->pass->arena);
     yyjson_mut_val *deletions = yyjson_mut_arr(doc);
     struct planning planning = {
         .stack = stack, .world = stack->world, .items = stack->replacements->items, .doc = doc};
     bool is_written = false;
     planning.world.read_size = &read_size;
+    planning.unowned_size = &unowned_size;
     int r = deletions != NULL ? plan_resources(&planning, err) : TT_TOO_LARGE(err, "the stack");
     if (r != TT_OK || stack->replacements->is_planning) {
         return r;

@@ -342,27 +342,19 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
 
 /* ---- successors ---- */
 
-/* Reports whether set_aside created the entry for this resource. */
-static bool is_set_aside(const struct tt_inventory_entry *entry,
-                         const struct tt_stack_resource *resource)
-{
-    return tt_str_starts(entry->name, resource->name) && entry->name.len > resource->name.len &&
-           entry->name.ptr[resource->name.len] == '@';
-}
-
 /* Finds a former object of the resource that can be reused, as when a change is reverted before it
  * becomes ready. Leaves *ret_name unchanged if there is none. */
 static int find_reusable(struct stack_pass *stack, const struct tt_stack_resource *resource,
                          struct tt_str *ret_name, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r =
-        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
+    int r = tt_inventory_formers(stack->pass->version, stack->pass->arena, &stack->id,
+                                 resource->name, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         struct tt_stack_resource former = *resource;
         struct tt_stack_change change;
-        if (!is_set_aside(entry, resource) || !is_predecessor(resource, entry)) {
+        if (!is_predecessor(resource, entry)) {
             continue;
         }
         former.ref = entry->ref;

@@ -1,6 +1,7 @@
 /* Tests that a pass does not repeat a scan for each of a Stack's many objects or scan another
  * Stack's inventory, and that unrelated objects cause no passes. */
 #include "reconciler/engine/deputy.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
 enum { COUNT = 40, ROW_SIZE_MAX = 200, LARGE_COUNT = 16, LARGE_SIZE = 250000 };
@@ -161,6 +162,155 @@ static void only_namespaces_with_resources_enqueue_a_stack(void **state)
     assert_true(exists(world, class));
 }
 
+/* Returns `text` with double quotes in place of single ones. */
+static char *double_quoted(char *text)
+{
+    for (char *at = text; (at = strchr(at, '\'')) != NULL;) {
+        *at = '"';
+    }
+    return text;
+}
+
+#define JSON(...) double_quoted(tt_xasprintf(__VA_ARGS__))
+#define NESTED(name, spec)                                                                         \
+    "{'name':'" name "','object':{'apiVersion':'" STACK "','kind':'Stack','spec':{" spec "}}}"
+#define PLAIN(name) "{'name':'" name "','object':{'apiVersion':'v1','kind':'ConfigMap'}}"
+/* Makes the outer Stack plan replacements. */
+#define REPLACEABLE                                                                                \
+    NESTED("x", "'locals':{'a':1},'resources':[{'name':'p','when':false,'object':{"                \
+                "'apiVersion':'terraform.tutti.dev/v1','kind':'Part',"                             \
+                "'spec':{'replace':'WhenNeeded'}}}]")
+
+/* Writes a row, whose JSON it frees. */
+static void put_row(struct world *world, const char *table, const char *id, char *json)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_pass *pass = world_pass(world);
+    tt_buf_init(&text, 1 << 20);
+    tt_buf_c(&text, json);
+    tt_free(json);
+    assert_int_equal(tt_pass_put_row(pass, tt_str_c(table), tt_str_c(id), &text, NULL), TT_OK);
+    world_commit(world, pass);
+}
+
+/* Lists the Stack "shared" so often in the inventory of the Stack `name` that an arena cannot hold
+ * a row of LARGE_SIZE for each time. */
+static void list_shared_stack(struct world *world, const char *name)
+{
+    for (int i = 0; i < 300; i++) {
+        TT_AUTO_FREE char *id = tt_xasprintf("default.%s.r%d", name, i);
+        put_row(world, TT_STACK_TABLE, id,
+                JSON("{'kind':'Stack','group':'infra.tutti.dev','resource':'stacks',"
+                     "'namespace':'default','name':'shared'}"));
+    }
+}
+
+static void run_pass(struct world *world)
+{
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, &err);
+    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0));
+    world_commit(world, pass);
+}
+
+static void create_stack(struct world *world, const char *resources)
+{
+    TT_AUTO_FREE char *json = JSON("{'metadata':{'name':'shop'},'spec':{'failurePolicy':'Keep',"
+                                   "'resources':[%s]}}",
+                                   resources);
+    world_create(world, STACK, "Stack", "default", json);
+}
+
+static void replacements_search_a_shared_stack_once(void **state)
+{
+    struct world *world = *state;
+    create_stack(world, REPLACEABLE "," NESTED("m", "'suspend':true,'resources':[" PLAIN("a") "]"));
+    world_settle(world);
+    list_shared_stack(world, "m");
+    put_row(world, STACK_REPLACEMENTS_TABLE, "default.m", JSON("{}"));
+    put_row(world, STACK_REPLACEMENTS_TABLE, "default.shared", JSON("{'a':'%0*d'}", LARGE_SIZE, 0));
+    run_pass(world);
+}
+
+static void mark_rolling_back(struct tt_object *stack)
+{
+    yyjson_mut_val *annotations = yyjson_mut_obj(stack->doc);
+    assert_true(
+        tt_json_put_str(stack->doc, annotations, TT_STR(TT_STACK_ROLLBACK), TT_STR("true")));
+    assert_true(tt_json_set(stack->doc, stack->root, "metadata.annotations", annotations));
+}
+
+static void rollback_searches_a_shared_stack_once(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *after = JSON("{'spec':{'resources':[" PLAIN("b") "]}}");
+    create_stack(world, NESTED("m", "'suspend':true,'resources':[" PLAIN("a") "]"));
+    world_settle(world);
+    list_shared_stack(world, "m");
+    put_row(world, TT_STACK_TABLE, "default.shared.a", JSON("{'needs':['%0*d']}", LARGE_SIZE, 0));
+    world_edit(world, stack_ref(), mark_rolling_back);
+    update_spec(world, after);
+    assert_string_equal(steps(world), "b:Ready m:Deleting"); /* a full arena would keep it */
+}
+
+static void planning_limits_the_objects_that_nested_stacks_do_not_own(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf list;
+    TT_AUTO_FREE char *large = JSON("{'metadata':{'name':'a'},'data':{'a':'%0*d'}}", 1000000, 0);
+    TT_AUTO_FREE char *after = NULL;
+    tt_buf_init(&list, 1 << 20);
+    for (int i = 0; i < 70; i++) {
+        tt_buf_printf(&list, "," NESTED("m%02d", "'resources':[" PLAIN("a") "]"), i);
+    }
+    after = tt_xasprintf(REPLACEABLE "%s", list.ptr);
+    create_stack(world, after);
+    world_create(world, "v1", "ConfigMap", "default", large);
+    for (int i = 0; i < 10; i++) {
+        run_pass(world);
+    }
+    assert_true(exists(world, world_ref("infra.tutti.dev", "stacks", "default", "m69")));
+    put_row(world, STACK_REPLACEMENTS_TABLE, "default.shop", JSON("{}")); /* it plans again */
+    run_pass(world);
+    assert_non_null(strstr(not_ready_reason(world), "m68: a: cannot plan replacements"));
+}
+
+static void successors_do_not_read_the_whole_inventory(void **state)
+{
+    struct world *world = *state;
+    static const char first[] = "\"replacementPolicy\":\"CreateFirst\",";
+    TT_AUTO_FREE char *before =
+        stack_with("a", first, "\"kind\":\"ConfigMap\",\"immutable\":true,\"data\":{\"a\":\"1\"}");
+    TT_AUTO_FREE char *after =
+        stack_with("a", first, "\"kind\":\"ConfigMap\",\"immutable\":true,\"data\":{\"a\":\"2\"}");
+    world_create(world, STACK, "Stack", "default", before);
+    world_settle(world);
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        TT_AUTO_FREE char *id = tt_xasprintf("default.shop.large%d", i);
+        put_row(world, TT_STACK_TABLE, id, JSON("{'needs':['%0*d']}", LARGE_SIZE, 0));
+    }
+    update_spec(world, after);
+    assert_true(exists(world, map_ref("o39-2")));
+}
+
+static void any_row_of_an_object_retains_it(void **state)
+{
+    struct world *world = *state;
+    create_stack(world, PLAIN("a"));
+    world_settle(world);
+    for (int i = 0; i < 2; i++) {
+        put_row(world, TT_STACK_TABLE, i == 0 ? "default.shop.y" : "default.shop.z",
+                JSON("{'kind':'ConfigMap','group':'','resource':'configmaps',"
+                     "'namespace':'default','name':'a','retain':%s}",
+                     i == 0 ? "false" : "true"));
+    }
+    world_delete(world, stack_ref());
+    world_settle(world);
+    assert_true(exists(world, map_ref("a")));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -170,6 +320,11 @@ int main(void)
         TEST(protection_checks_share_one_scan_of_the_inventory),
         TEST(mark_with_a_dot_does_not_remove_the_rows_of_another_stack),
         TEST(only_namespaces_with_resources_enqueue_a_stack),
+        TEST(replacements_search_a_shared_stack_once),
+        TEST(rollback_searches_a_shared_stack_once),
+        TEST(planning_limits_the_objects_that_nested_stacks_do_not_own),
+        TEST(successors_do_not_read_the_whole_inventory),
+        TEST(any_row_of_an_object_retains_it),
         TEST(services_are_created_over_several_passes),
         TEST(rejected_services_are_admitted_over_several_passes),
     };
