@@ -399,10 +399,33 @@ static void fingerprint_of(const struct tf_session_config *desired, char out[DIG
     EVP_MD_CTX_free(md);
 }
 
+/* Stops the least recently used session without members. Otherwise the processes of superseded
+ * configurations, such as the versions of a Secret, could keep other Providers from starting. */
+static void evict_idle(struct tf_host *host)
+{
+    struct tf_session *oldest = NULL;
+    struct tt_str key;
+    void *value;
+    for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
+        struct tf_session *session = value;
+        if (session->member_count == 0 &&
+            (oldest == NULL || session->since_ms < oldest->since_ms)) {
+            oldest = session;
+        }
+    }
+    if (oldest != NULL) {
+        withdraw(oldest);
+        tf_plugin_stop(oldest->plugin);
+    }
+}
+
 static int new_session(struct tf_host *host, const struct tf_session_config *desired,
                        const char fingerprint[DIGEST_SIZE], struct tf_session **ret,
                        struct tt_err *err)
 {
+    if (tt_map_count(host->sessions) == SESSIONS_MAX) {
+        evict_idle(host);
+    }
     struct tf_session *session = TT_NEW(struct tf_session);
     memcpy(session->fingerprint, fingerprint, DIGEST_SIZE);
     int r = tt_map_set(host->sessions, tt_str(fingerprint, DIGEST_SIZE), session, NULL);

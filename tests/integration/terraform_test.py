@@ -774,5 +774,22 @@ class Providers(ProvidersTest):
         self.remove(kept)
 
 
+class ProcessLimitTest(ProvidersTest):
+    @classmethod
+    def prepare(cls):
+        cls.provide("fixture", [], configuration={"folder": cls.files}, secrets=[TOKEN])
+
+    def test_idle_processes_make_room_for_a_new_configuration(self):
+        path = "/apis/infra.tutti.dev/v1/providers/fixture"
+        for generation in range(2, 36):  # more than the 32 processes of a server
+            spec = {"configuration": {"folder": self.files + "/." * generation}}
+            self.cluster.call("PATCH", path, {"spec": spec},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+            wait_for("it has been configured", lambda n=generation: self.cluster.call(
+                "GET", path).get("status", {}).get("observedGeneration") == n)  # fmt: skip
+        conditions = self.cluster.call("GET", path)["status"]["conditions"]
+        self.assertIn("Running", [condition["reason"] for condition in conditions])
+
+
 if __name__ == "__main__":
     run(__doc__)
