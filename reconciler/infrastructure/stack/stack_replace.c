@@ -607,7 +607,7 @@ static int find_dependents(struct stack_pass *stack, struct tt_err *err)
             const struct tt_stack_resource *need =
                 tt_graph_find(&stack->graph, tt_json_str_of(name));
             if (need != NULL) {
-                stack_replacement_of(stack, need)->has_dependents = true;
+                items[need - stack->graph.resources].has_dependents = true;
             }
         }
     }
