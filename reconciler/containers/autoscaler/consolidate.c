@@ -147,6 +147,7 @@ static bool fits_elsewhere(struct sched_cache *cache, const struct candidate *ca
     struct node_info *from = candidate->member->node;
     TT_AUTO_FREE struct node_info **others = tt_xcalloc(cache->node_count + 1, sizeof *others);
     size_t count = 0;
+    size_t budget = 4 * MATCH_STEP_BUDGET; /* for all pods; a later pass continues */
     bool fits = true;
     for (size_t i = 0; candidate->count > 0 && i < cache->node_count; i++) {
         struct node_info *node = cache->nodes[i];
@@ -160,7 +161,8 @@ static bool fits_elsewhere(struct sched_cache *cache, const struct candidate *ca
         sched_cache_move(cache, candidate->pods[i].info, NULL);
     }
     for (size_t i = 0; fits && i < candidate->count; i++) {
-        fits = simulation_place(cache, &candidate->pods[i], others, count);
+        fits = counted_pod_match(&candidate->pods[i].info->counted, &budget) &&
+               simulation_place(cache, &candidate->pods[i], others, count);
     }
     for (size_t i = 0; i < candidate->count; i++) {
         sched_cache_move(cache, candidate->pods[i].info, from);

@@ -125,11 +125,11 @@ static void retry_all(struct sched_cache *cache)
     retry_list(cache, &cache->waiting_for_others);
 }
 
-/* Retries the pods that wait for others after `pod`, which some selector matches, was bound or
+/* Retries the pods that wait for others after `pod`, which some selector can match, was bound or
  * began terminating. */
 static void retry_dependents(struct sched_cache *cache, const struct pod_info *pod)
 {
-    if (pod->counted.cohort->matchers.count > 0) {
+    if (counted_pod_may_match(&pod->counted)) {
         retry_list(cache, &cache->waiting_for_others);
     }
 }

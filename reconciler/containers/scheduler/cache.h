@@ -155,8 +155,9 @@ void sched_cache_preempt(struct pod_info *victim);
 /* Puts an unschedulable pod from sched_cache_pop on a waiting list. It is queued again after a
  * change that may let it fit, such as a node update or the deletion of another pod. */
 void sched_cache_park(struct sched_cache *cache, struct pod_info *pod);
-/* Puts a pod from sched_cache_pop back after a failure that earlier pods of the pass may have
- * caused: a pending pod at the front of the queue, and a bound one on the `uncounted` list. */
+/* Puts a pod from sched_cache_pop back after an unfinished attempt, or a failure that earlier pods
+ * of the pass may have caused: a pending pod at the front of the queue, and a bound one on the
+ * `uncounted` list. */
 void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod);
 
 /* ---- simulation: the caller undoes these changes before its pass ends ---- */

@@ -95,6 +95,7 @@ struct schedule_pass {
     struct tt_str ns;       /* of the first pod; "": none yet */
     bool is_mixed;          /* the pass has pods of several namespaces */
     bool is_isolated;       /* it has a conflicted pod, so it must not become mixed */
+    bool is_postponed;      /* the matching of the current pod's terms is not complete */
 };
 
 /* A PodDisruptionBudget or, without a selector, the mark that those of `ns` have been read. */
@@ -451,38 +452,16 @@ static int preempt(struct schedule_pass *rec, const struct demand *demand, struc
                                : mark_unschedulable(rec, &rec->pod, err);
 }
 
-static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, struct tt_err *err)
+/* Binds a pending pod, preempts others for it, or marks it as unschedulable. */
+static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool is_counted,
+                     struct tt_err *err)
 {
-    const struct tt_item *item = tt_version_get(rec->pass->version, waiting->key);
-    TT_ASSERT(item != NULL); /* passes read the observed version */
-    tt_crash_narrow(item->key);
-    rec->pod = (struct tt_view){.item = NULL};
-    int r = tt_pass_view(rec->pass, item, &rec->pod, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    if (waiting->node != NULL) {
-        sched_cache_count_bound(rec->cache, waiting, &rec->pod);
-        return TT_OK;
-    }
-    if (affinity_cost(&rec->pod) > AFFINITY_COST_MAX) { /* an attempt cannot be interrupted */
-        return TT_FAIL(
-            err, TT_ETOOLARGE,
-            "the pod has more than %d tolerations, node affinity terms and requirements; "
-            "give the nodes a common label and select that",
-            (int)AFFINITY_COST_MAX);
-    }
-    bool is_counted = sched_cache_count_terms(rec->cache, waiting, &rec->pod);
-    if (waiting->counted.holds.count > POD_TERMS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the pod has more than %d affinity and spread terms",
-                       (int)POD_TERMS_MAX);
-    }
     size_t writes = rec->pass->write_count;
     rec->self = waiting;
     rec->requests = &waiting->requests;
     resources_fini(rec->requests);
     resources_of_pod(&rec->pod, rec->requests);
-    r = claims_of_pod(rec->pass, &rec->pod, &rec->claims, err);
+    int r = claims_of_pod(rec->pass, &rec->pod, &rec->claims, err);
     if (r != TT_OK) {
         return r;
     }
@@ -510,6 +489,40 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
         sched_cache_park(rec->cache, waiting);
     }
     return TT_OK;
+}
+
+static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(rec->pass->version, waiting->key);
+    TT_ASSERT(item != NULL); /* passes read the observed version */
+    tt_crash_narrow(item->key);
+    rec->pod = (struct tt_view){.item = NULL};
+    int r = tt_pass_view(rec->pass, item, &rec->pod, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (waiting->node != NULL) {
+        sched_cache_count_bound(rec->cache, waiting, &rec->pod);
+        return TT_OK;
+    }
+    if (affinity_cost(&rec->pod) > AFFINITY_COST_MAX) { /* an attempt cannot be interrupted */
+        return TT_FAIL(
+            err, TT_ETOOLARGE,
+            "the pod has more than %d tolerations, node affinity terms and requirements; "
+            "give the nodes a common label and select that",
+            (int)AFFINITY_COST_MAX);
+    }
+    bool is_counted = sched_cache_count_terms(rec->cache, waiting, &rec->pod);
+    if (waiting->counted.holds.count > POD_TERMS_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod has more than %d affinity and spread terms",
+                       (int)POD_TERMS_MAX);
+    }
+    size_t budget = MATCH_STEP_BUDGET;
+    if (!counted_pod_match(&waiting->counted, &budget)) {
+        rec->is_postponed = true;
+        return TT_OK;
+    }
+    return place_pod(rec, waiting, is_counted, err);
 }
 
 /* Drops a pod that cannot be scheduled, for example because it is too large to update, so that it
@@ -572,7 +585,8 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
         sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns, self->meter.stalled_ns);
         used_ns += cpu_ns;
-        if (r != TT_OK && attempted > 0) { /* earlier pods may have filled the pass */
+        /* After an error, earlier pods may have filled the pass. */
+        if (rec.is_postponed || (r != TT_OK && attempted > 0)) {
             sched_cache_retry(self->cache, pod);
             pass->requeue_after_ms = CONTINUE_MS;
             return TT_OK;

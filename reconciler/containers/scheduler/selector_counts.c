@@ -1,6 +1,7 @@
-/* Either side may be created first: a new selector count is matched against the cohorts of its
- * namespaces, and a new cohort against the counts of its namespace. The pods of a linked cohort are
- * counted. */
+/* A selector count is matched against the cohorts of its namespaces in the order of their creation.
+ * An anti-affinity count, which counts its holders, is matched from the other side: a cohort visits
+ * the counts in the order of their creation. Each side records how far it has come. The pods of a
+ * linked cohort are counted. */
 #include "reconciler/containers/scheduler/selector_counts.h"
 
 #include "base/intmath.h"
@@ -11,8 +12,9 @@ enum {
     COHORTS_MAX = 1 << 22, /* at most one per pod */
     COUNTERS_MAX = 1 << 15,
     COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
-    LINKS_PER_NS = 1 << 20,             /* 8 MiB of matchers */
+    LINKS_PER_NS = 1 << 20,             /* 28 bytes each */
     TEXT_SIZE_PER_COST = 512,
+    MATCH_OVERHEAD = 128, /* of one match, in bytes of labels */
     SCRATCH_SIZE_MAX = 16 << 20,
 };
 
@@ -21,13 +23,17 @@ struct selector_scope {
     const struct tt_label_selector *by; /* namespace selector; NULL: none */
     const struct tt_label_selector *of; /* pod selector */
 };
+struct match {
+    struct cohort *cohort; /* borrowed */
+    uint32_t position;     /* of the count in the cohort's matchers */
+};
 struct ns_counts {
     struct selector_counts *counts; /* borrowed */
     struct tt_str name;             /* borrowed from the map */
     struct tt_arena *arena;         /* owned; holds `labels`; NULL: no such Namespace */
     yyjson_val *labels;             /* NULL: none */
-    struct tt_list cohorts;         /* struct cohort by link */
-    struct counter_list counters;   /* those whose only_ns it is */
+    struct tt_list cohorts;         /* struct cohort by link, in order of serial */
+    struct counter_list counters;   /* those whose only_ns it is, in order of serial */
     size_t quota_used;              /* cost of the selector counts charged to it */
     size_t link_count;              /* matches between its cohorts and `counters` */
 };
@@ -35,27 +41,48 @@ struct selector_counts {
     struct tt_map *spaces;    /* owned; name to struct ns_counts */
     struct tt_map *cohorts;   /* owned; namespace, '\n', labels to struct cohort */
     struct tt_map *counters;  /* owned; text to struct selector_count */
-    struct counter_list wide; /* those without only_ns */
+    struct counter_list wide; /* those without only_ns, in order of serial */
+    struct tt_list all;       /* struct cohort by in_all, in order of serial */
+    uint64_t serial;          /* the last one given to a count or a cohort */
     size_t quota_used;        /* cost of all selector counts */
     struct tt_buf key;        /* scratch */
     struct tt_arena *scratch; /* owned; reset after each use */
 };
 
+/* Adapts an array to `count` items, which is one more or one less than before. */
+static void *resized(void *items, size_t count, size_t item_size)
+{
+    return (count & (count - 1)) == 0 ? tt_xrealloc(items, (2 * count + 1) * item_size) : items;
+}
+
 static void add(struct counter_list *list, struct selector_count *counter)
 {
-    list->items = tt_xrealloc(list->items, (list->count + 1) * sizeof(struct selector_count *));
+    list->items = resized(list->items, list->count + 1, sizeof(struct selector_count *));
     list->items[list->count++] = counter;
 }
 
-static bool drop(struct counter_list *list, const struct selector_count *counter)
+/* Returns the index of the first count of an ordered list whose serial exceeds `serial`. */
+static size_t index_after(const struct counter_list *list, uint64_t serial)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i] == counter) {
-            list->items[i] = list->items[--list->count];
-            return true;
+    size_t low = 0, high = list->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (list->items[middle]->serial <= serial) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    return false;
+    return low;
+}
+
+/* Removes a count from the ordered list that contains it. */
+static void drop(struct counter_list *list, const struct selector_count *counter)
+{
+    size_t next = index_after(list, counter->serial);
+    memmove(&list->items[next - 1], &list->items[next],
+            (list->count - next) * sizeof(struct selector_count *));
+    list->count--;
 }
 
 static void free_space(void *value)
@@ -70,6 +97,7 @@ static void free_cohort(void *value)
 {
     struct cohort *cohort = value;
     tt_free(cohort->matchers.items);
+    tt_free(cohort->positions);
     tt_free(cohort);
 }
 
@@ -78,6 +106,7 @@ static void free_counter(void *value)
     struct selector_count *counter = value;
     tt_arena_free(counter->arena);
     tt_free(counter->slots);
+    tt_free(counter->matches);
     tt_free(counter);
 }
 
@@ -89,6 +118,7 @@ struct selector_counts *selector_counts_new(void)
     counts->counters = tt_map_new(COUNTERS_MAX, free_counter);
     counts->scratch = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
     tt_buf_init(&counts->key, TT_JSON_SIZE_MAX);
+    tt_list_init(&counts->all);
     return counts;
 }
 
@@ -166,37 +196,72 @@ static void count_all(const struct counted_pod *counted, int32_t sign)
     }
 }
 
-static void count_cohort(struct selector_count *counter, const struct cohort *cohort, int32_t sign)
+/* Adds or subtracts the cohort's pods. Returns the number of pods that it visited. */
+static size_t count_cohort(struct selector_count *counter, const struct cohort *cohort,
+                           int32_t sign)
 {
+    size_t visited = 0;
     const struct tt_list *at = cohort->pods.next;
-    for (; counter->topology_key.len == 0 && at != &cohort->pods; at = at->next) {
+    for (; counter->topology_key.len == 0 && at != &cohort->pods; at = at->next, visited++) {
         const struct counted_pod *counted = TT_CONTAINER_OF(at, struct counted_pod, link);
         if (counted->slot != NO_SLOT) {
             count(counter, counted, sign);
         }
     }
+    return visited;
 }
 
-static void link(struct selector_count *counter, struct cohort *cohort)
+/* Records a match, or returns false at the namespace's limit. */
+static bool link(struct selector_count *counter, struct cohort *cohort)
 {
     if (counter->only_ns != NULL && cohort->space->link_count >= LINKS_PER_NS) {
         counter->is_incomplete = true;
-        return;
+        return false;
     }
+    size_t position = cohort->matchers.count;
     cohort->space->link_count += counter->only_ns != NULL;
     add(&cohort->matchers, counter);
+    cohort->positions = resized(cohort->positions, position + 1, sizeof *cohort->positions);
+    cohort->positions[position] = (uint32_t)counter->match_count;
+    counter->matches =
+        resized(counter->matches, counter->match_count + 1, sizeof *counter->matches);
+    counter->matches[counter->match_count++] = (struct match){cohort, (uint32_t)position};
     cohort->anti_affinity_count += counter->topology_key.len > 0;
-    count_cohort(counter, cohort, 1);
+    return true;
 }
 
-static void unlink(struct selector_count *counter, struct cohort *cohort)
+/* Removes the cohort's matcher at `position` in constant time, by moving the last entry of each
+ * side into the gap. Does not subtract the cohort's pods. */
+static void unlink(struct cohort *cohort, size_t position)
 {
-    if (drop(&cohort->matchers, counter)) {
-        cohort->space->link_count -= counter->only_ns != NULL;
-        cohort->anti_affinity_count -= counter->topology_key.len > 0;
-        count_cohort(counter, cohort, -1);
+    struct counter_list *matchers = &cohort->matchers;
+    struct selector_count *counter = matchers->items[position];
+    const struct match moved = counter->matches[--counter->match_count];
+    counter->matches[cohort->positions[position]] = moved;
+    moved.cohort->positions[moved.position] = cohort->positions[position];
+    size_t last = --matchers->count;
+    if (position < last) {
+        matchers->items[position] = matchers->items[last];
+        cohort->positions[position] = cohort->positions[last];
+        matchers->items[last]->matches[cohort->positions[last]].position = (uint32_t)position;
+    }
+    counter->matches = resized(counter->matches, counter->match_count, sizeof *counter->matches);
+    matchers->items = resized(matchers->items, last, sizeof(struct selector_count *));
+    cohort->positions = resized(cohort->positions, last, sizeof *cohort->positions);
+    cohort->space->link_count -= counter->only_ns != NULL;
+    cohort->anti_affinity_count -= counter->topology_key.len > 0;
+}
+
+static void unlink_cohort(struct cohort *cohort)
+{
+    while (cohort->matchers.count > 0) {
+        size_t last = cohort->matchers.count - 1;
+        TT_IGNORE(count_cohort(cohort->matchers.items[last], cohort, -1));
+        unlink(cohort, last);
     }
 }
+
+/* ---- matching ---- */
 
 static bool has_name(yyjson_val *names, struct tt_str name)
 {
@@ -234,47 +299,80 @@ static yyjson_val *read_labels(const struct cohort *cohort)
                : NULL;
 }
 
-static void link_if_matching(struct selector_count *counter, struct cohort *cohort)
+/* Links the count and the cohort if they match, and deducts the work from *budget. */
+static void match_pair(struct selector_count *counter, struct cohort *cohort, size_t *budget)
 {
-    if (matches(counter, cohort->space, read_labels(cohort))) {
-        link(counter, cohort);
+    size_t work = selector_count_cost(counter->text) * (cohort->labels.len + MATCH_OVERHEAD);
+    if (matches(counter, cohort->space, read_labels(cohort)) && link(counter, cohort)) {
+        work += count_cohort(counter, cohort, 1);
     }
     tt_arena_reset(cohort->space->counts->scratch);
+    *budget -= tt_size_min(*budget, work);
 }
 
-static void each_in(struct selector_count *counter, const struct ns_counts *space,
-                    void (*act)(struct selector_count *selector_count, struct cohort *cohort))
+/* Returns the cohort of an entry of the list that the count visits. */
+static struct cohort *cohort_at(const struct selector_count *counter, struct tt_list *at)
 {
-    for (struct tt_list *at = space->cohorts.next; at != &space->cohorts; at = at->next) {
-        act(counter, TT_CONTAINER_OF(at, struct cohort, link));
-    }
+    return counter->only_ns != NULL ? TT_CONTAINER_OF(at, struct cohort, link)
+                                    : TT_CONTAINER_OF(at, struct cohort, in_all);
 }
 
-/* Calls `act` for every cohort that the count may match. */
-static void each_cohort(const struct selector_counts *counts, struct selector_count *counter,
-                        void (*act)(struct selector_count *selector_count, struct cohort *cohort))
+static bool match_new_cohorts(struct selector_count *counter, size_t *budget)
 {
-    struct tt_str name;
-    void *space;
-    if (counter->only_ns != NULL) {
-        each_in(counter, counter->only_ns, act);
-        return;
+    struct tt_list *list =
+        counter->only_ns != NULL ? &counter->only_ns->cohorts : &counter->quota_ns->counts->all;
+    struct tt_list *at = list;
+    while (at->prev != list && cohort_at(counter, at->prev)->serial > counter->matched_serial) {
+        at = at->prev;
     }
-    for (size_t i = 0; tt_map_next(counts->spaces, &i, &name, &space);) {
-        each_in(counter, space, act);
+    for (; at != list && *budget > 0; at = at->next) {
+        struct cohort *cohort = cohort_at(counter, at);
+        match_pair(counter, cohort, budget);
+        counter->matched_serial = cohort->serial;
     }
+    return at == list;
 }
 
-static void find_matchers(struct cohort *cohort, yyjson_val *labels)
+static bool match_new_anti_affinity(struct cohort *cohort, const struct counter_list *list,
+                                    uint64_t *matched_serial, size_t *budget)
 {
-    const struct counter_list *lists[] = {&cohort->space->counters, &cohort->space->counts->wide};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        for (size_t k = 0; k < lists[i]->count; k++) {
-            if (matches(lists[i]->items[k], cohort->space, labels)) {
-                link(lists[i]->items[k], cohort);
-            }
+    size_t i = index_after(list, *matched_serial);
+    for (; i<list->count && * budget> 0; i++) {
+        if (list->items[i]->topology_key.len > 0) {
+            match_pair(list->items[i], cohort, budget);
+        }
+        *matched_serial = list->items[i]->serial;
+    }
+    return i == list->count;
+}
+
+bool counted_pod_match(struct counted_pod *counted, size_t *budget)
+{
+    struct cohort *cohort = counted->cohort;
+    for (size_t i = 0; i < counted->holds.count; i++) {
+        struct selector_count *counter = counted->holds.items[i];
+        if (counter->topology_key.len == 0 && !match_new_cohorts(counter, budget)) {
+            return false;
         }
     }
+    return match_new_anti_affinity(cohort, &cohort->space->counters, &cohort->matched_serials[0],
+                                   budget) &&
+           match_new_anti_affinity(cohort, &cohort->space->counts->wide,
+                                   &cohort->matched_serials[1], budget);
+}
+
+bool counted_pod_may_match(const struct counted_pod *counted)
+{
+    const struct ns_counts *space = counted->cohort->space;
+    return space->counters.count + space->counts->wide.count > 0;
+}
+
+/* Makes the cohort the newest one, which has not been matched against any count. */
+static void append_cohort(struct selector_counts *counts, struct cohort *cohort)
+{
+    cohort->serial = ++counts->serial;
+    cohort->matched_serials[0] = cohort->matched_serials[1] = 0;
+    tt_list_push_back(&counts->all, &cohort->in_all);
 }
 
 bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name,
@@ -301,11 +399,9 @@ bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_
     tt_arena_free(old);
     for (struct tt_list *at = space->cohorts.next; at != &space->cohorts; at = at->next) {
         struct cohort *cohort = TT_CONTAINER_OF(at, struct cohort, link);
-        while (cohort->matchers.count > 0) {
-            unlink(cohort->matchers.items[0], cohort);
-        }
-        find_matchers(cohort, read_labels(cohort));
-        tt_arena_reset(counts->scratch);
+        unlink_cohort(cohort);
+        tt_list_remove(&cohort->in_all);
+        append_cohort(counts, cohort);
     }
     bool matters = counts->wide.count > 0 && space->cohorts.next != &space->cohorts;
     drop_unused(space);
@@ -334,7 +430,7 @@ static struct cohort *cohort_of(struct selector_counts *counts, const struct tt_
         cohort->space = space_of(counts, pod->ref.ns);
         tt_list_init(&cohort->pods);
         tt_list_push_back(&cohort->space->cohorts, &cohort->link);
-        find_matchers(cohort, labels);
+        append_cohort(counts, cohort);
     }
     return cohort;
 }
@@ -372,9 +468,12 @@ static void release_counter(struct selector_counts *counts, struct selector_coun
         return;
     }
     size_t cost = selector_count_cost(counter->text);
-    each_cohort(counts, counter, unlink);
-    (void)drop(only_ns != NULL ? &only_ns->counters : &counts->wide, counter); /* always present */
-    (void)tt_map_remove(counts->counters, counter->text);                      /* always present */
+    while (counter->match_count > 0) {
+        const struct match *last = &counter->matches[counter->match_count - 1];
+        unlink(last->cohort, last->position);
+    }
+    drop(only_ns != NULL ? &only_ns->counters : &counts->wide, counter);
+    (void)tt_map_remove(counts->counters, counter->text); /* always present */
     if (only_ns != NULL && only_ns != quota_ns) {
         drop_unused(only_ns);
     }
@@ -394,9 +493,8 @@ void counted_pod_remove(struct counted_pod *counted)
     tt_list_remove(&counted->link);
     counted->cohort = NULL;
     if (tt_list_empty(&cohort->pods)) {
-        while (cohort->matchers.count > 0) {
-            unlink(cohort->matchers.items[0], cohort);
-        }
+        unlink_cohort(cohort);
+        tt_list_remove(&cohort->in_all);
         tt_list_remove(&cohort->link);
         (void)tt_map_remove(space->counts->cohorts, cohort->key); /* always present */
     }
@@ -474,6 +572,7 @@ static struct selector_count *counter_of(const struct counted_pod *counted, stru
     counter = TT_NEW(struct selector_count);
     int r = tt_map_set(counts->counters, text, counter, NULL);
     TT_ASSERT(r == TT_OK); /* the quota was checked above */
+    counter->serial = ++counts->serial;
     counter->quota_ns = quota_ns;
     quota_ns->quota_used += cost;
     counts->quota_used += cost;
@@ -481,7 +580,6 @@ static struct selector_count *counter_of(const struct counted_pod *counted, stru
     counter->arena = tt_arena_new(1 << 10, SCRATCH_SIZE_MAX);
     read_scopes(counter, counts);
     add(counter->only_ns != NULL ? &counter->only_ns->counters : &counts->wide, counter);
-    each_cohort(counts, counter, link_if_matching);
     return counter;
 }
 

@@ -10,6 +10,9 @@
  * them. Pods that need a further count then wait. The matches between the counts and the cohorts of
  * one namespace are limited too, because their number grows with the product of the two.
  *
+ * For the same reason, a store change matches nothing. Matching is deferred until a pod needs the
+ * result, and then proceeds in bounded steps (counted_pod_match, ADR 0535).
+ *
  * Ownership: copies what it keeps; each counted_pod belongs to its pod.
  * Thread: one.
  * Errors: counted_pod_hold returns false at the limit. */
@@ -20,6 +23,8 @@
 #include "reconciler/engine/pass.h"
 
 #define NO_SLOT UINT32_MAX /* the slot of a pod without a node */
+
+enum { MATCH_STEP_BUDGET = 1 << 20 }; /* for counted_pod_match: about 4,000 ordinary matches */
 
 struct selector_counts;
 struct ns_counts; /* the state of one namespace */
@@ -45,6 +50,10 @@ struct selector_count {
     size_t slot_count;        /* later slots have no pods */
     uint64_t changes;         /* number of updates so far */
     bool is_incomplete;       /* it missed a cohort at the namespace's limit of matches */
+    uint64_t serial;          /* its position in the order of creation */
+    uint64_t matched_serial;  /* of the last cohort that it was matched against */
+    struct match *matches;    /* owned; the cohorts that have it among their matchers */
+    size_t match_count;
 };
 struct counter_list {
     struct selector_count **items; /* owned array; borrowed items */
@@ -52,12 +61,16 @@ struct counter_list {
 };
 struct cohort {
     struct tt_list link;          /* in its namespace */
+    struct tt_list in_all;        /* among the cohorts of all namespaces */
     struct ns_counts *space;      /* borrowed */
     struct tt_str labels;         /* borrowed JSON; "": none */
     struct tt_str key;            /* borrowed; its key in the map */
     struct tt_list pods;          /* struct counted_pod by link */
-    struct counter_list matchers; /* the counts that match its pods */
+    struct counter_list matchers; /* the counts that are known to match its pods */
+    uint32_t *positions;          /* owned; its index in the `matches` of each matcher */
     size_t anti_affinity_count;   /* matchers with a topology_key */
+    uint64_t serial;              /* its position in the order of creation */
+    uint64_t matched_serials[2];  /* of the last local and cross-namespace count visited */
 };
 /* A pod's entry in the counts. A zeroed entry has not been added. */
 struct counted_pod {
@@ -97,6 +110,12 @@ void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
  * one count. Returns false if the limit is reached. The pod must have been added
  * (counted_pod_add) and must not be on a node yet. */
 bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
+/* Continues to match the counts that the pod holds against new cohorts, and its cohort against new
+ * anti-affinity terms, until that is complete or has used up *budget. Returns whether it is
+ * complete, which the evaluation of the pod's terms requires. */
+bool counted_pod_match(struct counted_pod *counted, size_t *budget) TT_MUST_USE;
+/* Reports whether any selector count can match the pod. */
+bool counted_pod_may_match(const struct counted_pod *counted);
 /* Returns the quota that the selector count for `text` uses: 1, plus 1 per 512 bytes of text,
  * because matching a pod takes time in proportion to its length. */
 size_t selector_count_cost(struct tt_str text);

@@ -23,8 +23,8 @@ enum topology_result {
 };
 
 /* Reports whether the pod has inter-pod affinity, anti-affinity or topology spread terms, or
- * matches another pod's required anti-affinity. Call sched_cache_count_terms for the pod first. The
- * check is cheap and usually false. */
+ * matches another pod's required anti-affinity. Call sched_cache_count_terms and complete
+ * counted_pod_match for the pod first. The check is cheap and usually false. */
 bool topology_applies(const struct counted_pod *counted);
 struct topology;
 /* Builds the state for evaluating the pod's inter-pod affinity and spread terms against nodes. Pods

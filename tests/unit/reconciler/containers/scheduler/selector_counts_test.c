@@ -71,6 +71,26 @@ static bool is_selected(const struct scene *scene, size_t selector, const struct
     }
 }
 
+static void match_fully(struct counted_pod *pod)
+{
+    size_t budget = SIZE_MAX;
+    assert_true(counted_pod_match(pod, &budget));
+}
+
+/* Completes the matching of all pods, and checks that each knows the anti-affinity against it. */
+static void match_all(struct scene *scene)
+{
+    bool has_anti = selector_counts_find(scene->counts, tt_str_c(selectors[SELECTORS - 1])) != NULL;
+    for (size_t i = 0; i < PODS; i++) {
+        struct test_pod *pod = &scene->pods[i];
+        if (pod->is_present) {
+            match_fully(&pod->resident);
+            assert_int_equal(pod->resident.cohort->anti_affinity_count,
+                             has_anti && is_selected(scene, 0, pod));
+        }
+    }
+}
+
 static void compare(const struct scene *scene)
 {
     for (size_t i = 0; i < SELECTORS; i++) {
@@ -135,6 +155,9 @@ static void counts_match_a_full_recount(void **state)
         uint64_t what = tt_rng_below(&rng, 20);
         if (!pod->is_present) {
             add_random_pod(&scene, pod, &rng);
+        } else if (what < 3) {
+            size_t budget = 1; /* one match */
+            TT_IGNORE(counted_pod_match(&pod->resident, &budget));
         } else if (what < 10) {
             counted_pod_move(&pod->resident, (uint32_t)tt_rng_below(&rng, PLACES));
         } else if (what < 12) {
@@ -148,6 +171,7 @@ static void counts_match_a_full_recount(void **state)
             change_namespace(&scene, tt_rng_below(&rng, SPACES));
         }
         if (i % 16 == 0) {
+            match_all(&scene);
             compare(&scene);
             tt_arena_reset(scene.arena);
         }
@@ -224,13 +248,17 @@ static void matches_are_limited_per_namespace(void **state)
                        "{\"key\":\"k%zu\",\"all\":[{\"in\":[\"a\"],\"by\":null,\"of\":{}}]}", i);
         assert_true(counted_pod_hold(&pods[0], tt_str_c(text)));
     }
+    match_fully(&pods[0]);
     for (size_t i = 1; i < COHORTS; i++) {
         add_numbered(&scene, &pods[i], i);
+        match_fully(&pods[i]);
     }
     counted_pod_remove(&pods[1]); /* returns its matches */
     add_numbered(&scene, &pods[1], 1);
+    match_fully(&pods[1]);
     assert_non_null(selector_counts_find(scene.counts, tt_str_c(text)));
     add_numbered(&scene, &pods[COHORTS], COHORTS);
+    match_fully(&pods[COHORTS]);
     assert_int_equal(pods[COHORTS].cohort->matchers.count, 0);
     assert_null(selector_counts_find(scene.counts, tt_str_c(text)));
     for (size_t i = COHORTS + 1; i-- > 0;) {

@@ -98,6 +98,56 @@ static void observed_pods_are_charged_and_anti_affinity_holds(void **state)
     world_free(world);
 }
 
+/* Creates a pod of the namespace "a" with a distinct set of about 4 KiB of labels. */
+static void add_labelled_pod(struct world *world, int number, const char *spec)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_printf(&json, "{\"metadata\":{\"name\":\"p%d\",\"labels\":{\"n\":\"%d\"", number,
+                  number);
+    for (int i = 0; i < 60; i++) {
+        tt_buf_printf(&json, ",\"k%d\":\"%060d\"", i, i);
+    }
+    tt_buf_printf(&json, "}},\"spec\":{%s\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                  spec);
+    world_create(world, "v1", "Pod", "a", json.ptr);
+}
+
+/* Only the last term matches, and only the last label set, so an early decision would be wrong. */
+static void terms_are_matched_over_several_passes(void **state)
+{
+    enum { PODS = 40, TERMS = 30 };
+    struct world *world = world_new();
+    TT_AUTO_BUF struct tt_buf spec;
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_labelled_node(world, "n0", "\"zone\":\"a\"", "");
+    for (int i = 1; i <= PODS; i++) {
+        add_labelled_pod(world, i, "\"nodeName\":\"n0\",");
+    }
+    tt_buf_init(&spec, 1 << 20);
+    tt_buf_c(&spec, "\"affinity\":{\"podAntiAffinity\":{"
+                    "\"requiredDuringSchedulingIgnoredDuringExecution\":[");
+    for (int i = TERMS; i-- > 0;) {
+        tt_buf_printf(&spec,
+                      "{\"topologyKey\":\"zone\",\"labelSelector\":{\"matchLabels\":"
+                      "{\"n\":\"%d\"}}}%s",
+                      PODS + i, i > 0 ? "," : "]}},");
+    }
+    add_labelled_pod(world, 0, spec.ptr);
+    world_observe(world);
+    int passes = 0;
+    for (; !world_has_event(world, "Pod/p0 "); passes++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("0"));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+        assert_true(passes < 20 && (pass->write_count > 0 || pass->requeue_after_ms > 0));
+        world_commit(world, pass);
+    }
+    assert_true(passes >= 4);
+    assert_true(world_has_event(world, "1 node(s) didn't match pod anti-affinity rules"));
+    world_free(world);
+}
+
 static void oversized_node_affinity_is_not_evaluated(void **state)
 {
     struct world *world = world_new();
@@ -266,6 +316,7 @@ int main(void)
         cmocka_unit_test(slow_attempts_wait_for_the_refill),
         cmocka_unit_test(short_attempts_use_idle_time_in_priority_order),
         cmocka_unit_test(observed_pods_are_charged_and_anti_affinity_holds),
+        cmocka_unit_test(terms_are_matched_over_several_passes),
         cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(empty_selector_value_needs_the_label),
