@@ -15,10 +15,10 @@
 
 enum { RUNNING_MAX = 8 }; /* concurrent probes per pod, to protect the loop */
 
+/* Holds no reference to the pod, or slow probes would each retain another version of it. */
 struct check_run {
     struct tt_list link; /* in sync->checks */
     struct sync_pod *sp; /* pinned: counted in sp->steps */
-    struct pod *pod;     /* reference to the pod as of the probe's start */
     size_t index;        /* container index */
     enum sync_check_kind kind;
     char id[RT_ID_SIZE];                           /* the probed instance */
@@ -27,7 +27,7 @@ struct check_run {
     struct grpc_check grpc;                        /* for grpc */
     struct rt_call call;                           /* for exec */
     struct tt_buf request;                         /* owned; HTTP request, borrowed by probe */
-    const char **command;                          /* owned array; strings borrowed from pod */
+    const char **command;                          /* owned array; read only by rt_start */
 };
 
 static const char *const names[SYNC_CHECKS] = {"startupProbe", "livenessProbe", "readinessProbe"};
@@ -49,7 +49,7 @@ static void record_failure(const struct sync_pod *sp, const struct check_run *ru
                            const char *message)
 {
     static const char *const titles[SYNC_CHECKS] = {"Startup", "Liveness", "Readiness"};
-    events_pod(sp->sync->config.events, (struct events_subject){run->pod, run->index},
+    events_pod(sp->sync->config.events, (struct events_subject){sp->pod, run->index},
                EVENTS_WARNING, "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
 }
 
@@ -57,8 +57,8 @@ static void record_failure(const struct sync_pod *sp, const struct check_run *ru
 static void mark_unhealthy(struct sync_pod *sp, const struct check_run *run, const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
-    slot->unhealthy_grace_s = number(spec_of(run->pod, run->index, run->kind),
-                                     "terminationGracePeriodSeconds", (int64_t)run->pod->grace_s);
+    slot->unhealthy_grace_s = number(spec_of(sp->pod, run->index, run->kind),
+                                     "terminationGracePeriodSeconds", (int64_t)sp->pod->grace_s);
     (void)snprintf(slot->unhealthy_id, sizeof slot->unhealthy_id, "%s", slot->instance);
     slot->unhealthy_ms = sync_wall_ms(sp->sync);
     TT_LOG(TT_LOG_WARN, "sync", "restarting an unhealthy container",
@@ -99,7 +99,7 @@ static void record_result(struct sync_pod *sp, const struct check_run *run, bool
 {
     struct sync_slot *slot = &sp->containers[run->index];
     struct sync_check *check = &slot->checks[run->kind];
-    yyjson_val *spec = spec_of(run->pod, run->index, run->kind);
+    yyjson_val *spec = spec_of(sp->pod, run->index, run->kind);
     check->successes = ok ? check->successes + 1 : 0;
     check->failures = ok ? 0 : check->failures + 1;
     if (!ok) {
@@ -130,9 +130,8 @@ static void finish(struct check_run *run, bool ok, const char *message)
     if (sp->pod != NULL && !sync->closing && strcmp(slot->instance, run->id) == 0) {
         struct sync_check *check = &slot->checks[run->kind];
         check->running = false;
-        check->due_ms =
-            sync_mono_ms(sync) +
-            number(spec_of(run->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
+        check->due_ms = sync_mono_ms(sync) +
+                        number(spec_of(sp->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
         record_result(sp, run, ok, message);
         save_milestones(sp, run->index, reached_of(slot));
     }
@@ -140,7 +139,6 @@ static void finish(struct check_run *run, bool ok, const char *message)
     sp->check_count--;
     sp->steps--;
     sync->requests--;
-    pod_unref(run->pod);
     tt_buf_fini(&run->request);
     tt_free(run->command);
     tt_free(run);
@@ -177,10 +175,10 @@ static void exec_done(struct rt_call *call, const struct tt_err *err)
 static struct probe_subject subject_of(const struct check_run *run)
 {
     struct env_context context = sync_env_context(run->sp);
-    return (struct probe_subject){.pod = run->pod,
+    return (struct probe_subject){.pod = run->sp->pod,
                                   .index = run->index,
-                                  .pod_ip =
-                                      run->pod->host_network ? context.host_ip : context.pod_ip};
+                                  .pod_ip = run->sp->pod->host_network ? context.host_ip
+                                                                       : context.pod_ip};
 }
 
 static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *target, bool http,
@@ -190,7 +188,7 @@ static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *ta
     int r = TT_OK;
     run->probe.timeout_ms = number(spec, "timeoutSeconds", 1) * 1000;
     run->probe.cpu = run->sp->sync->cpu;
-    run->probe.account = tt_cpu_account(tt_str_c(run->pod->namespace));
+    run->probe.account = tt_cpu_account(tt_str_c(run->sp->namespace));
     run->probe.done = probe_done;
     run->probe.ctx = run;
     if (http) {
@@ -229,12 +227,12 @@ static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *comma
     run->command = tt_xcalloc(yyjson_arr_size(command) + 1, sizeof *run->command);
     yyjson_arr_foreach(command, i, n, word)
     {
-        run->command[i] = yyjson_get_str(word); /* run holds a reference to the pod */
+        run->command[i] = yyjson_get_str(word);
     }
     run->handler = BY_EXEC;
     run->call = (struct rt_call){.verb = RT_EXEC,
                                  .id = run->id,
-                                 .namespace = run->pod->namespace,
+                                 .namespace = run->sp->namespace,
                                  .command = run->command,
                                  .command_count = yyjson_arr_size(command),
                                  .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,
@@ -251,7 +249,6 @@ static void start(struct sync_pod *sp, size_t index, enum sync_check_kind kind)
     struct tt_err err;
     tt_err_init(&err);
     run->sp = sp;
-    run->pod = pod_ref(sp->pod);
     run->index = index;
     run->kind = kind;
     (void)snprintf(run->id, sizeof run->id, "%s", slot->instance);

@@ -6,7 +6,7 @@
  *
  * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Pulls, hooks
  * and stops are not: they wait as long as the pod's author chooses, and must not block other pods.
- * The same applies to waiting for the image of a volume.
+ * The same applies to waiting for the image of a volume. Hooks and stops release their inputs.
  * A step in a postStart hook releases its slot, so that a deletion can plan the stop meanwhile.
  *
  * A failed start records a reason and message in the slot and backs off from 10 s, doubling up to 5
@@ -30,7 +30,7 @@ enum {
 
 struct step {
     struct sync_pod *sp;                   /* pinned: counted in sp->steps */
-    struct pod *pod;                       /* as planned; NULL for an orphan */
+    struct pod *pod;                       /* as planned; NULL for an orphan or once released */
     struct plan_action action;             /* copy; its id is NULL */
     char id[RT_ID_SIZE];                   /* target; PLAN_START: sandbox, then container */
     char log_directory[VOLUMES_PATH_SIZE]; /* the pod's; "" until needed */
@@ -54,26 +54,25 @@ struct step {
 static struct sync_slot *slot_of(const struct step *step)
 {
     size_t index = step->action.index;
-    bool of_container = index != SIZE_MAX && index < step->sp->container_count;
-    return of_container ? &step->sp->containers[index] : &step->sp->sandbox;
+    return index < step->sp->container_count ? &step->sp->containers[index] : &step->sp->sandbox;
+}
+
+static struct events_subject subject_of(const struct step *step)
+{
+    return (struct events_subject){step->pod ? step->pod : step->sp->pod, step->action.index};
 }
 
 static void log_step(const struct step *step, enum tt_log_level level, const char *text,
                      const struct tt_err *err)
 {
-    const struct pod *pod = step->pod;
+    const struct pod *pod = subject_of(step).pod;
     size_t index = step->action.index;
     const char *container =
         pod != NULL && index < pod->container_count ? pod->containers[index].name : "";
-    if (err != NULL) {
-        TT_LOG(level, "sync", text, TT_F_C("namespace", pod ? pod->namespace : ""),
-               TT_F_C("name", pod ? pod->name : step->sp->uid), TT_F_C("container", container),
-               TT_F_C("verb", plan_verb_name(step->action.verb)), TT_F_ERR(err));
-    } else {
-        TT_LOG(level, "sync", text, TT_F_C("namespace", pod ? pod->namespace : ""),
-               TT_F_C("name", pod ? pod->name : step->sp->uid), TT_F_C("container", container),
-               TT_F_C("verb", plan_verb_name(step->action.verb)));
-    }
+    TT_LOG(level, "sync", text, TT_F_C("namespace", pod ? pod->namespace : ""),
+           TT_F_C("name", pod ? pod->name : step->sp->uid), TT_F_C("container", container),
+           TT_F_C("verb", plan_verb_name(step->action.verb)),
+           err != NULL ? TT_F_ERR(err) : TT_F_END);
 }
 
 /* Releases the slot, which becomes free once a snapshot reflects this step's work. */
@@ -85,6 +84,17 @@ static void release_slot(struct step *step)
     slot->visible_seq = step->sp->sync->list_seq + 1;
 }
 
+/* Frees the step's inputs. No pod is charged for them, and thousands of steps can wait at once. */
+static void release_inputs(struct step *step)
+{
+    /* The step may have written the files after the purge. */
+    step->sp->has_files |= step->sp->eviction == PLAN_PURGING && step->volumes != NULL;
+    pod_unref(TT_TAKE(step->pod));
+    volumes_free(TT_TAKE(step->volumes));
+    tt_buf_fini(&step->services.variables);
+    tt_arena_free(TT_TAKE(step->arena));
+}
+
 static void step_free(struct step *step)
 {
     struct sync_pod *sp = step->sp;
@@ -93,15 +103,9 @@ static void step_free(struct step *step)
     if (!step->is_detached) {
         release_slot(step);
     }
-    if (sp->eviction == PLAN_PURGING && step->volumes != NULL) {
-        sp->has_files = true; /* it may have written them after the purge */
-    }
     sp->steps--;
     sync->steps--;
-    pod_unref(step->pod);
-    volumes_free(step->volumes);
-    tt_buf_fini(&step->services.variables);
-    tt_arena_free(step->arena);
+    release_inputs(step);
     tt_free(step);
     if (sync->closing) {
         sync_free_when_done(sync);
@@ -140,7 +144,10 @@ static void start_call(struct step *step, const char *reason)
     const struct sync *sync = step->sp->sync;
     struct tt_err err;
     tt_err_init(&err);
-    step->call.namespace = step->pod != NULL ? step->pod->namespace : NULL;
+    step->call.namespace = step->sp->namespace[0] != '\0' ? step->sp->namespace : NULL;
+    if (step->call.verb == RT_STOP) {
+        release_inputs(step);
+    }
     /* The driver may be closing too. */
     int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent is stopping")
                           : rt_start(sync->config.driver, &step->call, &err);
@@ -150,11 +157,6 @@ static void start_call(struct step *step, const char *reason)
 }
 
 /* ---- Events ---- */
-
-static struct events_subject subject_of(const struct step *step)
-{
-    return (struct events_subject){step->pod, step->action.index};
-}
 
 /* Records a Warning Event, unless the failure is a brief wait or caused by shutdown. */
 static void record_failure(const struct step *step, const char *reason, const char *what,
@@ -268,7 +270,9 @@ static void start_hook(struct step *step, const char *reason)
     tt_err_init(&err);
     step->hook.subject.pod_ip = step->pod->host_network ? context.host_ip : context.pod_ip;
     tt_list_push_back(&sp->sync->hooks, &step->hook_link);
-    if (hook_start(&step->hook, &err) != TT_OK) {
+    int r = hook_start(&step->hook, &err);
+    release_inputs(step);
+    if (r != TT_OK) {
         tt_list_remove(&step->hook_link);
         step_failed(step, reason, &err);
     } else if (sp->sync->closing) {
@@ -330,7 +334,7 @@ static void post_start_done(struct hook *hook, const struct tt_err *err)
     record_failure(step, "FailedPostStartHook", "", err);
     step->call = (struct rt_call){.verb = RT_STOP,
                                   .id = step->id,
-                                  .grace_s = sync_limit_grace_s(step->sp, step->pod->grace_s),
+                                  .grace_s = sync_limit_grace_s(step->sp, step->action.grace_s),
                                   .done = stopped_after_hook,
                                   .ctx = step};
     start_call(step, "PostStartHookError");
@@ -388,6 +392,7 @@ static void run_post_start(struct step *step)
         return;
     }
     step->hook.timeout_ms = POST_START_MS + hook_sleep_ms(step->hook.action);
+    step->action.grace_s = step->pod->grace_s; /* for the stop after a failure */
     slot_of(step)->hook = step;
     sync_heavy_release(&step->heavy);
     start_hook(step, "PostStartHookError");
@@ -764,7 +769,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
     }
     size_t index = action->index;
     const struct sync_slot *slot =
-        index != SIZE_MAX && index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
+        index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
     bool full = is_heavy(action->verb) && (!sync_heavy_has_room(sp) || sync_defer_volumes(sp));
     bool is_start = action->verb == PLAN_PREPARE || action->verb == PLAN_START;
     uint64_t now_ms = sync_mono_ms(sp->sync);

@@ -13,7 +13,7 @@ struct grpc_check {
     /* Set before start: */
     const char *host;    /* IP address */
     uint16_t port;       /* plaintext TCP */
-    const char *service; /* "" = overall server health */
+    const char *service; /* "" = overall server health; read only by start */
     uint64_t timeout_ms; /* from connect to response */
     /* Called exactly once, last; may free the check. */
     void (*done)(struct grpc_check *check, bool ok, const char *message);

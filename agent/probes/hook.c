@@ -96,7 +96,7 @@ static void sleep_closed(struct tt_timer *timer)
     tt_err_init(&err);
     if (hook->is_canceled) {
         (void)TT_FAIL(&err, TT_ECANCELED, "the agent is stopping");
-    } else if (yyjson_obj_get(hook->action, "tcpSocket") != NULL) {
+    } else if (hook->is_unsupported) {
         (void)TT_FAIL(&err, TT_EBADREQUEST,
                       "cannot run handler: tcpSocket is not supported in lifecycle hooks; use "
                       "exec, httpGet or sleep");
@@ -114,6 +114,7 @@ static void run_sleep(struct hook *hook)
 {
     uint64_t duration_ms = hook_sleep_ms(hook->action);
     hook->state = HOOK_SLEEP;
+    hook->is_unsupported = yyjson_obj_get(hook->action, "tcpSocket") != NULL;
     tt_timer_init(&hook->sleep_timer, hook->loop, sleep_fired);
     tt_timer_start(&hook->sleep_timer,
                    duration_ms < hook->timeout_ms ? duration_ms : hook->timeout_ms, 0);

@@ -15,20 +15,21 @@ struct hook {
     /* Set before start: */
     struct rt_driver *driver;     /* for exec */
     struct tt_loop *loop;         /* for httpGet and sleep */
-    struct probe_subject subject; /* the container; pod_ip is read only by start */
+    struct probe_subject subject; /* the container; read only by start */
     const char *id;               /* the running instance */
-    yyjson_val *action;           /* result of hook_find */
+    yyjson_val *action;           /* result of hook_find; read only by start */
     uint64_t timeout_ms;          /* a sleep is cut off here and still succeeds */
     /* Called exactly once, last; may free the hook. `err` is NULL on success. */
     void (*done)(struct hook *hook, const struct tt_err *err);
     void *ctx;
     /* Internal state: */
     struct rt_call call;         /* for exec */
-    const char **argv;           /* owned array; strings borrowed from the pod */
+    const char **argv;           /* owned array; read only by rt_start */
     struct probe probe;          /* for httpGet */
     struct tt_buf request;       /* owned; HTTP request, borrowed by probe */
     struct tt_timer sleep_timer; /* for sleep */
     bool is_canceled;            /* httpGet and sleep only */
+    bool is_unsupported;         /* the handler is tcpSocket */
     enum { HOOK_IDLE, HOOK_EXEC, HOOK_HTTP_GET, HOOK_SLEEP } state;
 };
 /* Returns the lifecycle handler `hook_name` ("postStart" or "preStop") of the container `index`, or

@@ -5,7 +5,8 @@
  * UID, so that a snapshot alone identifies the owner after the agent or the runtime restarts.
  *
  * Ownership: the caller owns a call; it and what it points to must stay valid until `done`. The
- * caller takes ownership of the snapshot from RT_RECOVER.
+ * command and namespace of RT_EXEC are read only by start. The caller takes ownership of the
+ * snapshot from RT_RECOVER.
  * Thread: the loop thread. `done` is called exactly once, never from within start or close.
  * Errors: TT_ENOTFOUND if the object does not exist (stop and removal treat this as success);
  * TT_EUNAVAILABLE or TT_ECLOSED if the runtime is unreachable. */

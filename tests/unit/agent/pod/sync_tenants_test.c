@@ -2,6 +2,7 @@
 #include "tests/unit/agent/pod/sync_world.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -436,6 +437,112 @@ static void log_is_reopened_until_the_runtime_creates_it(void **state)
     sync_world_run(step_reopen);
 }
 
+size_t sanitizer_heap_size(void) __asm__("__sanitizer_get_current_allocated_bytes")
+    __attribute__((weak));
+
+static size_t heap_size(void)
+{
+    if (sanitizer_heap_size != NULL) {
+        return sanitizer_heap_size();
+    }
+    const struct mallinfo2 info = mallinfo2();
+    return info.uordblks + info.hblkhd;
+}
+
+/* Sets a pod whose containers have the JSON `members`, and whose volume has 2 MB of files. */
+static void set_waiting_pod(struct test *test, int container_count, const char *members)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_printf(&json,
+                  "{\"metadata\":{\"name\":\"p\",\"namespace\":\"flood\",\"uid\":\"u\","
+                  "\"annotations\":{\"a\":\"%*s\"}},\"spec\":{"
+                  "\"terminationGracePeriodSeconds\":%d,\"containers\":[",
+                  100000, "", SIM_ENDLESS_S);
+    for (int i = 0; i < container_count; i++) {
+        tt_buf_printf(&json, "%s{\"name\":\"c%d\",\"image\":\"i:1\",%s}", i > 0 ? "," : "", i,
+                      members);
+    }
+    tt_buf_c(&json, "],\"volumes\":[{\"name\":\"v\",\"downwardAPI\":{\"items\":[");
+    for (int i = 0; i < 20; i++) {
+        tt_buf_printf(&json,
+                      "%s{\"path\":\"f%d\",\"fieldRef\":{\"fieldPath\":\"metadata.annotations\"}}",
+                      i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&json, "]}}]}}");
+    sync_pod_changed(test->sync, tt_buf_view(&json));
+}
+
+#define POST_START "\"lifecycle\":{\"postStart\":{\"sleep\":{\"seconds\":1000}}}"
+#define PRE_STOP   "\"lifecycle\":{\"preStop\":{\"sleep\":{\"seconds\":1000}}}"
+#define PROBE      "\"livenessProbe\":{\"exec\":{\"command\":[\"x\"]},\"failureThreshold\":1}"
+
+static void step_hook_memory(struct test *test)
+{
+    enum { CONTAINERS = 12 };
+    static size_t before;
+    if (test->phase++ == 0) {
+        before = heap_size();
+        set_waiting_pod(test, CONTAINERS, POST_START);
+    } else if (test->sim.starts == CONTAINERS && test->sync->requests == 0) {
+        test->failed |= heap_size() > before + (8 << 20);
+        sync_world_end(test);
+    }
+}
+
+static void post_start_hooks_do_not_retain_volume_content(void **state)
+{
+    (void)state;
+    sync_world_run(step_hook_memory);
+}
+
+/* Starts a pod. Once `waits` is true, checks that nothing refers to the pod after an update. */
+static void run_superseded(struct test *test, const char *members, bool waits)
+{
+    if (test->phase++ == 0) {
+        set_waiting_pod(test, 1, members);
+    } else if (waits && tt_list_empty(&test->sync->heavy)) {
+        const struct sync_pod *sp = tt_map_get(test->sync->pods, TT_STR("u"));
+        struct pod *previous = pod_ref(sp->pod);
+        set_waiting_pod(test, 1, members);
+        test->failed |= previous->refs != 1;
+        pod_unref(previous);
+        sync_world_end(test);
+    }
+}
+
+static void step_post_start(struct test *test)
+{
+    run_superseded(test, POST_START, !tt_list_empty(&test->sync->hooks));
+}
+
+static void step_pre_stop(struct test *test)
+{
+    test->sim.exec_code = 1;
+    run_superseded(test, PROBE "," PRE_STOP, !tt_list_empty(&test->sync->hooks));
+}
+
+static void step_stop(struct test *test)
+{
+    test->sim.exec_code = 1;
+    run_superseded(test, PROBE, test->sim.hanging_count > 0);
+}
+
+static void step_probe(struct test *test)
+{
+    test->sim.execs_hang = true;
+    run_superseded(test, PROBE, test->sim.hanging_count > 0);
+}
+
+static void long_waits_do_not_retain_previous_versions_of_a_pod(void **state)
+{
+    (void)state;
+    sync_world_run(step_post_start);
+    sync_world_run(step_pre_stop);
+    sync_world_run(step_stop);
+    sync_world_run(step_probe);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +557,8 @@ int main(void)
         cmocka_unit_test(denied_deletions_back_off),
         cmocka_unit_test(tokens_are_dropped_when_their_pod_ends),
         cmocka_unit_test(log_is_reopened_until_the_runtime_creates_it),
+        cmocka_unit_test(post_start_hooks_do_not_retain_volume_content),
+        cmocka_unit_test(long_waits_do_not_retain_previous_versions_of_a_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
