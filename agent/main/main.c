@@ -6,6 +6,7 @@
 #include "agent/agent.h"
 #include "agent/dev/dev.h"
 #include "agent/site/site_agent.h"
+#include "agent/volumes/files.h"
 #include "base/log.h"
 #include "lib/tls/seal.h"
 
@@ -35,6 +36,7 @@ static int run_agent(int argc, char **argv)
     struct agent *agent = NULL;
     struct tt_err err;
     tt_err_init(&err);
+    files_size_pool();
     int r = agent_options_parse(argc, argv, options, &err);
     if (r == TT_OK && options->help) {
         agent_options_free(options);

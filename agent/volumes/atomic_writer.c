@@ -59,7 +59,9 @@ static int path_of(char out[PATH_SIZE], struct tt_err *err, const char *director
 int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
                              struct tt_err *err)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, file->mode);
+    /* Without O_NONBLOCK, a container's lease on the file would block the thread for 45 s. */
+    int fd =
+        open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, file->mode);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }

@@ -3,6 +3,7 @@
  * running, and then returns to the front of the waiting jobs. */
 #include "agent/volumes/files.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -153,6 +154,14 @@ static void start_next(struct files *files)
         int r = uv_queue_work(tt_loop_uv(files->loop), &job->uv, work, after);
         TT_ASSERT(r == 0); /* fails only without a callback */
     }
+}
+
+void files_size_pool(void)
+{
+    /* One tenant can occupy libuv's default of 4 threads. The pool serves the queues of pods and of
+     * claims, the lane, two scans of disk usage, the scan of tracked connections, and lookups. */
+    _Static_assert(2 * FILES_THREADS + 6 == 12, "the pool has a thread for each user");
+    (void)setenv("UV_THREADPOOL_SIZE", "12", 0); /* fails only without memory */
 }
 
 void files_lane_init(struct files_lane *lane)

@@ -46,6 +46,8 @@ struct files {
     struct tt_list running;  /* at most one job per pod; includes those in the lane */
     const struct files_job *threads[FILES_THREADS]; /* running outside the lane; NULL = free */
 };
+/* Sizes libuv's pool, unless UV_THREADPOOL_SIZE is set. Call it before any thread is created. */
+void files_size_pool(void);
 void files_lane_init(struct files_lane *lane);
 /* Initializes a queue. Several queues of one loop can share `lane`. */
 void files_init(struct files *files, struct tt_loop *loop, struct files_lane *lane);

@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 
@@ -229,12 +230,40 @@ static void one_namespace_cannot_occupy_all_threads(void **state)
     tt_free(test);
 }
 
+/* Two queues, the lane and three scans, all of which a tenant can keep busy. */
+enum { POOL_USERS = 2 * FILES_THREADS + 4 };
+
+static void meet(uv_work_t *work)
+{
+    (void)pthread_barrier_wait(work->data);
+}
+
+static void pool_has_a_thread_for_each_user(void **state)
+{
+    uv_loop_t loop;
+    uv_work_t work[POOL_USERS];
+    pthread_barrier_t together;
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(pthread_barrier_init(&together, NULL, POOL_USERS), 0);
+    for (size_t i = 0; i < POOL_USERS; i++) {
+        work[i].data = &together;
+        assert_int_equal(uv_queue_work(&loop, &work[i], meet, NULL), 0);
+    }
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    (void)pthread_barrier_destroy(&together);
+}
+
 int main(void)
 {
+    (void)unsetenv("UV_THREADPOOL_SIZE");
+    files_size_pool();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_namespace_cannot_occupy_all_threads),
         cmocka_unit_test(jobs_of_a_pod_keep_their_order),
         cmocka_unit_test(blocked_lane_delays_no_other_pod_and_namespaces_take_turns),
+        cmocka_unit_test(pool_has_a_thread_for_each_user),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include <glob.h>
 #include <linux/magic.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/vfs.h>
@@ -158,6 +159,22 @@ static void open_versions_of_secrets_are_limited(void **state)
     assert_int_equal(run(f, VOLUMES, "", volumes_refresh), TT_OK);
 }
 
+/* A container that runs as root can take a lease on its hosts file. */
+static void write_does_not_wait_for_a_lease(void **state)
+{
+    const struct fixture *f = *state;
+    const struct atomic_writer_file file = {.bytes = TT_STR("x"), .mode = 0644};
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/hosts", f->root);
+    assert_int_equal(atomic_writer_write_file(path, &file, NULL), TT_OK);
+    (void)signal(SIGIO, SIG_IGN);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fcntl(fd, F_SETLEASE, F_RDLCK) == 0) { /* not every file system has leases */
+        assert_int_not_equal(atomic_writer_write_file(path, &file, NULL), TT_OK);
+    }
+    assert_int_equal(close(fd), 0);
+    assert_int_equal(atomic_writer_write_file(path, &file, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -165,6 +182,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(directories_count_as_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(failed_update_leaves_no_files, setup, teardown),
         cmocka_unit_test_setup_teardown(open_versions_of_secrets_are_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(write_does_not_wait_for_a_lease, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
