@@ -442,6 +442,72 @@ static void unloadable_configuration_is_rejected(void **state)
     assert_int_equal(register_object(b, resource, tt_buf_view(&large), NULL), TT_EINVALID);
 }
 
+#define VALID_WEBHOOK(name)                                                                        \
+    "{\"name\":\"" name "\",\"sideEffects\":\"None\",\"admissionReviewVersions\":[\"v1\"],"        \
+    "\"clientConfig\":{\"url\":\"https://a.example.com/\"}}"
+
+/* Stores configurations that are within the size limit, but need too much memory when loaded. */
+static void put_dense_configurations(struct bench *b)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_buf_c(&text, "{\"metadata\":{\"name\":\"x\"},\"webhooks\":[{\"rules\":[{}");
+    for (size_t i = 0; i < 300000; i++) {
+        tt_buf_c(&text, ",{}");
+    }
+    tt_buf_c(&text, "]}]}");
+    tt_buf_char(&text, '\0');
+    assert_true(tt_buf_ok(&text));
+    put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"), text.ptr);
+    put(b, CONFIGURATION("mutatingwebhookconfigurations", "b"), text.ptr);
+    tt_version_unref(b->admission.version);
+    b->admission.version = tt_store_version(b->fixture.store);
+}
+
+/* No schema can detect that the configurations together do not fit. */
+static void admission_runs_the_trial_load(void **state)
+{
+    struct bench *b = *state;
+    const char *resource = "validatingwebhookconfigurations";
+    const struct tt_kind *kind =
+        tt_kinds_resource(b->kinds, TT_STR(TT_REVIEW_GROUP), TT_STR("v1"), tt_str_c(resource));
+    const struct tt_str json = TT_STR(ALL(VALID_WEBHOOK("a.example.com")));
+    struct tt_object map, object;
+    struct tt_err err;
+    assert_int_equal(create(b, &map, NULL), TT_OK);
+    assert_int_equal(register_object(b, resource, json, NULL), TT_OK);
+    assert_int_equal(
+        tt_object_decode(kind, json, TT_FIELDS_STRICT, b->admission.causes, &object, NULL), TT_OK);
+    assert_int_equal(tt_admit_validate(&b->admission, &object, &object, TT_PART_MAIN, NULL), TT_OK);
+    put_dense_configurations(b);
+    tt_err_init(&err);
+    assert_int_equal(register_object(b, resource, json, &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "together exceed the memory limit"));
+    assert_int_equal(tt_admit_validate(&b->admission, &object, &object, TT_PART_MAIN, NULL),
+                     TT_EFORBIDDEN);
+}
+
+static void duplicate_webhook_names_are_rejected(void **state)
+{
+    static const char *const resources[] = {"mutatingwebhookconfigurations",
+                                            "validatingwebhookconfigurations"};
+    const struct tt_str distinct =
+        TT_STR(ALL(VALID_WEBHOOK("a.example.com") "," VALID_WEBHOOK("b.example.com")));
+    const struct tt_str repeated =
+        TT_STR(ALL(VALID_WEBHOOK("a.example.com") "," VALID_WEBHOOK("a.example.com")));
+    struct bench *b = *state;
+    struct tt_object map;
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(create(b, &map, NULL), TT_OK);
+        assert_int_equal(register_object(b, resources[i], distinct, NULL), TT_OK);
+        assert_int_equal(register_object(b, resources[i], repeated, NULL), TT_EINVALID);
+        const struct tt_issues *causes = b->admission.causes;
+        assert_int_equal(causes->count, 1);
+        assert_true(tt_str_eq_c(causes->items[0].field, "webhooks[1].name"));
+        assert_true(tt_str_eq_c(causes->items[0].message, "Duplicate value: \"a.example.com\""));
+    }
+}
+
 #define BOUND(more)                                                                                \
     TT_STR("{\"metadata\":{\"name\":\"b\"},\"spec\":{\"policyName\":\"p\","                        \
            "\"validationActions\":[\"Deny\"]" more "}}")
@@ -483,6 +549,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(match_conditions_gate_webhook_call, setup, teardown),
         cmocka_unit_test_setup_teardown(bound_policy_rejects_violations, setup, teardown),
         cmocka_unit_test_setup_teardown(unloadable_configuration_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_runs_the_trial_load, setup, teardown),
+        cmocka_unit_test_setup_teardown(duplicate_webhook_names_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(param_ref_requires_read_permission, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
