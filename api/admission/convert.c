@@ -168,6 +168,29 @@ int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
     return r || is_same || kind->conversion == NULL ? r : convert(admission, object, err);
 }
 
+int tt_convert_object(struct tt_admission *admission, struct tt_object *object,
+                      const struct tt_kind *target, struct tt_err *err)
+{
+    struct tt_object other;
+    int r = convert_to(admission, object, target, &other, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    /* Going through the cache keeps the metadata that a webhook may not change. */
+    object->versions = NULL;
+    if (!tt_versions_put(object, &other) ||
+        !tt_json_put(object->doc, object->root, TT_STR(TT_VERSIONS_MEMBER), object->versions)) {
+        return too_large(err);
+    }
+    object->kind = target;
+    if (!tt_versions_take(object) ||
+        !tt_json_put_str(object->doc, object->root, TT_STR("apiVersion"), target->api_version)) {
+        return too_large(err);
+    }
+    object->versions = NULL;
+    return TT_OK;
+}
+
 static int encode(const struct tt_object *object, struct tt_str *ret_text, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf buf;
@@ -199,27 +222,16 @@ int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind
     if (tt_str_eq(source->api_version, kind->api_version)) {
         return TT_OK;
     }
-    struct tt_object object, other;
+    struct tt_object object;
     int r = tt_object_stored(source, admission->arena, *text, 0, &object, err);
     if (r == TT_OK) {
         r = tt_object_default(&object, err);
     }
     if (r == TT_OK) {
-        r = convert_to(admission, &object, kind, &other, err);
+        r = tt_convert_object(admission, &object, kind, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    /* Going through the cache keeps the metadata that a webhook may not change. */
-    object.versions = NULL;
-    if (!tt_versions_put(&object, &other) ||
-        !tt_json_put(object.doc, object.root, TT_STR(TT_VERSIONS_MEMBER), object.versions)) {
-        return too_large(err);
-    }
-    object.kind = kind;
-    if (!tt_versions_take(&object)) {
-        return too_large(err);
-    }
-    object.versions = NULL;
     return encode(&object, text, err);
 }

@@ -19,6 +19,11 @@
 int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_item *stored, struct tt_err *err) TT_MUST_USE;
 
+/* Converts `object` in place to the version `target` with its conversion webhook. Keeps its
+ * metadata, other than labels and annotations. Fails like tt_admit_convert. */
+int tt_convert_object(struct tt_admission *admission, struct tt_object *object,
+                      const struct tt_kind *target, struct tt_err *err) TT_MUST_USE;
+
 enum tt_convert_mode {
     TT_CONVERT_CACHED, /* use a valid cached conversion */
     TT_CONVERT_FRESH,  /* use one only for the storage version */

@@ -67,8 +67,7 @@ static bool has_resource(yyjson_val *list, const struct tt_review *review)
     return false;
 }
 
-/* Returns the first of `versions` that is served, or NULL. For a kind with a conversion webhook,
- * returns the version that was written, because the object has not been converted yet. */
+/* Returns the first of `versions` that is served, or NULL. */
 static const struct tt_kind *equivalent_version(yyjson_val *versions, const struct tt_kind *kind,
                                                 const struct tt_kinds *kinds)
 {
@@ -79,7 +78,7 @@ static const struct tt_kind *equivalent_version(yyjson_val *versions, const stru
         const struct tt_kind *other =
             tt_kinds_resource(kinds, kind->group, tt_json_str_of(item), kind->plural);
         if (other != NULL) {
-            return kind->conversion == NULL ? other : kind;
+            return other;
         }
     }
     return NULL;

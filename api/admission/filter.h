@@ -80,8 +80,7 @@ int tt_filter_read(struct tt_arena *arena, yyjson_val *from, const char *rules,
                    struct tt_review_filter *ret_filter, struct tt_err *err) TT_MUST_USE;
 /* Matches a request against the filter. Sets *ret_as to NULL if it does not match, and otherwise to
  * the version of the kind that the matching rule names. That is the request's own version if any
- * rule accepts it or the kind has a conversion webhook. Requests for an exempt API group
- * never match. */
+ * rule accepts it. Requests for an exempt API group never match. */
 int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *admission,
                     const struct tt_review *review, const struct tt_kind **ret_as,
                     struct tt_err *err) TT_MUST_USE;

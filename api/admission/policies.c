@@ -8,6 +8,7 @@
 #include "api/admission/context.h"
 #include "api/admission/policy/audit.h"
 #include "api/admission/review.h"
+#include "api/admission/reviews/equivalent.h"
 #include "api/admission/reviews/redact.h"
 #include "api/admission/seal.h"
 #include "base/elided.h"
@@ -572,11 +573,39 @@ int admission_policy_match(struct tt_admission *admission, const struct tt_polic
     return r;
 }
 
-/* `evaluation` is shared by the bindings; its `as` is NULL before the first one that matches. */
-static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                 const struct tt_review *review, yyjson_mut_val *planned,
-                 struct tt_evaluation *evaluation, struct tt_err *err)
+/* The state that the bindings share while they validate one request. */
+struct validation {
+    const struct tt_review *review;
+    yyjson_mut_val *planned;
+    bool can_wait;                   /* a conversion webhook may be called */
+    struct tt_review presented;      /* `review` in the version evaluation.as */
+    struct tt_evaluation evaluation; /* its `as` is NULL before the first binding that matches */
+};
+
+/* Reports whether the objects can be presented in the version `as`. Unknown values are identified
+ * by their paths in the version of the request. */
+static bool can_present(const struct validation *validation, const struct tt_kind *as)
 {
+    return !admission_needs_conversion(validation->review, as) ||
+           (validation->planned == NULL && (as->conversion == NULL || validation->can_wait));
+}
+
+static int begin_version(struct tt_admission *admission, struct validation *validation,
+                         const struct tt_kind *as, struct tt_err *err)
+{
+    validation->evaluation.as = NULL;
+    int r = admission_present(admission, validation->review, as, &validation->presented, err);
+    if (r == TT_OK) {
+        tt_evaluation_begin(&validation->evaluation, admission, &validation->presented, as);
+    }
+    return r;
+}
+
+static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
+                 struct validation *validation, struct tt_err *err)
+{
+    const struct tt_review *review = validation->review;
+    struct tt_evaluation *evaluation = &validation->evaluation;
     const struct tt_kind *as = NULL;
     struct tt_err why __attribute__((uninitialized));
     bool applies = false;
@@ -584,38 +613,52 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
     if (r || as == NULL) {
         return r;
     }
-    if (is_match_unknown(binding, planned)) {
+    bool is_presentable = can_present(validation, as);
+    if (is_match_unknown(binding, validation->planned) ||
+        (!is_presentable && admission->reviews->collect == NULL)) {
         warn_deferred(admission, binding);
         return TT_OK;
     }
+    as = is_presentable ? as : review->kind; /* a report has no later check to defer to */
     tt_err_init(&why);
-    if (evaluation->as != as) {
-        tt_evaluation_begin(evaluation, admission, review, as);
+    r = evaluation->as != as ? begin_version(admission, validation, as, &why) : TT_OK;
+    if (r != TT_OK && r != TT_EINTERNAL) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }
-    r = admission_policy_prepare(admission, binding, review, evaluation, &applies, &why);
+    if (r == TT_OK) {
+        r = admission_policy_prepare(admission, binding, review, evaluation, &applies, &why);
+    }
     if (r) {
         return handle_error(admission, binding, review, NULL, &why, err);
     }
-    return applies ? run_validations(admission, binding, review, evaluation, planned, err) : TT_OK;
+    return applies
+               ? run_validations(admission, binding, review, evaluation, validation->planned, err)
+               : TT_OK;
+}
+
+static int validate(struct tt_admission *admission, const struct tt_review *review,
+                    yyjson_mut_val *planned, bool can_wait, struct tt_err *err)
+{
+    const struct tt_policy_binding *binding = admission->reviews->webhooks->policies.bindings;
+    struct tt_review_cache cache = {.ns = NULL};
+    struct tt_review cached = *review;
+    struct validation validation = {.review = &cached, .planned = planned, .can_wait = can_wait};
+    int r = TT_OK;
+    cached.cache = &cache;
+    for (; r == TT_OK && binding != NULL; binding = binding->next) {
+        r = apply(admission, binding, &validation, err);
+    }
+    return r;
 }
 
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err)
 {
-    return admission_policies_planned(admission, review, NULL, err);
+    return validate(admission, review, NULL, admission->reviews->collect == NULL, err);
 }
 
 int admission_policies_planned(struct tt_admission *admission, const struct tt_review *review,
                                yyjson_mut_val *planned, struct tt_err *err)
 {
-    const struct tt_policy_binding *binding = admission->reviews->webhooks->policies.bindings;
-    struct tt_review_cache cache = {.ns = NULL};
-    struct tt_review cached = *review;
-    struct tt_evaluation evaluation = {.as = NULL};
-    int r = TT_OK;
-    cached.cache = &cache;
-    for (; r == TT_OK && binding != NULL; binding = binding->next) {
-        r = apply(admission, binding, &cached, planned, &evaluation, err);
-    }
-    return r;
+    return validate(admission, review, planned, false, err);
 }

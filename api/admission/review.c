@@ -14,6 +14,7 @@
 #include "api/admission/context.h"
 #include "api/admission/policy/mutating.h"
 #include "api/admission/review_text.h"
+#include "api/admission/reviews/equivalent.h"
 #include "api/admission/reviews/redact.h"
 #include "api/admission/seal.h"
 #include "lib/json/patch.h"
@@ -198,6 +199,30 @@ static int consult(struct tt_admission *admission, const struct review_request *
     return tt_reviews_enqueue(admission->reviews, &probe, &options, err);
 }
 
+/* Sets request->as, which is NULL if the webhook does not apply. Otherwise replaces request->review
+ * with *ret_review, which has the objects in that version. */
+static int match(struct tt_admission *admission, struct review_request *request,
+                 struct tt_review *ret_review, struct tt_err *err)
+{
+    const struct tt_webhook *webhook = request->webhook;
+    struct tt_err why __attribute__((uninitialized));
+    int r = tt_filter_match(&webhook->filter, admission, request->review, &request->as, err);
+    if (r != TT_OK || request->as == NULL) {
+        return r;
+    }
+    tt_err_init(&why);
+    r = admission_present(admission, request->review, request->as, ret_review, &why);
+    if (r != TT_OK) {
+        request->as = NULL;
+        return r == TT_EINTERNAL ? call_failed(admission, webhook, tt_err_cause(&why), err)
+                                 : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    }
+    request->review = ret_review;
+    return webhook->conditions.count > 0
+               ? tt_webhook_match(webhook, admission, ret_review, &request->as, err)
+               : TT_OK;
+}
+
 /* ---- mutation ---- */
 
 /* A webhook may change an object's content, but not its identity. */
@@ -244,7 +269,8 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
     struct review_request request = {.webhook = webhook, .review = review};
     review->doc = object->doc;
     review->object = object->root;
-    int r = tt_webhook_match(webhook, admission, review, &request.as, err);
+    struct tt_review presented;
+    int r = match(admission, &request, &presented, err);
     if (r == TT_OK && request.as != NULL) {
         r = consult(admission, &request, &patch, err);
     }
@@ -253,10 +279,19 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
         return r;
     }
     ++*changes;
-    r = patch_object(object, review, patch, &why);
+    bool is_converted = admission_needs_conversion(review, request.as);
+    struct tt_object converted = {.kind = request.as,
+                                  .arena = admission->arena,
+                                  .doc = presented.doc,
+                                  .root = presented.object};
+    bool is_patched =
+        patch_object(is_converted ? &converted : object, review, patch, &why) == TT_OK;
+    if (is_patched && is_converted) {
+        r = admission_convert_back(admission, &converted, object, err);
+    }
     review->object = object->root;
-    if (r == TT_OK) {
-        return TT_OK;
+    if (is_patched) {
+        return r;
     }
     struct tt_str cause = admission_redact(admission, review, tt_str_c(tt_err_cause(&why)));
     /* The object may be partially patched, so fail even if the webhook is optional. */
@@ -282,7 +317,8 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
         return TT_OK;
     }
     size_t failure_count = tt_arena_failure_count(admission->arena);
-    struct tt_mutating mutating = {.admission = admission, .review = review, .object = object};
+    struct tt_mutating mutating = {
+        .admission = admission, .review = review, .object = object, .can_wait = true};
     /* Value of mutating.changes after each webhook. */
     size_t *seen = tt_arena_alloc(admission->arena, (count + 1) * sizeof *seen);
     int r = seen != NULL ? TT_OK : no_memory(err);
@@ -307,7 +343,8 @@ static int consult_one(struct tt_admission *admission, const struct tt_webhook *
 {
     struct tt_str patch = TT_STR("");
     struct review_request request = {.webhook = webhook, .review = review};
-    int r = tt_webhook_match(webhook, admission, review, &request.as, err);
+    struct tt_review presented;
+    int r = match(admission, &request, &presented, err);
     if (r == TT_OK && request.as != NULL) {
         r = consult(admission, &request, &patch, err);
     }

@@ -113,7 +113,7 @@ static yyjson_mut_val *user_of(struct builder *b, const struct tt_subject *subje
     return user;
 }
 
-/* Writes the object in the requested version. Versions differ only in apiVersion. */
+/* Writes the object with the apiVersion of request->as. The caller converts its other fields. */
 static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_val *object,
                          const struct review_request *request)
 {

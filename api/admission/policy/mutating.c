@@ -5,6 +5,7 @@
 #include "api/admission/policy/mutating.h"
 
 #include "api/admission/context.h"
+#include "api/admission/reviews/equivalent.h"
 #include "api/admission/reviews/redact.h"
 #include "model/kinds/policy/mutation.h"
 
@@ -71,15 +72,11 @@ static int reject(const struct tt_mutating *mutating, const struct tt_policy_bin
     return admission_reject(mutating->admission, TT_EFORBIDDEN, text, err);
 }
 
-static int run_binding(struct tt_mutating *mutating, const struct tt_policy_binding *binding,
-                       struct tt_err *err)
+/* Handles a binding that has matched, for an object in the version `as`. */
+static int mutate(struct tt_mutating *mutating, const struct tt_policy_binding *binding,
+                  const struct tt_kind *as, struct tt_err *err)
 {
     const struct tt_review original = *mutating->review;
-    const struct tt_kind *as = NULL;
-    int r = admission_policy_match(mutating->admission, binding, &original, &as, err);
-    if (r != TT_OK || as == NULL) {
-        return r;
-    }
     if (admission_policy_reads_unknown(binding, mutating->planned)) {
         mutating->is_incomplete = true;
         note(mutating, "", binding->policy, " depends on a value known after apply");
@@ -103,6 +100,54 @@ static int run_binding(struct tt_mutating *mutating, const struct tt_policy_bind
     mutating->changes++;
     note(mutating, "changed by ", binding->policy, "");
     return TT_OK;
+}
+
+/* Mutates a copy in the version `as`, and converts it back if the policy has changed it. */
+static int mutate_converted(struct tt_mutating *mutating, const struct tt_policy_binding *binding,
+                            const struct tt_kind *as, struct tt_err *err)
+{
+    struct tt_admission *admission = mutating->admission;
+    if (mutating->planned != NULL || (as->conversion != NULL && !mutating->can_wait)) {
+        mutating->is_incomplete = true;
+        note(mutating, "", binding->policy, " was not evaluated: it is for another API version");
+        return TT_OK;
+    }
+    struct tt_review review;
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = admission_present(admission, mutating->review, as, &review, &why);
+    if (r != TT_OK) {
+        return r == TT_EINTERNAL && ignores_failures(binding->policy)
+                   ? TT_OK
+                   : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    }
+    struct tt_object object = {
+        .kind = as, .arena = admission->arena, .doc = review.doc, .root = review.object};
+    struct tt_mutating converted = {.admission = admission,
+                                    .review = &review,
+                                    .object = &object,
+                                    .notes_changes = mutating->notes_changes};
+    r = mutate(&converted, binding, as, err);
+    if (r != TT_OK || converted.changes == 0) {
+        return r;
+    }
+    mutating->changes++;
+    r = admission_convert_back(admission, &object, mutating->object, err);
+    set_root(mutating, mutating->object->root);
+    return r;
+}
+
+static int run_binding(struct tt_mutating *mutating, const struct tt_policy_binding *binding,
+                       struct tt_err *err)
+{
+    const struct tt_kind *as = NULL;
+    int r = admission_policy_match(mutating->admission, binding, mutating->review, &as, err);
+    if (r != TT_OK || as == NULL) {
+        return r;
+    }
+    return admission_needs_conversion(mutating->review, as)
+               ? mutate_converted(mutating, binding, as, err)
+               : mutate(mutating, binding, as, err);
 }
 
 /* Reports whether a controller is writing a record that it later compares with its source. A

@@ -162,7 +162,8 @@ int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view, s
 
 bool tt_reviewed_has_excess_calls(const struct tt_pass *pass)
 {
-    return pass->reviews->count > CALLS_PER_WEBHOOK_MAX * pass->reviews->webhooks->count;
+    size_t webhook_count = pass->reviews->webhooks->count + 1; /* with a conversion webhook */
+    return pass->reviews->count > CALLS_PER_WEBHOOK_MAX * webhook_count;
 }
 
 static void report_denial(struct tt_pass *pass, const struct tt_view *owner,

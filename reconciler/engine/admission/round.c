@@ -140,6 +140,18 @@ static bool matches_webhook(const struct tt_pass *pass, const struct tt_view *vi
     return matches_any(webhooks, &admission, &review);
 }
 
+/* Reports whether a policy may need the object's conversion webhook to review its deletion. */
+static bool may_convert(const struct tt_pass *pass, const struct tt_view *view)
+{
+    const struct tt_webhooks *webhooks = pass->reviews != NULL ? pass->reviews->webhooks : NULL;
+    if (webhooks == NULL || webhooks->policies.bindings == NULL ||
+        !tt_webhooks_affect(webhooks, view->ref.group)) {
+        return false;
+    }
+    const struct tt_kind *kind = tt_pass_kind(pass, &view->ref);
+    return kind != NULL && kind->conversion != NULL;
+}
+
 int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const struct tt_view *view,
                            const struct tt_deputy *deputy, struct tt_err *err)
 {
@@ -149,7 +161,7 @@ int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const s
     if (tt_round_defer(round, pass)) {
         return TT_FAIL(err, TT_EPENDING, "waiting for admission");
     }
-    round->webhook_count += matches_webhook(pass, view);
+    round->webhook_count += matches_webhook(pass, view) || may_convert(pass, view);
     int r = tt_pass_review_delete(pass, view, deputy, err);
     round->position -= r == TT_OK; /* the next pass does not offer a deleted object */
     return r;

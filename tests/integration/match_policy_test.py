@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Tests that admission rules receive objects in the API version that they name.
+
+Usage: match_policy_test.py [--seed N] [unittest arguments]
+"""
+
+import json
+import unittest
+
+from cluster import Cluster, free_ports, run_tests, wait_for
+from webhooks_test import API, MERGE, Webhook
+
+
+def version(name, *fields):
+    schema = {"type": "object", "properties": {field: {"type": "string"} for field in fields}}
+    return {"name": name, "served": True, "storage": name == "v1",
+            "schema": {"openAPIV3Schema": schema}}  # fmt: skip
+
+
+def rules_for(group, resource, operations):
+    return [{"operations": operations, "apiGroups": [group], "apiVersions": ["v2"],
+             "resources": [resource]}]  # fmt: skip
+
+
+class MatchPolicy(unittest.TestCase):
+    """Every rule names v2, and every request uses v1."""
+
+    @classmethod
+    def setUpClass(cls):
+        (port,) = free_ports(1)
+        cls.webhook = Webhook(port)
+        cls.cluster = cls.enterClassContext(Cluster(1, options=["--egress", f"127.0.0.1:{port}"]))
+        spec = {"group": "example.com", "scope": "Namespaced",
+                "names": {"plural": "doors", "kind": "Door"},
+                "versions": [version("v1", "hostPort"), version("v2", "host", "port")],
+                "conversion": {"strategy": "Webhook", "webhook": {
+                    "clientConfig": cls.client_config("/convert"),
+                    "conversionReviewVersions": ["v1"]}}}  # fmt: skip
+        cls.cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+                         {"metadata": {"name": "doors.example.com"}, "spec": spec},
+                         codes=[201])  # fmt: skip
+
+    @classmethod
+    def client_config(cls, path):
+        return {"url": f"https://127.0.0.1:{cls.webhook.port}{path}",
+                "caBundle": cls.webhook.bundle}  # fmt: skip
+
+    def call(self, method, path, body=None, headers=None):
+        with self.cluster.client() as client:
+            return client.call(method, path, body, headers)
+
+    def configure(self, resource, **fields):
+        at = f"{API}/{resource}"
+        self.cluster.call("POST", at, {"metadata": {"name": "v2"}, **fields}, codes=[201])
+        self.addCleanup(self.cluster.call, "DELETE", f"{at}/v2")
+
+    def validate(self, rules, expression, **more):
+        spec = {"matchConstraints": {"resourceRules": rules},
+                "validations": [{"expression": expression, "message": "not allowed"}], **more}
+        self.configure("validatingadmissionpolicies", spec=spec)
+        binding = {"policyName": "v2", "validationActions": ["Deny"]}
+        self.configure("validatingadmissionpolicybindings", spec=binding)
+
+    def mutate(self, rules, expression):
+        mutation = {"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}
+        spec = {"matchConstraints": {"resourceRules": rules}, "mutations": [mutation],
+                "reinvocationPolicy": "Never"}  # fmt: skip
+        self.configure("mutatingadmissionpolicies", spec=spec)
+        self.configure("mutatingadmissionpolicybindings", spec={"policyName": "v2"})
+
+    def doors(self, namespace="default"):
+        return f"/apis/example.com/v1/namespaces/{namespace}/doors"
+
+    def create_door(self, name, host_port, namespace="default"):
+        door = {"metadata": {"name": name}, "hostPort": host_port}
+        return self.call("POST", self.doors(namespace), door)
+
+    def create_autoscaler(self, name, annotations):
+        target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        return self.call("POST", "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers",
+                         {"metadata": {"name": name, "annotations": annotations},
+                          "spec": {"scaleTargetRef": target, "maxReplicas": 3,
+                                   "targetCPUUtilizationPercentage": 99}})  # fmt: skip
+
+    def test_policies_see_the_stored_version_of_an_autoscaler(self):
+        rules = rules_for("autoscaling", "horizontalpodautoscalers", ["CREATE"])
+        self.validate(rules, "!has(object.spec.metrics) ||"
+                             " object.spec.metrics.all(m, m.type == 'Resource')")  # fmt: skip
+        external = {"metric": {"name": "queue"}, "target": {"type": "Value", "value": "1"}}
+        metrics = [{"type": "External", "external": external}]
+        annotations = {"autoscaling.alpha.kubernetes.io/metrics": json.dumps(metrics)}
+        denied = self.create_autoscaler("external", annotations)
+        self.assertIn("not allowed", denied.text)
+        self.mutate(rules, "[JSONPatch{op: 'replace', value: 50,"
+                           " path: '/spec/metrics/0/resource/target/averageUtilization'}]")
+        created = self.create_autoscaler("cpu", {})
+        self.assertEqual(created.code, 201, created.text)
+        self.assertEqual(created.json["spec"]["targetCPUUtilizationPercentage"], 50)
+
+    def test_policies_see_converted_custom_resources(self):
+        rules = rules_for("example.com", "doors", ["CREATE", "UPDATE"])
+        self.validate(rules, "!has(object.port) || object.port != '22' &&"
+                             " (oldObject == null || oldObject.host == object.host)")  # fmt: skip
+        self.assertIn("not allowed", self.create_door("ssh", "x:22").text)
+        self.assertEqual(self.create_door("web", "x:80").code, 201)
+        web = f"{self.doors()}/web"
+        self.assertIn("not allowed", self.call("PATCH", web, {"hostPort": "y:80"}, MERGE).text)
+        self.mutate(rules, "[JSONPatch{op: 'replace', path: '/port', value: '443'}]")
+        patched = self.call("PATCH", web, {"hostPort": "x:81"}, MERGE)
+        self.assertEqual(patched.json.get("hostPort"), "x:443", patched.text)
+
+    def test_a_stack_is_validated_in_the_version_of_the_policy(self):
+        self.validate(rules_for("example.com", "doors", ["CREATE"]),
+                      "!has(object.port) || object.port != '22'")  # fmt: skip
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        for name, host_port in (("good", "x:80"), ("bad", "x:22")):
+            door = {"apiVersion": "example.com/v1", "kind": "Door", "hostPort": host_port}
+            spec = {"resources": [{"name": name, "object": door}]}
+            self.cluster.call("POST", stacks, {"metadata": {"name": name}, "spec": spec},
+                              codes=[201])  # fmt: skip
+        wait_for("the good door", lambda: self.call("GET", f"{self.doors()}/good").code == 200)
+        wait_for("the denial", lambda: "not allowed" in self.call("GET", f"{stacks}/bad").text)
+
+    def test_a_webhook_patches_its_own_version(self):
+        self.webhook.stamped = ["/host"]
+        hook = {"name": "stamp.example.com", "sideEffects": "None",
+                "admissionReviewVersions": ["v1"], "clientConfig": self.client_config("/stamp"),
+                "rules": rules_for("example.com", "doors", ["CREATE"]),
+                "matchConditions": [{"name": "port", "expression": "has(object.port)"}]}
+        self.configure("mutatingwebhookconfigurations", webhooks=[hook])
+        created = self.create_door("stamped", "x:1")
+        self.assertEqual(created.json.get("hostPort"), "webhook:1", created.text)
+        request = self.webhook.requests_to("/stamp")[-1]
+        self.assertEqual((request["kind"]["version"], request["requestKind"]["version"]),
+                         ("v2", "v1"))  # fmt: skip
+
+    def test_a_failed_conversion_follows_the_failure_policy(self):
+        self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "doomed"}})
+        for index in range(3):
+            self.assertEqual(self.create_door(f"d{index}", "x:22", "doomed").code, 201)
+        self.validate(rules_for("example.com", "doors", ["DELETE"]),
+                      "!has(oldObject.port) || oldObject.port != '22'", failurePolicy="Ignore")
+        self.assertIn("not allowed", self.call("DELETE", self.doors("doomed")).text)
+        self.webhook.is_broken = True
+        self.addCleanup(setattr, self.webhook, "is_broken", False)
+        self.assertEqual(self.call("DELETE", f"{self.doors('doomed')}/d0").code, 200)
+        self.cluster.call("DELETE", "/api/v1/namespaces/doomed")
+        wait_for("the deletion", lambda: self.call("GET", "/api/v1/namespaces/doomed").code == 404)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
