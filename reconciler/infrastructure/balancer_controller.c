@@ -14,7 +14,8 @@
  *
  * Any namespace can create a backend that names the balancer. A pass therefore writes either the
  * balancer and its effects or the backends of one random namespace: a tenant can neither fill the
- * transaction of the others nor make it conflict.
+ * transaction of the others nor make it conflict. backend_controller.c handles the backends whose
+ * balancer does not exist.
  *
  * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
  * condition of its backends is Unknown. */
@@ -43,14 +44,14 @@ enum {
 };
 #define GROUP       "infra.tutti.dev"
 #define BACKENDS    "loadbalancerbackends"
-#define FINALIZER   "infra.tutti.dev/loadbalancer"
+#define FINALIZER   TT_BALANCER_FINALIZER
 #define WATCH       "watch"
 #define WRITE       "write"
 #define REPAIR_TIME "status.repairTime"
 
 struct balancer_pass {
     struct tt_pass *pass;    /* borrowed */
-    struct tt_view view;     /* the LoadBalancer; item NULL: not found */
+    struct tt_view view;     /* the LoadBalancer */
     struct tt_object object; /* mutable copy */
     struct tt_effect_row watch;
     struct tt_effect_row write;
@@ -243,10 +244,6 @@ static struct tt_condition condition_of(const struct balancer_pass *rec,
     struct tt_str error = server->is_excess
                               ? TT_STR("the namespace has used its share of the servers")
                               : write_error_of(rec, server);
-    if (rec->view.item == NULL) {
-        return (struct tt_condition){"Ready", "False", "LoadBalancerNotFound",
-                                     TT_STR("the LoadBalancer does not exist")};
-    }
     if (!server->is_allowed) {
         return rejection_of(server);
     }
@@ -325,7 +322,7 @@ static bool write_drift(struct balancer_pass *rec, struct server *server, struct
     struct tt_drift drift = {.doc = object->doc};
     enum tt_drift_action action = balancer_drift_action(&server->state);
     bool is_drift = action != TT_DRIFT_ACTION_NONE && action != TT_DRIFT_ACTION_APPLY;
-    if (rec->view.item == NULL || server->state.is_removing) {
+    if (server->state.is_removing) {
         tt_drift_clear_applied(object); /* it may be added again later */
     } else if (rec->observed == NULL) {
         return true;
@@ -384,12 +381,11 @@ static int sync_server(struct balancer_pass *rec, struct server *server, struct 
 }
 
 /* Reconciles one backend. Adds the finalizer before the server, and only while the HAProxy is
- * reachable. Removes it once the server is removed or the load balancer no longer exists. */
+ * reachable. Removes it once the server is removed or the load balancer is abandoned. */
 static int reconcile_server(struct balancer_pass *rec, struct server *server, struct tt_err *err)
 {
     struct tt_object object;
-    bool is_gone = rec->view.item == NULL || is_abandoned(rec) ||
-                   (rec->observed != NULL && !server->state.exists);
+    bool is_gone = is_abandoned(rec) || (rec->observed != NULL && !server->state.exists);
     bool is_detaching = server->state.is_removing && server->is_attached && is_gone;
     bool is_attaching = !server->state.is_removing && !server->is_attached && rec->observed != NULL;
     bool changes_finalizers = is_detaching || is_attaching;
@@ -756,10 +752,6 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     struct balancer_pass rec = {.pass = pass, .view = *view};
     (void)self;                /* the controller has no state */
     pass->is_essential = true; /* a ServerPool drains a member before it deletes it */
-    if (view->item == NULL) {
-        int r = survey_servers(&rec, err); /* backends may refer to it */
-        return r == TT_OK ? update_backends(&rec, err) : r;
-    }
     int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
     if (r == TT_OK) {
         r = tt_effect_get(pass, &rec.view, WATCH, &rec.watch, err);
@@ -783,7 +775,6 @@ static const struct tt_controller declaration = {
                  .enqueue = TT_ENQUEUE_FIELD,
                  .field = "spec.loadBalancer"}},
     .reconcile_object = reconcile_balancer,
-    .reconciles_missing = true,
     .finalizer = FINALIZER,
 };
 

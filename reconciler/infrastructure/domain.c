@@ -6,6 +6,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_server_controller_new},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_stack_controller_new},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_balancer_controller_new},
+    {TT_ENGINE_INFRASTRUCTURE, .create = tt_backend_controller_new},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_software_controller_new},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_pool_controller_new},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_firewall_controller_new},

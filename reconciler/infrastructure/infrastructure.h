@@ -10,6 +10,9 @@
 #include "reconciler/engine/domain.h"
 #include "reconciler/engine/engine.h"
 
+/* On a LoadBalancer, and on a LoadBalancerBackend whose server may be registered. */
+#define TT_BALANCER_FINALIZER "infra.tutti.dev/loadbalancer"
+
 extern const struct tt_domain tt_infrastructure_domain; /* defined in domain.c */
 
 /* Creates the controller that syncs DNSRecordSets to their DNS providers. */
@@ -28,6 +31,8 @@ struct tt_controller *tt_firewall_controller_new(void);
 /* Creates the controller that registers LoadBalancerBackends with their LoadBalancer's HAProxy
  * backend or AWS target group, and drains and removes deleted ones. */
 struct tt_controller *tt_balancer_controller_new(void);
+/* Creates the controller that reports and releases the backends of missing LoadBalancers. */
+struct tt_controller *tt_backend_controller_new(void);
 /* Creates the controller that manages the buckets of S3Bucket objects. */
 struct tt_controller *tt_bucket_controller_new(void);
 

@@ -126,6 +126,7 @@ static struct world *shared_world(void)
 {
     struct world *world = world_new();
     world_add(world, tt_balancer_controller_new());
+    world_add(world, tt_backend_controller_new());
     world_create(world, INFRA "/v1", "LoadBalancer", "",
                  "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
                  "\"backend\":\"web\",\"namespaces\":[\"*\"]}}");
@@ -271,6 +272,52 @@ static void effects_that_ended_in_the_future_delay_nothing(void **state)
     world_free(world);
 }
 
+/* All LoadBalancers would wait behind one scan for each name that a tenant invents. */
+static void missing_balancer_causes_no_scan(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
+                 "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"loadBalancer\":\"none\","
+                 "\"address\":\"10.0.0.1\",\"port\":80}}");
+    world_settle(world);
+    assert_true(has_reason(world, "a", "x", "LoadBalancerNotFound"));
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 0, TT_STR("none"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_int_equal(pass->scanned_size, 0);
+    world_free(world);
+}
+
+static void backends_of_a_force_deleted_balancer_are_released(void **state)
+{
+    struct world *world = shared_world();
+    const struct tt_object_ref balancer = balancer_ref();
+    const struct tt_object_ref deleted = world_ref(INFRA, "loadbalancerbackends", "a", "x");
+    struct tt_view view;
+    struct tt_object object;
+    (void)state;
+    world_end_effect(world, balancer, "watch", 0, "{\"servers\":[]}");
+    add_backends(world);
+    world_settle(world);
+    report_unreachable(world);
+    world_delete(world, deleted);
+    world_delete(world, balancer);
+    world_settle(world);
+    assert_true(has_reason(world, "a", "x", "Unreachable"));
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &balancer, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_pass_remove_finalizer(pass, &view, &object, TT_BALANCER_FINALIZER, NULL),
+                     0);
+    world_commit(world, pass);
+    world_settle(world);
+    assert_true(has_reason(world, "b", "x", "LoadBalancerNotFound"));
+    TT_AUTO(tt_pass) after = world_pass(world);
+    assert_int_equal(tt_pass_get(after, &deleted, &view, NULL), 0);
+    assert_null(view.item);
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -282,6 +329,8 @@ int main(void)
         cmocka_unit_test(unchanged_backends_take_no_memory_of_the_pass),
         cmocka_unit_test(servers_are_divided_among_namespaces),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
+        cmocka_unit_test(missing_balancer_causes_no_scan),
+        cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
         TEST(lost_balancer_does_not_block_deletion_forever),
         TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
