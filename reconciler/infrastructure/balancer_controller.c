@@ -32,13 +32,10 @@ enum {
     WRITE_MS = 5000,
     RETRY_MS = 1000, /* after a failed watch; grows with the outage */
     RETRY_MS_MAX = 5000,
-    AWS_WRITE_MS = 60000,      /* commands run sequentially */
-    REPEAT_MS = 1000,          /* retry delay of a write without effect */
-    AWS_REPEAT_MS = 3000,      /* longer, because AWS is polled less often */
-    REJECTED_MS = 3000,        /* retry delay after a HAProxy error */
-    COMMANDS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
-    COMMAND_SIZE = 400,        /* per command, excluding names */
-    COMMAND_NAMES = 4,         /* occurrences of the names in a command */
+    AWS_WRITE_MS = 60000, /* commands run sequentially */
+    REPEAT_MS = 1000,     /* retry delay of a write without effect */
+    AWS_REPEAT_MS = 3000, /* longer, because AWS is polled less often */
+    REJECTED_MS = 3000,   /* retry delay after a HAProxy error */
     SCRATCH_CHUNK = 64 << 10,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
@@ -57,8 +54,7 @@ struct balancer_pass {
     struct tt_effect_row write;
     yyjson_val *observed;     /* last observed backend; NULL: unknown */
     uint64_t observed_ms;     /* time of the last successful watch; 0: never */
-    yyjson_mut_val *commands; /* for the next write */
-    size_t commands_size;     /* approximate bytes */
+    yyjson_mut_val *commands; /* for the next write; NULL: they are not collected */
     size_t repairing;         /* servers that hold a repair slot */
     size_t attached;          /* backends whose servers may be registered */
     size_t stale_count;       /* namespaces with a backend that needs an update */
@@ -187,9 +183,8 @@ static int add_command(struct balancer_pass *rec, const struct server *server, s
 {
     const char *what = balancer_command(balancer_decide(&server->state));
     const struct tt_view *view = server->view;
-    size_t names = server->name.len + tt_view_str(&rec->view, "spec.backend").len;
-    size_t size = COMMAND_SIZE + COMMAND_NAMES * names;
-    if (what == NULL || rec->commands_size + size > COMMANDS_SIZE_MAX || server->is_waiting) {
+    if (what == NULL || rec->commands == NULL || server->is_waiting ||
+        !balancer_make_room(rec->commands, tt_view_str(&rec->view, "spec.backend"), server->name)) {
         return TT_OK;
     }
     yyjson_mut_val *one = TT_JSON_BUILD(
@@ -197,7 +192,6 @@ static int add_command(struct balancer_pass *rec, const struct server *server, s
         TT_IN(server->name), TT_IN(tt_view_str(view, "spec.address")),
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
         TT_IN(tt_json_get(rec->view.root, "spec.check")));
-    rec->commands_size += size;
     return yyjson_mut_arr_append(rec->commands, one)
                ? TT_OK
                : TT_TOO_LARGE(err, "the load balancer status");
@@ -457,7 +451,7 @@ static int visit_member(struct balancer_pass *rec, struct server *server, struct
     struct balancer_pass survey = *rec;
     survey.updates_backends = false;
     survey.stale_ns = TT_STR("");
-    survey.commands_size = COMMANDS_SIZE_MAX; /* adds no command */
+    survey.commands = NULL;
     int r = survey_server(&survey, *server, err);
     return r == TT_OK && survey.stale_ns.len > 0 ? reconcile_or_report(rec, server, err) : r;
 }

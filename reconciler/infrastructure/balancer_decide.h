@@ -49,5 +49,9 @@ struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns);
 /* Reports whether a namespace's share of the observed servers, which must fit in one effect result,
  * has room for its server `name` ("NAMESPACE.NAME"). */
 bool balancer_has_room(struct balancer_usage usage, struct tt_str name);
+/* Reports whether the write of `commands` to `backend` has room for a command for the server
+ * `name`. To make room, removes commands of namespaces that use more of the write than that of
+ * `name` would. The commands of a namespace must be adjacent. */
+bool balancer_make_room(yyjson_mut_val *commands, struct tt_str backend, struct tt_str name);
 
 #endif

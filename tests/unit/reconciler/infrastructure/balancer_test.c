@@ -191,6 +191,37 @@ static void servers_are_divided_among_namespaces(void **state)
     world_free(world);
 }
 
+/* The commands of "a" could be rejected, or replaced by new ones, indefinitely. */
+static void commands_of_a_write_are_divided_among_namespaces(void **state)
+{
+    struct world *world = shared_world();
+    size_t i, count, others = 0;
+    yyjson_val *command;
+    (void)state;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    for (i = 0; i < 80; i++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"b%02zu\"},\"spec\":{"
+                         "\"loadBalancer\":\"lb\",\"address\":\"10.0.0.1\",\"port\":80}}",
+                         i);
+        world_create(world, INFRA "/v1", "LoadBalancerBackend", i < 40 ? "a" : "b", json);
+    }
+    world_settle(world);
+    world_end_effect(world, balancer_ref(), "write", 0, "{}");
+    world->now_ms++;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    yyjson_val *commands =
+        yyjson_obj_get(world_effect(pass, balancer_ref(), "write").request, "orders");
+    yyjson_arr_foreach(commands, i, count, command)
+    {
+        others += tt_str_starts(tt_json_get_str(command, "name"), TT_STR("b."));
+    }
+    assert_int_equal(count, 27);
+    assert_int_equal(others, 13);
+    world_free(world);
+}
+
 /* A full arena would fail the pass for all namespaces. */
 static void unchanged_backends_take_no_memory_of_the_pass(void **state)
 {
@@ -328,6 +359,7 @@ int main(void)
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(unchanged_backends_take_no_memory_of_the_pass),
         cmocka_unit_test(servers_are_divided_among_namespaces),
+        cmocka_unit_test(commands_of_a_write_are_divided_among_namespaces),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
