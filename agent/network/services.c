@@ -287,6 +287,9 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
 
 bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode)
 {
+    if (tt_str_eq_c(key, API_KEY)) {
+        return false; /* a user of `default` can add a selector, which creates an Activator */
+    }
     write_lock(services);
     /* Only a change frees an entry, so the default mode must not create one. */
     struct service *service =
@@ -601,12 +604,13 @@ static struct tt_str namespace_of(const struct service *service)
     return tt_str_head(key, (size_t)tt_str_find(key, '/'));
 }
 
-/* Reports whether the Service's section may have `size` bytes. It may always keep its size. */
+/* Reports whether the Service's section may have `size` bytes. It may always keep its size. The
+ * API's Service always fits, because the pods of all namespaces depend on it. */
 static bool rules_fit(const struct services *services, const struct service *service, size_t size)
 {
     const size_t *own = tt_map_get(services->usage, namespace_of(service));
     size_t growth = size - service->rules_size;
-    return size <= service->rules_size ||
+    return size <= service->rules_size || strcmp(service->key, API_KEY) == 0 ||
            tt_share_fits((own != NULL ? *own : 0) + growth, services->rules_size + growth,
                          RULES_SIZE_MAX);
 }

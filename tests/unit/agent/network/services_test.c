@@ -417,6 +417,31 @@ static void deleted_activator_leaves_no_entry(void **state)
     assert_null(tt_map_get(f->services->all, key));
 }
 
+static void activator_cannot_hold_the_api_service(void **state)
+{
+    const struct tt_str key = TT_STR("default/kubernetes");
+    struct fixture *f = *state;
+    put_wide(f, "default", "kubernetes", 1, "");
+    (void)services_set_mode(f->services, key, SERVICES_HOLD_ALL);
+    assert_true(rules_contain(f, key.ptr, "dnat to"));
+    assert_false(rules_contain(f, key.ptr, "drop"));
+}
+
+static void full_share_of_default_does_not_displace_the_api_service(void **state)
+{
+    struct fixture *f = *state;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    for (char name[2] = "a"; name[0] < 'a' + 16; name[0]++) {
+        put_large(f, "default", name);
+    }
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    put_large(f, "default", "kubernetes");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    ruleset_free(rules);
+    assert_false(has_rules(f, "default", "p"));
+    assert_true(has_rules(f, "default", "kubernetes"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -427,6 +452,9 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test(deferred_rules_are_removed_when_their_endpoint_is_reused),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
+        cmocka_unit_test_setup_teardown(activator_cannot_hold_the_api_service, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(full_share_of_default_does_not_displace_the_api_service,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(deleted_activator_leaves_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slices_without_a_service_do_not_displace_services, set_up,
                                         tear_down),
