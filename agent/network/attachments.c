@@ -110,6 +110,20 @@ static int read_port(yyjson_val *from, struct attachment_port *ret_port, struct 
     return TT_OK;
 }
 
+/* Adds a mapping, or replaces the pod's earlier one for the same port. Validation allows both, for
+ * example in an init container and a regular one, but nftables would fail the whole commit. */
+static void put_port(struct attachment *entry, const struct attachment_port *port)
+{
+    size_t i = 0;
+    while (i < entry->port_count && (entry->ports[i].node_port != port->node_port ||
+                                     entry->ports[i].node_address != port->node_address ||
+                                     strcmp(entry->ports[i].protocol, port->protocol) != 0)) {
+        i++;
+    }
+    entry->ports[i] = *port;
+    entry->port_count += i == entry->port_count;
+}
+
 static int read_ports(struct attachment *entry, yyjson_val *ports, struct tt_err *err)
 {
     size_t index;
@@ -124,11 +138,12 @@ static int read_ports(struct attachment *entry, yyjson_val *ports, struct tt_err
         if (number(port, "hostPort") == 0) {
             continue; /* runtimes also list ports without a hostPort */
         }
-        int r = read_port(port, &entry->ports[entry->port_count], err);
+        struct attachment_port mapping = {.port = 0};
+        int r = read_port(port, &mapping, err);
         if (r != TT_OK) {
             return r;
         }
-        entry->port_count++;
+        put_port(entry, &mapping);
     }
     return TT_OK;
 }

@@ -38,6 +38,8 @@
 
 #define REJECT_EXTERNAL_DNS ("rule to_dns iifname != { \"lo\", \"" POD_LINK_PREFIX "*\" } reject")
 #define TO_DNS              ("rule knowing ip daddr " TT_SERVICE_DNS_TEXT " jump to_dns")
+/* The DNS server's address is local, so the host port 53 would otherwise capture its queries. */
+#define EXEMPT_DNS ("rule to_node ip daddr " TT_SERVICE_DNS_TEXT " return")
 #define LIMIT_CONNECTIONS                                                                          \
     ("rule arriving iifname \"" POD_LINK_PREFIX "*\" ip saddr vmap @connections")
 #define REJECT_NO_ENDPOINTS(chain) ("rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject")
@@ -116,6 +118,7 @@ static const char *const base_lines[] = {
     "rule to_pod dnat ip to ip daddr . meta l4proto . th dport map @address_ports",
     "rule to_pod dnat ip to meta l4proto . th dport map @ports",
     "chain to_node",
+    EXEMPT_DNS,
     "rule to_node meta l4proto . th dport vmap @node_services",
     "rule to_node dnat ip to tcp dport map @health_checks",
     "rule to_node jump to_pod",

@@ -87,6 +87,21 @@ static void host_port_maps_to_one_pod(void **state)
     assert_int_equal(add(fixture, "c", one, &address), 0);
 }
 
+static void repeated_host_port_has_the_last_mapping(void **state)
+{
+    struct fixture *fixture = *state;
+    static const char ports[] =
+        "[{\"hostPort\":8080,\"containerPort\":80,\"protocol\":\"tcp\"},"
+        "{\"hostPort\":8080,\"containerPort\":81,\"protocol\":\"udp\"},"
+        "{\"hostPort\":8080,\"containerPort\":82,\"protocol\":\"tcp\",\"hostIP\":\"10.0.0.1\"},"
+        "{\"hostPort\":8080,\"containerPort\":83,\"protocol\":\"tcp\",\"hostIP\":\"0.0.0.0\"}]";
+    uint32_t address;
+    assert_int_equal(add(fixture, "a", ports, &address), 0);
+    const struct attachment *entry = attachments_get(fixture->attachments, TT_STR("a"));
+    assert_int_equal(entry->port_count, 3);
+    assert_int_equal(entry->ports[0].port, 83);
+}
+
 static void an_address_without_a_link_is_free_after_a_restart(void **state)
 {
     struct fixture *fixture = *state;
@@ -110,6 +125,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(addresses_are_allocated_until_exhausted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(repeated_host_port_has_the_last_mapping, set_up, tear_down),
         cmocka_unit_test_setup_teardown(host_port_maps_to_one_pod, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_address_without_a_link_is_free_after_a_restart, set_up,
                                         tear_down),
