@@ -31,6 +31,7 @@
 #include "reconciler/containers/scheduler/price_score.h"
 #include "reconciler/containers/scheduler/ranking.h"
 #include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     BIND_MAX = 100,
@@ -538,6 +539,20 @@ static void drop_pod(struct schedule_pass *rec, const struct pod_info *waiting,
     }
 }
 
+/* Drops a pod that has exhausted the pass's memory, and discards the pass. A failed pass would
+ * delay all namespaces by its backoff. The next pass retries the earlier pods of this one. */
+static void drop_pod_and_discard(struct schedule_pass *rec, const struct pod_info *waiting,
+                                 const struct tt_err *cause)
+{
+    const struct tt_item *item = tt_version_get(rec->pass->version, waiting->key);
+    tt_pass_discard(rec->pass);
+    if (tt_pass_peek(rec->pass, item, &rec->pod, NULL) != TT_OK) {
+        rec->pod.item = NULL;
+    }
+    drop_pod(rec, waiting, cause);
+    rec->pass->requeue_after_ms = CONTINUE_MS;
+}
+
 /* Adds the pod to the pass, unless a conflicted pod would share it with another namespace. Returns
  * whether it did. */
 static bool join_pass(struct schedule_pass *rec, const struct pod_info *pod)
@@ -585,6 +600,10 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
         sched_shares_charge(&self->cache->shares, pod->ns, cpu_ns, self->meter.stalled_ns);
         used_ns += cpu_ns;
+        if (r != TT_OK && tt_pass_check_memory(pass, TT_OK, &cause) != TT_OK) {
+            drop_pod_and_discard(&rec, pod, &cause);
+            return TT_OK;
+        }
         /* After an error, earlier pods may have filled the pass. */
         if (rec.is_postponed || (r != TT_OK && attempted > 0)) {
             sched_cache_retry(self->cache, pod);
@@ -599,7 +618,8 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         if (pass->write_count >= BIND_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be scheduled in the next pass");
         }
-        if (attempted * POD_WORK + rec.work >= WORK_MAX || used_ns >= SLICE_NS) {
+        if (attempted * POD_WORK + rec.work >= WORK_MAX || used_ns >= SLICE_NS ||
+            tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 2) {
             pass->requeue_after_ms = CONTINUE_MS;
             return TT_OK;
         }

@@ -1,6 +1,7 @@
 /* Tests that a namespace whose pods are slow to schedule or keep changing delays only itself. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
+#include "model/kinds/storage/volume.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/scheduler/cache.h"
 #include "reconciler/containers/scheduler/preempt.h"
@@ -310,6 +311,40 @@ static void resource_names_of_others_do_not_slow_an_attempt(void **state)
     resources_fini(&self.requests);
 }
 
+static void pod_that_exhausts_the_memory_does_not_fail_the_pass(void **state)
+{
+    struct world *world = world_new();
+    TT_AUTO_BUF struct tt_buf json;
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_node(world, "n0", "");
+    large_create(world, "v1", "PersistentVolumeClaim",
+                 world_ref("", "persistentvolumeclaims", "default", ""),
+                 ",\"annotations\":{\"" TT_VOLUME_SELECTED_NODE "\":\"n0\"}},"
+                 "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                 "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}");
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                    "\"image\":\"i\"}],\"volumes\":[");
+    for (int i = 0; i < 20; i++) {
+        tt_buf_printf(&json,
+                      "%s{\"name\":\"v%d\",\"persistentVolumeClaim\":{\"claimName\":\"%d\"}}",
+                      i > 0 ? "," : "", i, i);
+    }
+    tt_buf_c(&json, "]}}");
+    add_pod(world, "a", "", "");
+    world_create(world, "v1", "Pod", "default", json.ptr);
+    add_pod(world, "c", "", "");
+    for (int i = 0; i < 4; i++) {
+        world_run(world);
+        world->now_ms += 10;
+    }
+    assert_string_equal(node_of(world, "a"), "n0");
+    assert_string_equal(node_of(world, "c"), "n0");
+    assert_true(world_has_event(world, "Pod/b Warning FailedScheduling"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -320,6 +355,7 @@ int main(void)
         cmocka_unit_test(oversized_node_affinity_is_not_evaluated),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(empty_selector_value_needs_the_label),
+        cmocka_unit_test(pod_that_exhausts_the_memory_does_not_fail_the_pass),
         cmocka_unit_test(budgets_are_read_only_for_victims),
         cmocka_unit_test(resource_names_of_others_do_not_slow_an_attempt),
     };
