@@ -210,7 +210,7 @@ static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct 
 static void report_truncation(struct tt_pass *pass, const struct tt_item *first_policy)
 {
     struct tt_view policy;
-    if (tt_pass_view(pass, first_policy, &policy, NULL) == TT_OK) {
+    if (tt_pass_peek(pass, first_policy, &policy, NULL) == TT_OK) {
         tt_pass_event(pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
                       "The NetworkPolicies of this namespace exceed the size limit for nodes: some "
                       "connections that they allow are refused");

@@ -313,6 +313,17 @@ static void rule_that_expands_too_much_fails_closed(void **state)
     world_settle(world);
     assert_isolation(world, "p ingress 0.0.0.0-255.255.255.255 TCP 80-80\n");
     assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+
+    /* A pass that has no memory left for the Event must not fail and keep the previous rules. */
+    const struct tt_str key = TT_STR("default/");
+    TT_AUTO(tt_pass) roomy = world_pass(world);
+    TT_AUTO(tt_pass) tight = world_pass(world);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], roomy, key, NULL), TT_OK);
+    assert_non_null(
+        tt_arena_alloc(tight->arena, TT_PASS_ARENA_MAX - tt_arena_used(roomy->arena) + 1024));
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], tight, key, &err), TT_OK);
 }
 
 /* Creates a policy with `count` rules that allow all ingress traffic. */
