@@ -561,7 +561,8 @@ static int reconcile_claims(struct volume_pass *rec, const struct claim *first, 
     int r = TT_OK;
     for (const struct claim *claim = first;
          r == TT_OK && claim != NULL && tt_str_eq(claim->ns, first->ns); claim = claim->next) {
-        if (tt_arena_used(rec->pass->arena) - start >= NAMESPACE_SIZE_MAX) {
+        size_t used = tt_arena_used(rec->pass->arena);
+        if (used - start >= NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2) {
             tt_pass_requeue_after(rec->pass, RETRY_MS);
             break;
         }

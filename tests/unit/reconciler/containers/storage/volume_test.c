@@ -311,6 +311,25 @@ static void large_claims_do_not_block_other_namespaces(void **state)
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
 }
 
+/* The allocation stands in for the large claims of other namespaces. */
+static void pass_that_is_low_on_memory_postpones_claims(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_volume_controller_new());
+    add_volume(world, "v", "1Gi", "\"hostPath\":{\"path\":\"/v\"}");
+    world_settle(world);
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
+    world_observe(world);
+    struct tt_pass *pass = world_pass(world);
+    assert_non_null(tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX - 1024));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, TT_STR("*/all"), NULL),
+                     TT_OK);
+    assert_true(pass->requeue_after_ms > 0);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 /* Half of the claims are bound, and the other half match no volume. */
 static void many_claims_do_not_block_other_namespaces(void **state)
 {
@@ -665,6 +684,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(conflicts_of_one_namespace_do_not_block_others, setup,
                                         teardown),
         cmocka_unit_test(only_changed_claims_are_parsed),
+        cmocka_unit_test(pass_that_is_low_on_memory_postpones_claims),
         cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),

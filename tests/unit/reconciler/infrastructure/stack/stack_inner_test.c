@@ -257,6 +257,28 @@ static void full_arena_does_not_hide_the_newest_spec_from_a_rollback(void **stat
     assert_full_arena_fails(world, TT_STR("default/shop"));
 }
 
+static void pass_that_is_low_on_memory_commits_its_writes(void **state)
+{
+    struct world *world = *state;
+    const struct tt_str key = TT_STR("default/shop");
+    world_create(world, STACK, "Stack", "default",
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" CONFIG
+                 "," LINK("b", "b") "]}}");
+    int r = TT_OK;
+    for (int i = 0; i < 3 && r == TT_OK; i++) { /* the first pass adds the finalizer */
+        struct tt_pass *pass = world_pass_for(world, 0, key);
+        struct tt_err err;
+        tt_err_init(&err);
+        assert_non_null(tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX / 2));
+        r = tt_controller_reconcile(world->controllers[0], pass, key, &err);
+        assert_true(pass->write_count > 0);
+        world_commit(world, pass);
+    }
+    assert_int_equal(r, TT_EBUSY);
+    world_settle(world);
+    assert_string_equal(steps(world), "config:Ready b:Ready");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +293,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(parameter_named_protect_does_not_disable_protection, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(account_deletion_enqueues_only_its_namespace, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pass_that_is_low_on_memory_commits_its_writes, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(full_arena_does_not_resume_a_held_stack, setup, teardown),
         cmocka_unit_test_setup_teardown(full_arena_does_not_hide_the_newest_spec_from_a_rollback,
