@@ -91,6 +91,19 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
     return authorize_verb(ctx, ref, "get", err);
 }
 
+/* Requires permission to create the object or, if it exists, to update it. */
+static int may_write(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    struct planning *planning = ctx;
+    const struct tt_stack_world world = {.version = planning->admission.version};
+    if (tt_world_item(&world, ref) == NULL) {
+        return authorize_verb(planning, ref, "create", err);
+    }
+    return authorize_verb(planning, ref, "create", NULL) == TT_OK
+               ? TT_OK
+               : authorize_verb(planning, ref, "update", err);
+}
+
 /* Returns the ServiceAccount as which `object` runs, if it is a Stack and the user may use that
  * account, otherwise NULL. */
 static const struct tt_subject *account_of(struct planning *planning,
@@ -446,6 +459,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
         .text = text_of,
         .convert = convert,
         .may_read = may_read,
+        .may_write = may_write,
         .admit = admit,
         .admit_delete = admit_delete,
         .is_destroy = yyjson_is_true(yyjson_obj_get(body, "destroy")),

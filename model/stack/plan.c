@@ -74,15 +74,14 @@ static void reject(struct planner *planner, struct tt_stack_change *change,
     change->why = tt_arena_strndup(planner->keep, why, strlen(why));
 }
 
-/* Rejects the change and returns true if the user may not read the object. The rejection does not
- * depend on what is stored. */
-static bool reject_unreadable(struct planner *planner, const struct tt_stack_world *world,
-                              const struct tt_stack_resource *resource,
-                              struct tt_stack_change *ret_change)
+/* Rejects the change, without reading the object, and returns true if `authorize` denies it. */
+static bool reject_denied(struct planner *planner, tt_plan_authorize authorize,
+                          const struct tt_stack_resource *resource,
+                          struct tt_stack_change *ret_change)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (tt_world_may_read(world, &resource->ref, &cause) == TT_OK) {
+    if (authorize == NULL || authorize(planner->source->ctx, &resource->ref, &cause) == TT_OK) {
         return false;
     }
     *ret_change = (struct tt_stack_change){.resource = resource};
@@ -435,7 +434,8 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
                          const struct tt_stack_resource *resource, struct tt_err *err)
 {
     struct tt_stack_change change;
-    if (!is_admitted(planner, resource) && reject_unreadable(planner, world, resource, &change)) {
+    if (!is_admitted(planner, resource) &&
+        reject_denied(planner, world->may_read, resource, &change)) {
         tt_dependency_cache_done(&stack->cache, resource, NULL);
         return report_unreadable(planner, world, &change, err);
     }
@@ -650,7 +650,7 @@ static int plan_deletion(struct planner *planner, const struct tt_stack_resource
     struct tt_object object;
     struct tt_err cause;
     tt_err_init(&cause);
-    if (reject_unreadable(planner, &world, resource, &change)) {
+    if (reject_denied(planner, world.may_read, resource, &change)) {
         return tt_plan_output_add_change(&planner->output, &world, &change, err);
     }
     int r = tt_world_get(&world, &resource->ref, &change.item, &change.stored, err);
@@ -687,7 +687,8 @@ static int plan_object(struct planner *planner, const struct tt_stack_resource *
     if (planner->source->is_destroy) {
         return plan_deletion(planner, resource, err);
     }
-    if (reject_unreadable(planner, &world, resource, &change)) {
+    if (reject_denied(planner, world.may_read, resource, &change) ||
+        reject_denied(planner, planner->source->may_write, resource, &change)) {
         return tt_plan_output_add_change(&planner->output, &world, &change, err);
     }
     int r = find_object_change(planner, &world, resource, &change, err);

@@ -34,6 +34,8 @@ struct tt_plan_write {
     const struct tt_stack_edit *edit; /* a Stack's full content; otherwise NULL */
     bool is_changing;                 /* false if nothing would be written */
 };
+/* Returns TT_EFORBIDDEN if the user lacks a permission on the object `ref`. */
+typedef int (*tt_plan_authorize)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
 struct tt_plan_source {
     struct tt_version *version;   /* borrowed */
     const struct tt_kinds *kinds; /* borrowed */
@@ -56,7 +58,7 @@ struct tt_plan_source {
     int (*convert)(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
                    struct tt_str *text, struct tt_err *err);
     /* As in tt_stack_world; called before a stored object is read. */
-    int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
+    tt_plan_authorize may_read;
     /* Checks that the user may read the object and perform the write. NULL allows everything. */
     int (*admit)(void *ctx, const struct tt_plan_write *write, struct tt_err *err);
     /* Checks that the user may delete `object`, a copy of `item`. Required with is_destroy. */
@@ -78,6 +80,9 @@ struct tt_plan_source {
     int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_val **ret_plan,
                    struct tt_err *err);
     void *ctx; /* passed to the other callbacks */
+    /* Checks that the user may write an input object at all. It precedes validation, which takes
+     * seconds for some kinds; `admit` follows it. NULL allows everything. */
+    tt_plan_authorize may_write;
 };
 /* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
  * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack
