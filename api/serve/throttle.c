@@ -200,6 +200,22 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err)
     return check(rq, OVERDRAFT_MS, err);
 }
 
+int api_throttle_retry(struct api_request *rq, struct tt_err *err)
+{
+    if (rq->dialect != NULL || rq->account == TT_CPU_EXEMPT) {
+        return TT_OK;
+    }
+    rq->has_proposed = false;
+    return api_throttle_resume(rq, err);
+}
+
+struct tt_str api_throttle_relayed_name(const struct api_request *rq)
+{
+    const struct tt_subject *subject = &rq->subject;
+    struct tt_str caller = subject->impersonator.len > 0 ? subject->impersonator : subject->user;
+    return rq->account != TT_CPU_EXEMPT ? tt_http_tenant_of(caller) : TT_STR("");
+}
+
 int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
 {
     struct tt_subject at_hub = rq->subject;

@@ -37,6 +37,13 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
  * request that has proposed a write always continues, because clients assume that a 429 had no
  * effect. */
 int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Checks, as api_throttle_resume does, a write whose proposals have all failed a compare and have
+ * therefore changed nothing. Each round of N competing writes admits all of them again, so their
+ * cost is quadratic. Does nothing for a dialect's request, which can consist of several writes. */
+int api_throttle_retry(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Returns the name of the account to which another server must charge the request if this server
+ * relays it, or "" if the request is exempt. The name is borrowed from its subject. */
+struct tt_str api_throttle_relayed_name(const struct api_request *rq);
 /* Returns the client that the request counts for in a shared limit, borrowed from its subject. The
  * ServiceAccounts of a namespace count as one, because a tenant can create any number of them. */
 struct tt_str api_throttle_client(const struct api_request *rq);

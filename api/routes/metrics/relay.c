@@ -5,12 +5,16 @@
 
 #include "api/resolver/agent.h"
 #include "api/routes/features.h"
+#include "api/serve/throttle.h"
 #include "base/host_port.h"
 #include "base/map.h"
 #include "lib/http/client.h"
 #include "lib/http/gateway.h"
 #include "lib/http/uri.h"
 #include "lib/tls/identity.h"
+
+/* The first parameter of a request that is relayed to the leader: the caller's CPU account. */
+#define ACCOUNT_PARAMETER "cpuAccount"
 
 enum {
     PEERS_MAX = 8192,
@@ -148,11 +152,16 @@ static void relayed_done(struct tt_http_call *call, const struct tt_err *cause)
     struct api_request *rq = relayed->rq;
     if (rq != NULL) {
         rq->op = NULL;
-        if (cause == NULL) {
+        struct tt_err err;
+        tt_err_init(&err);
+        if (cause == NULL && call->status == 429 && !relayed->is_agent) { /* adds Retry-After */
+            TT_IGNORE(TT_FAIL(&err, TT_EBUSY,
+                              "Too many requests: the leader is busy, or you have exceeded your "
+                              "share of its CPU time"));
+            api_fail(rq, &err);
+        } else if (cause == NULL) {
             api_respond_typed(rq, call->status, relayed->type, tt_buf_view(&call->response));
         } else {
-            struct tt_err err;
-            tt_err_init(&err);
             TT_IGNORE(TT_FAIL(&err, TT_EUNAVAILABLE, "cannot reach the %s: %s",
                               relayed->is_agent ? "node's agent" : "leader", tt_err_cause(cause)));
             api_fail(rq, &err);
@@ -237,12 +246,34 @@ static int relay_to_member(struct api_request *rq, const struct tt_member *membe
     if (r != TT_OK) {
         return r;
     }
-    struct tt_str query = rq->http->query.len > 0 ? rq->http->query : TT_STR("");
-    to.path = tt_arena_printf(rq->arena, "%.*s%s%.*s", TT_STR_ARG(rq->http->path),
-                              query.len > 0 ? "?" : "", TT_STR_ARG(query));
+    struct tt_buf *path = &rq->worker->text;
+    tt_buf_reset(path);
+    tt_buf_str(path, rq->http->path);
+    tt_buf_c(path, "?" ACCOUNT_PARAMETER "=");
+    tt_uri_encode(path, api_throttle_relayed_name(rq));
+    if (rq->http->query.len > 0) {
+        tt_buf_char(path, '&');
+        tt_buf_str(path, rq->http->query);
+    }
+    to.path = tt_buf_ok(path) ? tt_arena_strndup(rq->arena, path->ptr, path->len) : NULL;
     /* Users' responses can be large, so each takes one of their slots; agents send one report. */
     r = rq->http->method == TT_HTTP_GET ? api_tunnel_acquire(rq, err) : TT_OK;
     return r != TT_OK ? r : relay_to(rq, &to, err);
+}
+
+int api_relay_charge_caller(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_str rest = rq->http->query, first;
+    struct tt_query query;
+    if (rq->subject.kind != TT_SUBJECT_SERVER || !tt_str_cut(&rest, '&', &first)) {
+        return TT_OK;
+    }
+    int r = tt_query_parse(first, rq->arena, &query, err); /* the others are the caller's */
+    const struct tt_str *name = r == TT_OK ? tt_query_get(&query, ACCOUNT_PARAMETER) : NULL;
+    if (name != NULL && name->len > 0) {
+        rq->account = tt_cpu_account(*name);
+    }
+    return r;
 }
 
 int api_relay_to_leader(struct api_request *rq, bool *ret_is_relayed, struct tt_err *err)

@@ -19,6 +19,9 @@ void api_relay_close(void *relay);
  * TT_EUNAVAILABLE instead of relaying if no leader is known or the caller is a server. */
 int api_relay_to_leader(struct api_request *rq, bool *ret_is_relayed,
                         struct tt_err *err) TT_MUST_USE;
+/* Charges the later steps of a request that another server has relayed to the CPU account of the
+ * original caller, because servers are exempt. Does nothing for other requests. */
+int api_relay_charge_caller(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Serves nodes/NAME/proxy: GET of /healthz, /logs/, /metrics/resource, /stats/summary and /pods,
  * else TT_ENOTFOUND. /logs/ also requires permission to get nodes/log. /pods is not relayed, but
  * served and authorized as a list of the node's pods. */

@@ -200,9 +200,11 @@ static int read_from(struct api_request *rq, struct tt_version *version, struct 
 
 static int handle_read(struct api_request *rq, struct tt_err *err)
 {
-    (void)err;
-    api_barrier(rq, read_from);
-    return TT_OK;
+    int r = api_relay_charge_caller(rq, err);
+    if (r == TT_OK) {
+        api_barrier(rq, read_from);
+    }
+    return r;
 }
 
 static const struct api_route routes[] = {

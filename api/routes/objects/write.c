@@ -16,6 +16,7 @@
 #include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
+#include "api/serve/throttle.h"
 #include "base/egress.h"
 #include "lib/json/find.h"
 #include "model/audit/changes.h"
@@ -288,7 +289,7 @@ static int proposed(struct api_request *rq, const struct api_outcome *outcome, s
 {
     struct api_write *op = rq->op;
     if (outcome->code == TT_ECONFLICT) {
-        return retry_after_conflict(rq, op, err);
+        return api_throttle_retry(rq, err) != TT_OK ? TT_EBUSY : retry_after_conflict(rq, op, err);
     }
     if (outcome->code) {
         return outcome_error(outcome, err);
@@ -793,8 +794,6 @@ int api_write_manager(const struct api_request *rq, const struct api_write *op,
 int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     TT_ASSERT(op->admit != NULL);
-    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
-    int r = attempt(rq, version, err);
-    tt_version_unref(version);
-    return r;
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    return attempt(rq, version, err);
 }
