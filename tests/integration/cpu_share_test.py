@@ -6,6 +6,7 @@ Usage: cpu_share_test.py [--seed N] [unittest arguments]
 import contextlib
 import http.client
 import itertools
+import json
 import os
 import resource
 import select
@@ -23,6 +24,12 @@ BINDINGS = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
 def wide(prefix):
     data = {f"{prefix}{i}": "" for i in range(60000)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "wide"}, "data": data}
+
+
+def cpu_s(server):
+    with open(f"/proc/{server.process.pid}/stat") as file:
+        fields = file.read().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class CpuShare(unittest.TestCase):
@@ -69,6 +76,65 @@ class CpuShare(unittest.TestCase):
         self.assertIn("tutti_api_throttled_total 1\n", admin.call("GET", "/metrics").text)
         wait_for("a ThrottlingException", is_signer_throttled, step_s=0)
         wait_for("the refill", lambda: self.signer.call("ListStateMachines")[0] == 200)
+
+    def test_a_plan_validates_only_objects_that_the_user_may_write(self):
+        rbac, group = "/apis/rbac.authorization.k8s.io/v1", "apiextensions.k8s.io"
+        rule = {"apiGroups": [group], "resources": ["customresourcedefinitions"]}
+        binding = {"metadata": {"name": "crds"}, "subjects": [{"kind": "User", "name": "bob"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "crds"}}  # fmt: skip
+        self.cluster.call("POST", f"{rbac}/clusterrolebindings", binding, codes=(201,))
+        bob = self.enterContext(self.cluster.client(user="bob"))
+
+        def definition(plural, root_type):
+            version = {"name": "v1", "served": True, "storage": True,
+                       "schema": {"openAPIV3Schema": {"type": root_type}}}  # fmt: skip
+            spec = {"group": "example.com", "scope": "Cluster", "versions": [version],
+                    "names": {"plural": plural, "kind": plural[:-1].title()}}  # fmt: skip
+            return {"apiVersion": f"{group}/v1", "kind": "CustomResourceDefinition",
+                    "metadata": {"name": f"{plural}.example.com"}, "spec": spec}  # fmt: skip
+
+        self.cluster.call("POST", f"/apis/{group}/v1/customresourcedefinitions",
+                          definition("olds", "object"), codes=(201,))  # fmt: skip
+        plan = {"objects": [definition("news", "string"), definition("olds", "string")]}
+        invalid = "must be object at the root"
+        for verbs, expected in (([], ("permission to create", "permission to update")),
+                                (["update"], ("permission to create", invalid)),
+                                (["create"], (invalid, invalid))):  # fmt: skip
+            role = {"metadata": {"name": "crds"}, "rules": [{**rule, "verbs": ["get", *verbs]}]}
+            self.cluster.call("PUT", f"{rbac}/clusterroles/crds", role, codes=(200, 201))
+            changes = bob.call("POST", "/tutti/v1/plan", plan).json["changes"]
+            for change, why in zip(changes, expected, strict=True):
+                self.assertIn(why, change["why"])
+
+    def test_writes_are_throttled_after_a_conflict(self):
+        """Small patches are admitted together, and all conflict with one that grows the object."""
+        server, numbers = self.cluster.leader(), itertools.count()
+        bob = self.enterContext(self.cluster.client(user="bob"))
+        wait_for("the permission", lambda: bob.call("GET", f"{NS}/secrets").code == 200)
+        connections = [self.enterContext(contextlib.closing(bob.open())) for _ in range(200)]
+        headers = {"Content-Type": "application/json-patch+json"}
+        grow = [{"op": "copy", "from": "/data/a", "path": f"/data/b{i}"} for i in range(99)]
+        small = [[{"op": "add", "path": "/data/c", "value": str(i)}] for i in range(199)]
+
+        def is_any_throttled():
+            name = f"c{next(numbers)}"
+            config = {"metadata": {"name": name}, "data": {"a": "x" * 10000}}
+            self.cluster.call("POST", f"{NS}/configmaps", config, codes=(201,))
+            for connection in connections:
+                connection.request("GET", "/version")
+                connection.getresponse().read()
+            server.pause()
+            for connection, patch in zip(connections, [grow, *small]):
+                connection.request("PATCH", f"{NS}/configmaps/{name}", json.dumps(patch), headers)
+            server.resume()
+            codes = set()
+            for connection in connections:
+                response = connection.getresponse()
+                response.read()
+                codes.add(response.status)
+            return 429 in codes
+
+        wait_for("a 429", is_any_throttled, HANG_S)
 
     def test_vault_logins_share_the_account_of_their_namespace(self):
         planner, bob = (self.enterContext(self.cluster.client(user=user)) for user in ("", "bob"))
@@ -218,9 +284,7 @@ class CpuShare(unittest.TestCase):
         return response
 
     def cpu_s(self):
-        with open(f"/proc/{self.cluster.leader().process.pid}/stat") as file:
-            fields = file.read().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return cpu_s(self.cluster.leader())
 
     def test_tokens_of_a_large_account_are_rechecked_without_parsing_it(self):
         self.admin, context = self.enterContext(self.cluster.client()), self.cluster.context("")
@@ -386,6 +450,31 @@ class CpuShare(unittest.TestCase):
         wait_for("the checksum", lambda: "/checksum" in str(self.cluster.call("GET", path)))
         wait_for("the Event",
                  lambda: "TooManyReferences" in str(self.cluster.call("GET", f"{NS}/events")))
+
+
+class Relayed(unittest.TestCase):
+    def test_the_leader_charges_a_relayed_request_to_its_caller(self):
+        cluster = self.enterContext(Cluster(count=3, options=("--api-threads", "1")))
+        cluster.issue("user", "bob")
+        wait_for("the namespace", lambda: cluster.call("GET", NS, codes=(200, 404)).get("spec"))
+        binding = {"metadata": {"name": "view"}, "subjects": [{"kind": "User", "name": "bob"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "view"}}  # fmt: skip
+        cluster.call("POST", BINDINGS, binding, codes=(201, 409))
+        container = {"name": "c", "image": "i", "args": ["s"] * 190000}
+        spec = {"nodeName": "n1", "containers": [container]}
+        for i in range(16):
+            pod = {"metadata": {"name": f"p{i}"}, "spec": spec}
+            cluster.call("POST", f"{NS}/pods", pod, codes=(201, 409))
+        leader = cluster.leader()
+        follower = next(server for server in cluster.running() if server is not leader)
+        admin, bob = map(self.enterContext, (leader.client(), follower.client("bob")))
+        path = "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods?cpuAccount="
+        began_s, deadline = cpu_s(leader), time.monotonic() + 30
+        while "share of its CPU time" not in bob.call("GET", path).text:
+            if time.monotonic() > deadline or cluster.leader() is not leader:
+                self.skipTest("the leader gets too little CPU time to exceed a share")
+            self.assertLess(cpu_s(leader) - began_s, 20)
+            admin.call("GET", "/version")
 
 
 if __name__ == "__main__":
