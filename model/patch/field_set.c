@@ -11,6 +11,7 @@ enum { SORT_STEPS = 64 }; /* cost of sorting, per name */
 struct item {
     struct tt_str key;   /* FieldsV1 key; "" if a key field is missing */
     yyjson_mut_val *val; /* borrowed */
+    bool is_matched;     /* an item of another list was compared with it */
 };
 struct items {
     struct item *at; /* in the arena; NULL while count is 0 */
@@ -72,6 +73,29 @@ static bool charge_excess(struct kinds_fields *ctx, size_t count, size_t among)
     ctx->excess_steps += among > count ? count * (among - count) : 0;
     ctx->is_full = ctx->is_full || ctx->excess_steps > STEPS_MAX;
     return !ctx->is_full;
+}
+
+/* Returns the cost of sorting all names in `val` and comparing its text. */
+static size_t weight_of(yyjson_mut_val *val)
+{
+    size_t i, n, weight = SORT_STEPS + (yyjson_mut_is_ctn(val) ? 0 : yyjson_mut_get_len(val));
+    yyjson_mut_val *key, *below;
+    yyjson_mut_arr_foreach(val, i, n, below)
+    {
+        weight += weight_of(below);
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, below)
+    {
+        weight += yyjson_mut_get_len(key) + weight_of(below);
+    }
+    return weight;
+}
+
+/* Charges for another visit of `val`, which may be NULL. List items can have the same key, and
+ * each of them then visits the same counterpart. Returns false if a budget is exhausted. */
+static bool charge_revisit(struct kinds_fields *ctx, yyjson_mut_val *val)
+{
+    return charge_excess(ctx, 1, weight_of(val));
 }
 
 /* ---- keys ---- */
@@ -146,7 +170,7 @@ static struct items items_of(struct kinds_fields *ctx, struct kinds_place at, yy
     yyjson_mut_val *item;
     yyjson_mut_arr_foreach(arr, i, n, item)
     {
-        items.at[i] = (struct item){key_of(ctx, at, item), item};
+        items.at[i] = (struct item){.key = key_of(ctx, at, item), .val = item};
     }
     return items;
 }
@@ -327,6 +351,12 @@ static void differ_lists(struct kinds_fields *ctx, struct kinds_place at,
     struct items now = items_of(ctx, at, was_now[1]);
     for (size_t i = 0; i < now.count && !ctx->is_full; i++) {
         struct item *old = find(&was, now.at[i].key);
+        if (old != NULL) {
+            if (old->is_matched && !charge_revisit(ctx, old->val)) {
+                return;
+            }
+            old->is_matched = true;
+        }
         yyjson_mut_val *const both[2] = {old != NULL ? old->val : NULL, now.at[i].val};
         yyjson_mut_val *children = differ_child(ctx, item_of(at), both, differences);
         if (children != NULL && old == NULL) {
@@ -484,6 +514,11 @@ static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_m
         struct tt_str key = items.at[i].key;
         yyjson_mut_val *const both[2] = {tt_json_member(dropped_kept[0], key),
                                          tt_json_members_get(&kept, key)};
+        items.next = 0;
+        bool is_repeated = both[0] != NULL && find(&items, key) != &items.at[i];
+        if (is_repeated && !(charge_revisit(ctx, both[0]) && charge_revisit(ctx, both[1]))) {
+            break;
+        }
         /* An item is kept while any manager owns it, because a partial item would be invalid. */
         if (both[0] == NULL || !includes_itself(both[0]) || includes_itself(both[1])) {
             kinds_fields_prune(ctx, item_of(at), items.at[i].val, both);

@@ -192,6 +192,67 @@ static void part_of_a_large_map_can_be_applied(void **state)
     assert_int_equal(tt_managed_apply(&object, &part, &second, &f->issues, &f->err), TT_OK);
 }
 
+/* Returns a pod with `count` volumes that are all named "v". */
+static struct tt_object pod_with_volumes(struct fixture *f, size_t count)
+{
+    struct tt_object pod = {.kind = tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod")),
+                            .arena = f->arena,
+                            .doc = tt_json_new(f->arena)};
+    yyjson_mut_val *volumes = yyjson_mut_arr(pod.doc);
+    pod.root = yyjson_mut_obj(pod.doc);
+    for (size_t i = 0; i < count; i++) {
+        yyjson_mut_val *volume = yyjson_mut_arr_add_obj(pod.doc, volumes);
+        assert_true(tt_json_set_str(pod.doc, volume, "name", TT_STR("v")));
+        assert_true(tt_json_set(pod.doc, volume, "csi.volumeAttributes", yyjson_mut_obj(pod.doc)));
+    }
+    assert_true(tt_json_set(pod.doc, pod.root, "spec.volumes", volumes));
+    return pod;
+}
+
+/* Adds `count` empty objects to `object`, with names that are valid in a field set. */
+static void add_members(struct fixture *f, yyjson_mut_doc *doc, yyjson_mut_val *object, int count)
+{
+    for (int i = 0; i < count; i++) {
+        const char *name = tt_arena_printf(f->arena, "f:%d", i);
+        assert_true(yyjson_mut_obj_add_val(doc, object, name, yyjson_mut_obj(doc)));
+    }
+}
+
+/* Updates a volume with a large map to `count` volumes of the same name. */
+static int update_to_duplicates(struct fixture *f, size_t count)
+{
+    const struct tt_manager manager = {.name = TT_STR("a"), .now_ms = NOW_MS};
+    struct tt_object old = pod_with_volumes(f, 1), next = pod_with_volumes(f, count);
+    yyjson_mut_val *volume = yyjson_mut_arr_get_first(tt_json_mut_get(old.root, "spec.volumes"));
+    assert_int_equal(tt_managed_create(&old, &manager, &f->err), TT_OK);
+    add_members(f, old.doc, tt_json_mut_get(volume, "csi.volumeAttributes"), 3000);
+    return tt_managed_update(&next, &old, NULL, &manager, &f->err);
+}
+
+/* Applies to `count` volumes of the same name, whose key has a large field set. */
+static int apply_to_duplicates(struct fixture *f, size_t count)
+{
+    const struct tt_manager manager = {.name = TT_STR("a"), .now_ms = NOW_MS};
+    struct tt_object first = pod_with_volumes(f, 1), config = pod_with_volumes(f, 0);
+    struct tt_object live = pod_with_volumes(f, count);
+    assert_int_equal(tt_managed_create(&first, &manager, &f->err), TT_OK);
+    yyjson_mut_val *entry = yyjson_mut_arr_get_first(tt_managed_get(&first));
+    yyjson_mut_val *set = tt_json_mut_get(entry, "fieldsV1.f:spec.f:volumes.k:{\"name\":\"v\"}");
+    add_members(f, first.doc, set, 3000);
+    assert_int_equal(tt_managed_set(&live, tt_managed_get(&first), &f->err), TT_OK);
+    return tt_managed_apply(&live, &config, &manager, &f->issues, &f->err);
+}
+
+static void items_with_the_same_key_are_charged(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(update_to_duplicates(f, 3), TT_OK);
+    assert_int_equal(apply_to_duplicates(f, 3), TT_OK);
+    assert_int_equal(update_to_duplicates(f, 500), TT_ETOOLARGE);
+    tt_err_init(&f->err);
+    assert_int_equal(apply_to_duplicates(f, 500), TT_ETOOLARGE);
+}
+
 static void managers_are_bounded(void **state)
 {
     struct fixture *f = *state;
@@ -225,6 +286,7 @@ int main(void)
         T(repeated_apply_is_a_no_op),
         T(maps_too_large_to_compare_are_rejected),
         T(part_of_a_large_map_can_be_applied),
+        T(items_with_the_same_key_are_charged),
         T(managers_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
