@@ -29,6 +29,7 @@ struct http1 {
     struct tt_buf name;          /* accumulates the current header name */
     struct tt_buf value;         /* accumulates the current header value */
     struct tt_buf pending;       /* bytes received while the parser is paused */
+    bool has_headers;            /* further fields of this message are trailers */
     bool is_paused;              /* a complete request awaits its response */
     bool is_chunked;             /* the response is chunked */
     bool close_after;            /* no keep-alive */
@@ -47,6 +48,7 @@ static int on_message_begin(llhttp_t *parser)
     struct http1 *h1 = parser->data;
     TT_ASSERT(!h1->ex);
     h1->ex = http_exchange_new(h1->conn);
+    h1->has_headers = false;
     tt_buf_reset(&h1->url);
     return HPE_OK;
 }
@@ -95,11 +97,11 @@ static int on_header_value_complete(llhttp_t *parser)
     }
     struct tt_str name = tt_buf_view(&h1->name);
     struct tt_str value = tt_buf_view(&h1->value);
-    if (tt_str_eq(name, TT_STR("upgrade"))) {
+    if (!h1->has_headers && tt_str_eq(name, TT_STR("upgrade"))) {
         char *copy = tt_arena_strndup(h1->ex->arena, value.ptr, value.len);
         h1->ex->request.upgrade = copy ? tt_str(copy, value.len) : TT_STR_NONE;
     }
-    http_request_header(h1->ex, name, value);
+    (h1->has_headers ? http_request_trailer : http_request_header)(h1->ex, name, value);
     tt_buf_reset(&h1->name);
     tt_buf_reset(&h1->value);
     return h1->ex->reject_status == 0 ? HPE_OK : HPE_USER;
@@ -109,6 +111,7 @@ static int on_headers_complete(llhttp_t *parser)
 {
     struct http1 *h1 = parser->data;
     struct tt_http_exchange *ex = h1->ex;
+    h1->has_headers = true;
     if (!parser->upgrade) { /* the header alone, without `connection: upgrade` */
         ex->request.upgrade = TT_STR_NONE;
     }

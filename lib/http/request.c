@@ -215,6 +215,12 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
     }
 }
 
+/* Counts a trailer toward the limits on headers, and otherwise ignores it. */
+void http_request_trailer(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value)
+{
+    (void)count_header(ex, name.len, value.len); /* a failure sets reject_status */
+}
+
 void http_request_reject(struct tt_http_exchange *ex, int status, const char *message)
 {
     TT_ASSERT(ex->state == HTTP_EX_RECEIVING);

@@ -196,8 +196,7 @@ void http_conn_dirty(struct http_conn *conn);
 void http_conn_flush(struct http_conn *conn);
 void http_conn_abort(struct http_conn *conn);
 void http_conn_write(struct http_conn *conn, struct tt_str bytes);
-/* Reports whether more output may be queued: the TLS write queue is below HTTP_FILL_MAX and the
- * connection is not aborting. */
+/* Reports whether the TLS write queue is below HTTP_FILL_MAX and the connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
 /* Reports whether the connection may start another request: its tenant retains less than
@@ -230,6 +229,7 @@ void http_exchange_drop_output(struct tt_http_exchange *ex);
 
 void http_request_target(struct tt_http_exchange *ex, struct tt_str target);
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value);
+void http_request_trailer(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value);
 enum tt_http_method http_request_method(struct tt_str text);
 void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes);
 /* Checks a request whose headers are complete, and responds with 400 if it is malformed, 431 if its

@@ -97,6 +97,40 @@ static void chunked_bodies_go_both_ways(void **state)
     web_down(&web);
 }
 
+static bool route_without_optional_headers(struct web *web, struct tt_http_exchange *ex)
+{
+    const struct tt_http_request *request = tt_http_request(ex);
+    assert_int_equal(request->authorization.len + request->upgrade.len, 0);
+    assert_null(request->impersonation);
+    assert_string_equal(web->last_content_type, "");
+    return false;
+}
+
+static void trailers_are_ignored(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    web_up(&web, NULL);
+    web.route = route_without_optional_headers;
+    raw_connect(&web, &raw, web.h1_tls);
+    raw_text(&raw, "POST /echo HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+                   "4\r\nwiki\r\n0\r\nAuthorization: Bearer x\r\nImpersonate-User: b\r\n"
+                   "Upgrade: websocket\r\nContent-Type: x/y\r\n\r\n");
+    assert_true(raw_wait(&web, &raw, "wiki", 1));
+    web.route = NULL;
+    raw_text(&raw, "GET /echo HTTP/1.1\r\nHost: a\r\nContent-Type: x/z\r\n\r\n");
+    assert_true(raw_wait(&web, &raw, "HTTP/1.1 200 OK\r\n", 2));
+    assert_string_equal(web.last_content_type, "x/z");
+    raw_text(&raw, "POST /echo HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n");
+    for (int i = 0; i < 128; i++) {
+        raw_text(&raw, "a: b\r\n");
+    }
+    assert_true(raw_wait(&web, &raw, "HTTP/1.1 431 ", 1));
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
 static void continue_is_sent_before_the_body(void **state)
 {
     (void)state;
@@ -316,6 +350,7 @@ int main(void)
         cmocka_unit_test(unknown_status_has_no_reason_phrase),
         cmocka_unit_test(pipelined_responses_keep_order),
         cmocka_unit_test(chunked_bodies_go_both_ways),
+        cmocka_unit_test(trailers_are_ignored),
         cmocka_unit_test(continue_is_sent_before_the_body),
         cmocka_unit_test(oversized_expectation_is_rejected_early),
         cmocka_unit_test(malformed_messages_end_the_connection),
