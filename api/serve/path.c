@@ -164,6 +164,13 @@ static bool cut_proxy(struct tt_str *text, struct tt_str *ret_rest)
     return true;
 }
 
+/* Reports whether the path names one of the server's own proxies. */
+static bool is_proxy(const struct api_path *path)
+{
+    return tt_str_eq_c(path->subresource, "proxy") &&
+           (path->group.len == 0 || tt_str_eq_c(path->group, "site.tutti.dev"));
+}
+
 int api_path_parse(const struct api_routing *routing, struct tt_arena *arena,
                    enum tt_http_method method, struct tt_str path, struct api_path *ret_path,
                    struct tt_err *err)
@@ -184,6 +191,8 @@ int api_path_parse(const struct api_routing *routing, struct tt_arena *arena,
     if (is_proxied) {
         result.is_proxied = true;
         result.rest = rest;
+    } else if (r == TT_OK && is_proxy(&result)) {
+        return not_found(err); /* escapes hid it from cut_proxy, on which auditing relies */
     }
     if (r == TT_OK) {
         *ret_path = result;

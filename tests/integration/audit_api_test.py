@@ -275,6 +275,14 @@ class Audit(unittest.TestCase):
                          [("update", "terraform"), ("get", "terraform")])
         self.assert_no_value()
 
+    def test_backup_with_a_trailing_slash_is_recorded(self):
+        def count():
+            return self.cluster.ctl("audit", "export").count("/tutti/v1/cluster/backup")
+
+        before = count()
+        self.call("GET", "/tutti/v1/cluster/backup/")
+        self.assertGreater(count(), before)
+
     def test_failed_validations_are_recorded_without_values(self):
         def install(name, actions, *validations):
             path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"

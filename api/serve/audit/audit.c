@@ -355,7 +355,7 @@ int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err
     if (rq->is_recorded) {
         is_first = false;
     } else if (rq->path.route != NULL) {
-        is_first = tt_str_eq_c(rq->http->path, "/tutti/v1/cluster/backup");
+        is_first = tt_str_eq_c(tt_str_c(rq->path.route->path), "/tutti/v1/cluster/backup");
     } else if (rq->verb == TT_VERB_LIST || rq->verb == TT_VERB_WATCH) {
         is_first = is_sealed(rq);
     } else if (rq->path.subresource.len > 0 && is_session(rq, &event.detail)) {

@@ -214,6 +214,22 @@ static void proxy_path_is_forwarded_verbatim(void **state)
     assert_false(path.is_proxied);
 }
 
+/* Such a request would reach the proxy without its audit record and its check for upgrades. */
+static void escaped_proxy_path_is_not_found(void **state)
+{
+    static const char *const paths[] = {"/api/v1/namespaces/a/pods/b/%70roxy",
+                                        "/api/v%31/namespaces/a/services/b/proxy",
+                                        "/apis/site.tutti.dev/v1/%73ites/b/proxy"};
+    struct fixture *f = *state;
+    struct api_path path;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        assert_int_equal(
+            api_path_parse(&f->routing, f->arena, TT_HTTP_POST, tt_str_c(paths[i]), &path, NULL),
+            TT_ENOTFOUND);
+    }
+    assert_false(parse(state, "/apis/example.com/v1/clusters/a/proxy").is_proxied);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
@@ -224,6 +240,7 @@ int main(void)
         TEST(discovery_paths_are_distinguished),
         TEST(wildcard_route_captures_rest_of_path),
         TEST(proxy_path_is_forwarded_verbatim),
+        TEST(escaped_proxy_path_is_not_found),
         TEST(sessions_use_create_verb_for_any_method),
         TEST(fixed_route_can_be_under_resource_path),
         TEST(unknown_paths_are_not_found),
