@@ -60,7 +60,10 @@ int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err
         return TT_FAIL(err, TT_ETOOLARGE, "a YAML body must not exceed %d MiB",
                        TT_OBJECT_SIZE_MAX >> 20);
     }
-    TT_AUTO(tt_yaml) yaml = tt_yaml_new(rq->worker->scratch, rq->http->body);
+    /* Short bodies with aliases would fill the worker's scratch arena for other requests. */
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, API_SCRATCH_SIZE_MAX);
+    tt_arena_hold_secret(arena);
+    TT_AUTO(tt_yaml) yaml = tt_yaml_new(arena, rq->http->body);
     tt_yaml_use_kubernetes_dialect(yaml, !tt_str_eq_c(rq->query.field_validation, "Strict"));
     int r = tt_yaml_next(yaml, &document, &why);
     if (r) {

@@ -494,6 +494,19 @@ class Deputies(DeputyTest):
             found = self.call("GET", f"{self.maps}?labelSelector={long},{more}")
             self.assertEqual(len(found["items"]), count, more)
 
+    def test_yaml_bodies_leave_no_memory_in_use(self):
+        """Pipelined requests run in one loop iteration, as those of other clients can."""
+        text = "a: &a [" + "a," * 60 + "]\nb: &b [" + "*a," * 60 + "]\nc: [" + "*b," * 60 + "]"
+        request = (f"POST {self.maps} HTTP/1.1\r\nHost: a\r\nContent-Type: application/yaml\r\n"
+                   f"Content-Length: {len(text)}\r\n\r\n{text}")  # fmt: skip
+        last = "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
+        with self.cluster.client() as client:
+            client.call("GET", self.maps)
+            client.connection.sock.sendall((request * 8 + last).encode())
+            with client.connection.sock.makefile("rb") as stream:
+                responses = stream.read()
+        self.assertEqual(responses.count(b"HTTP/1.1 400 "), 8, responses[-600:])
+
     def test_large_bodies_are_cheap(self):
         """Each of these requests would take far longer with pairwise comparisons."""
 
