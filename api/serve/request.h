@@ -209,8 +209,7 @@ bool api_is_dry_run(const struct api_request *rq);
  * recognized as protobuf. Returns TT_EMEDIATYPE for other content types. */
 int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
 /* Converts the first YAML document of the body to JSON in the request's arena, regardless of the
- * content type. Returns TT_ETOOLARGE if the body exceeds TT_OBJECT_SIZE_MAX. Uses the worker's
- * scratch arena without resetting it. */
+ * content type. Returns TT_ETOOLARGE if the body exceeds TT_OBJECT_SIZE_MAX. */
 int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
 /* Validates `doc`, a parsed body that is not of the route's kind, against the built-in type with
  * the full name `type_name`, such as "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions". Handles
