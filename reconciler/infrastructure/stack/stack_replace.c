@@ -43,8 +43,7 @@ struct planning {
     bool is_unedited;                /* nested, and its stored spec is the desired one */
     yyjson_mut_doc *doc;             /* holds the decisions */
     struct stack_plan *plan;         /* the result */
-    size_t
-        *unowned_size; /* borrowed; bytes of the objects that nested Stacks list but do not own */
+    size_t *unowned_size;            /* borrowed; bytes that nested Stacks list but do not own */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
