@@ -195,12 +195,14 @@ static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *er
 }
 
 /* Adds a pod unless a new node cannot help it. As in Kubernetes' cluster autoscaler, a priority
- * below -10 marks a pod that only fills spare capacity. */
+ * below -10 marks a pod that only fills spare capacity. A pod whose terms take more than one step
+ * to match waits for a later pass, so that all placements of a pass use the same counts. */
 static void add_pod(struct growth *growth, struct pod_info *info)
 {
     struct tt_pass *pass = growth->scaler->pass;
     struct movable *pod = &growth->pods[growth->pod_count];
     struct claims claims;
+    size_t budget = MATCH_STEP_BUDGET;
     struct tenant *tenant = tenant_of(growth, info->ns);
     charge(growth, NULL);
     if (info->nominee != NULL || info->is_daemon ||
@@ -216,7 +218,7 @@ static void add_pod(struct growth *growth, struct pod_info *info)
         notify(growth, pod, false, "the pod's priority is below -10");
     } else if (claims.node.len > 0) {
         notify(growth, pod, false, "the pod needs a volume on an existing node");
-    } else {
+    } else if (counted_pod_match(&info->counted, &budget)) {
         growth->pod_count++;
     }
     charge(growth, tenant);

@@ -106,8 +106,8 @@ bool movable_lacks_memory(const struct tt_pass *pass);
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,
                  struct tt_err *err) TT_MUST_USE;
 /* Charges a pod that is on no node to the first of `nodes` that passes the scheduler's filters,
- * ignoring the location of its volumes and nominated pods. Returns false if there is none, or if
- * one step does not complete counted_pod_match. The caller must undo this with sched_cache_move. */
+ * ignoring the location of its volumes and nominated pods. Returns false if there is none. The
+ * caller must first complete counted_pod_match, and must undo the charge with sched_cache_move. */
 bool simulation_place(struct sched_cache *cache, const struct movable *pod,
                       struct node_info *const *nodes, size_t count);
 

@@ -23,10 +23,6 @@ bool simulation_place(struct sched_cache *cache, const struct movable *pod,
     struct pod_info *info = pod->info;
     struct topology *topology = NULL;
     struct tt_str extra;
-    size_t budget = MATCH_STEP_BUDGET;
-    if (!counted_pod_match(&info->counted, &budget)) {
-        return false;
-    }
     if (count > 0 && topology_applies(&info->counted)) {
         topology = topology_new(cache, &pod->view, &info->counted);
         topology_count(topology);

@@ -337,7 +337,7 @@ static bool match_new_anti_affinity(struct cohort *cohort, const struct counter_
                                     uint64_t *matched_serial, size_t *budget)
 {
     size_t i = index_after(list, *matched_serial);
-    for (; i<list->count && * budget> 0; i++) {
+    for (; *budget > 0 && i < list->count; i++) {
         if (list->items[i]->topology_key.len > 0) {
             match_pair(list->items[i], cohort, budget);
         }

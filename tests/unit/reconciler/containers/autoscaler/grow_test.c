@@ -1,4 +1,5 @@
-/* Tests which location the node autoscaler requests from a pool with the Spread policy. */
+/* Tests how many members the node autoscaler requests from a pool with the Spread policy, and in
+ * which location. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
 #include <stdio.h>
@@ -26,6 +27,14 @@ static void add_member(struct tt_object *pool)
     assert_true(tt_json_set(pool->doc, pool->root, "status.members", members));
 }
 
+static void reconcile_growth(struct world *world)
+{
+    world_observe(world);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("*grow/all"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    world_commit(world, pass);
+}
+
 /* Asserts the pool's size and requested location (-1: none) after one pass for four pods. */
 static void check_growth(int pod_cpu, int64_t replicas, int64_t location)
 {
@@ -44,11 +53,8 @@ static void check_growth(int pod_cpu, int64_t replicas, int64_t location)
     world_run(world);
     world_create(world, INFRA "/v1", "ServerPool", "a", pool_json);
     world_edit(world, ref, add_member);
-    world_observe(world);
-    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("*grow/all"));
-    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
-    world_commit(world, pass);
-    pass = world_pass(world);
+    reconcile_growth(world);
+    struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_view_i64(&view, "status.nodeAutoscaling.replicas", 0), replicas);
     assert_int_equal(tt_view_i64(&view, "status.nodeAutoscaling.location", -1), location);
@@ -68,10 +74,60 @@ static void suitable_location_with_the_fewest_members_is_requested(void **state)
     check_growth(3, 2, 2);
 }
 
+static void add_joining_member(struct tt_object *pool)
+{
+    add_member(pool);
+    yyjson_mut_val *members = tt_json_mut_get(pool->root, "status.members");
+    assert_non_null(yyjson_mut_obj_remove_key(yyjson_mut_arr_get_first(members), "served"));
+}
+
+/* Creates a pod with a distinct set of about 4 KiB of labels, and with anti-affinity terms. */
+static void add_labelled_pod(struct world *world, int number, int term_count)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_printf(&json, "{\"metadata\":{\"name\":\"p%d\",\"labels\":{", number);
+    for (int i = 0; i < 60; i++) {
+        tt_buf_printf(&json, "%s\"k%d\":\"%060d\"", i > 0 ? "," : "", i, number);
+    }
+    tt_buf_c(&json, "}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"affinity\":{"
+                    "\"podAntiAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[");
+    for (int i = 0; i < term_count; i++) {
+        tt_buf_printf(
+            &json,
+            "%s{\"topologyKey\":\"zone\",\"labelSelector\":{\"matchLabels\":{\"n\":\"%d\"}}}",
+            i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&json, "]}}}}");
+    world_create(world, "v1", "Pod", "a", json.ptr);
+}
+
+/* The label sets that appear while the pod waits take two steps to match with its terms. */
+static void incomplete_matching_does_not_add_a_second_node(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_scheduler_controller_new());
+    add_labelled_pod(world, 0, 30);
+    world_run(world);
+    world_create(world, INFRA "/v1", "ServerPool", "a", pool_json);
+    world_edit(world, world_ref(INFRA, "serverpools", "a", "p"), add_joining_member);
+    for (int i = 1; i <= 12; i++) {
+        add_labelled_pod(world, i, 0);
+    }
+    for (int i = 0; i < 10 && !world_has_event(world, "is adding a node for the pod"); i++) {
+        reconcile_growth(world);
+        assert_false(world_has_event(world, "growing from"));
+    }
+    assert_true(world_has_event(world, "is adding a node for the pod"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pool_spreads_the_members_if_all_locations_fit),
-        cmocka_unit_test(suitable_location_with_the_fewest_members_is_requested)};
+        cmocka_unit_test(suitable_location_with_the_fewest_members_is_requested),
+        cmocka_unit_test(incomplete_matching_does_not_add_a_second_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
