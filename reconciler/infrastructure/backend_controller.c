@@ -47,8 +47,11 @@ static int reconcile_backend(struct tt_controller *self, struct tt_pass *pass,
     if (r != TT_OK || balancer.item != NULL) {
         return r;
     }
-    return tt_view_has_finalizer(view, TT_BALANCER_FINALIZER) ? release(pass, view, err)
-                                                              : report_not_found(pass, view, err);
+    if (!tt_view_has_finalizer(view, TT_BALANCER_FINALIZER)) {
+        return report_not_found(pass, view, err);
+    }
+    r = tt_pass_rely(pass, &balancer, err); /* a new balancer may register the server */
+    return r == TT_OK ? release(pass, view, err) : r;
 }
 
 static bool is_deletion(const struct tt_change *change, const struct tt_object_ref *ref,

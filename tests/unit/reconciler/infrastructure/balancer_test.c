@@ -349,6 +349,31 @@ static void backends_of_a_force_deleted_balancer_are_released(void **state)
     world_free(world);
 }
 
+static void release_conflicts_with_the_creation_of_the_balancer(void **state)
+{
+    struct world *world = world_new();
+    struct tt_apply_result result;
+    struct tt_bytes *command = NULL;
+    (void)state;
+    world_add(world, tt_backend_controller_new());
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
+                 "{\"metadata\":{\"name\":\"x\",\"finalizers\":[\"" TT_BALANCER_FINALIZER "\"]},"
+                 "\"spec\":{\"loadBalancer\":\"lb\",\"address\":\"10.0.0.1\",\"port\":80}}");
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("a/x"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_int_equal(pass->write_count, 1);
+    world_create(world, INFRA "/v1", "LoadBalancer", "",
+                 "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
+                 "\"backend\":\"web\",\"namespaces\":[\"*\"]}}");
+    assert_int_equal(tt_pass_encode(pass, TT_STR("test"), &command, NULL), 0);
+    struct tt_str bytes = tt_str((const char *)command->ptr, command->size);
+    assert_int_equal(tt_store_apply(world->store, ++world->index, bytes, &result, NULL), 0);
+    assert_int_equal(result.code, TT_ECONFLICT);
+    tt_bytes_unref(command);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -363,6 +388,7 @@ int main(void)
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
+        cmocka_unit_test(release_conflicts_with_the_creation_of_the_balancer),
         TEST(lost_balancer_does_not_block_deletion_forever),
         TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
