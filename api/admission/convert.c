@@ -97,6 +97,13 @@ static int too_large(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
 }
 
+/* Reports whether this attempt has already queued the conversion, such as for another webhook. */
+static bool is_queued(const struct tt_reviews *reviews, const struct tt_webhook_call *probe)
+{
+    const struct tt_reviews queued = {.completed = reviews->pending};
+    return tt_reviews_find(&queued, probe) != NULL;
+}
+
 static int convert_to(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_kind *target, struct tt_object *ret_other, struct tt_err *err)
 {
@@ -121,6 +128,9 @@ static int convert_to(struct tt_admission *admission, const struct tt_object *ob
     const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &probe);
     if (call != NULL) {
         return read_response(admission, object, call, ret_other, err);
+    }
+    if (is_queued(admission->reviews, &probe)) {
+        return TT_FAIL(err, TT_EPENDING, "waiting for the conversion webhook");
     }
     const struct tt_webhook_options options = {
         .client = admission_freeze(admission, yyjson_mut_obj_get(kind->conversion, "clientConfig")),

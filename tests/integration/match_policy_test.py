@@ -121,6 +121,41 @@ class MatchPolicy(unittest.TestCase):
         wait_for("the good door", lambda: self.call("GET", f"{self.doors()}/good").code == 200)
         wait_for("the denial", lambda: "not allowed" in self.call("GET", f"{stacks}/bad").text)
 
+    def test_a_stack_accepts_the_mutation_of_a_common_field(self):
+        self.mutate(rules_for("example.com", "doors", ["CREATE", "UPDATE"]),
+                    "[JSONPatch{op: 'add', path: '/metadata/labels/tier', value: 'policy'}]")
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        door = {"apiVersion": "example.com/v1", "kind": "Door", "hostPort": "x:80",
+                "metadata": {"labels": {"tier": "manifest"}}}  # fmt: skip
+        spec = {"resources": [{"name": "labeled", "object": door}]}
+        self.cluster.call("POST", stacks, {"metadata": {"name": "labeled"}, "spec": spec},
+                          codes=[201])  # fmt: skip
+
+        def is_ready():
+            status = self.call("GET", f"{stacks}/labeled").json.get("status", {})
+            return any((condition["type"], condition["status"]) == ("Ready", "True")
+                       for condition in status.get("conditions", []))  # fmt: skip
+
+        wait_for("the Stack", is_ready)
+        created = self.call("GET", f"{self.doors()}/labeled").json
+        self.assertEqual(created["metadata"]["labels"]["tier"], "policy")
+
+    def test_webhooks_share_a_conversion(self):
+        self.assertEqual(self.create_door("shared", "x:1").code, 201)
+        hook = {"sideEffects": "None", "admissionReviewVersions": ["v1"],
+                "clientConfig": self.client_config("/allow"),
+                "rules": rules_for("example.com", "doors", ["DELETE"])}  # fmt: skip
+        hooks = [{"name": f"{name}.example.com", **hook} for name in "abc"]
+        self.configure("validatingwebhookconfigurations", webhooks=hooks)
+
+        def conversions():
+            return sum(request["objects"][0]["metadata"]["name"] == "shared"
+                       for request in self.webhook.requests_to("/convert"))  # fmt: skip
+
+        before = conversions()
+        self.assertEqual(self.call("DELETE", f"{self.doors()}/shared").code, 200)
+        self.assertEqual(conversions() - before, 1)
+
     def test_a_webhook_patches_its_own_version(self):
         self.webhook.stamped = ["/host"]
         hook = {"name": "stamp.example.com", "sideEffects": "None",

@@ -145,6 +145,9 @@ static int run_binding(struct tt_mutating *mutating, const struct tt_policy_bind
     if (r != TT_OK || as == NULL) {
         return r;
     }
+    if (mutating->is_prediction && as->conversion != NULL) {
+        as = mutating->review->kind; /* correct for the fields that both versions have */
+    }
     return admission_needs_conversion(mutating->review, as)
                ? mutate_converted(mutating, binding, as, err)
                : mutate(mutating, binding, as, err);
@@ -206,7 +209,8 @@ bool tt_mutating_predict(const struct tt_admission *context, const struct tt_web
                                .ns = tt_object_namespace(object),
                                .name = tt_object_name(object),
                                .old = old != NULL ? old->root : NULL};
-    struct tt_mutating mutating = {.admission = &admission, .review = &review, .object = object};
+    struct tt_mutating mutating = {
+        .admission = &admission, .review = &review, .object = object, .is_prediction = true};
     tt_reviews_begin(&reviews, webhooks);
     uint64_t budget = reviews.budget;
     int r = tt_mutating_round(&mutating, NULL);

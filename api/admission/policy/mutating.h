@@ -9,7 +9,7 @@
 
 #include "api/admission/review.h"
 
-/* The mutation of one object. The caller sets the first six members and zeroes the rest. */
+/* The mutation of one object. The caller sets the first seven members and zeroes the rest. */
 struct tt_mutating {
     struct tt_admission *admission; /* `reviews` must not be NULL */
     struct tt_review *review;       /* its object follows `object` */
@@ -19,6 +19,7 @@ struct tt_mutating {
     yyjson_mut_val *planned;
     bool notes_changes; /* names each policy that changes the object in a warning */
     bool can_wait;      /* a conversion webhook may be called, which returns TT_EPENDING */
+    bool is_prediction; /* a policy that needs a conversion webhook gets the unconverted object */
     bool is_incomplete; /* a policy was skipped because of `planned` or `can_wait` */
     size_t changes;     /* by policies; the caller adds those of webhooks */
     size_t *seen;       /* `changes` after each binding; NULL before the first round */
