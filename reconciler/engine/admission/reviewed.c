@@ -160,10 +160,19 @@ int tt_reviewed_check_delete(struct tt_pass *pass, const struct tt_view *view, s
     return tt_round_review_delete(round, pass, view, NULL, err);
 }
 
+static bool has_conversion(const struct tt_webhook_call *call)
+{
+    while (call != NULL && !call->is_conversion) {
+        call = call->next;
+    }
+    return call != NULL;
+}
+
 bool tt_reviewed_has_excess_calls(const struct tt_pass *pass)
 {
-    size_t webhook_count = pass->reviews->webhooks->count + 1; /* with a conversion webhook */
-    return pass->reviews->count > CALLS_PER_WEBHOOK_MAX * webhook_count;
+    const struct tt_reviews *reviews = pass->reviews;
+    bool converts = has_conversion(reviews->pending) || has_conversion(reviews->completed);
+    return reviews->count > CALLS_PER_WEBHOOK_MAX * (reviews->webhooks->count + converts);
 }
 
 static void report_denial(struct tt_pass *pass, const struct tt_view *owner,
