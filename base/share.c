@@ -31,6 +31,11 @@ void tt_share_pool_free(struct tt_share_pool *pool)
     }
 }
 
+size_t tt_share_pool_count(const struct tt_share_pool *pool)
+{
+    return pool->count;
+}
+
 static bool has_room(const struct tt_share_pool *pool, struct tt_str tenant, size_t count)
 {
     const struct tt_share *share = tt_map_get(pool->shares, tenant);
@@ -81,6 +86,11 @@ static void release(struct tt_share *share, size_t count)
 void tt_share_release(struct tt_share *share)
 {
     release(share, 1);
+}
+
+size_t tt_share_count(const struct tt_share *share)
+{
+    return share->count;
 }
 
 bool tt_share_claim(struct tt_share_pool *pool, struct tt_str tenant, size_t count,

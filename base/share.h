@@ -27,6 +27,8 @@ struct tt_share;      /* the units of one tenant */
 
 struct tt_share_pool *tt_share_pool_new(size_t limit);
 void tt_share_pool_free(struct tt_share_pool *pool);
+/* Returns the number of units that all tenants hold. */
+size_t tt_share_pool_count(const struct tt_share_pool *pool);
 /* Reports whether `tenant` may take one more unit from the pool, according to tt_share_fits. */
 bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant);
 /* Takes one unit for `tenant`, or returns NULL if tt_share_fits does not allow it. Returns the same
@@ -34,6 +36,8 @@ bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant);
 struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant) TT_MUST_USE;
 /* Returns one unit to the pool, and frees `share` if that was its last unit. Accepts NULL. */
 void tt_share_release(struct tt_share *share);
+/* Returns the number of units that the share's tenant holds. */
+size_t tt_share_count(const struct tt_share *share);
 
 /* A varying number of units, such as the bytes of a cache. A zeroed claim holds none. */
 struct tt_share_claim {

@@ -732,12 +732,12 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
         limits.ctx = &engine->lanes[i];
         engine->lanes[i].engine = engine;
         engine->lanes[i].controller = config->controllers[i];
-        engine->lanes[i].queue = tt_key_queue_new(&limits);
+        engine->lanes[i].queue = key_queue_new_for_store(&limits, config->store);
         engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX);
     }
     limits.ctx = &engine->lanes[config->controller_count]; /* has no controller */
     engine->lanes[config->controller_count].engine = engine;
-    engine->fanouts = tt_key_queue_new(&limits);
+    engine->fanouts = key_queue_new_for_store(&limits, config->store);
     engine->config.name = config->name != NULL ? config->name : "reconcile";
     const struct tt_loop_config loop_config = {.name = engine->config.name,
                                                .mailbox_max = MAILBOX_MAX,

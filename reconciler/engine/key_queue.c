@@ -13,18 +13,23 @@
 
 #include <pthread.h>
 
+#include "api/admission/capacity.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
 #include "base/share.h"
 #include "model/object/keys.h"
+#include "reconciler/engine/engine_internal.h"
+#include "store/store.h"
 
 enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
 /* Shares are counted in bytes. An entry is charged for its key and for ENTRY_OVERHEAD, its part of
  * the map and the heap included. A key shorter than CHARGED_KEY_SIZE_MIN is charged for that size,
  * so the shares also divide key_count_max. */
 enum { ENTRY_OVERHEAD = 192, CHARGED_KEY_SIZE_MIN = 128 };
+/* See fits_store_share, which reads the store only once per STORE_CHECK_STEP bytes of growth. */
+enum { NAMESPACE_SIZE_MIN = 32 << 20, STORE_CHECK_STEP = 1 << 20 };
 
 enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
@@ -52,6 +57,7 @@ struct tt_key_queue {
     struct tt_key_queue_limits limits; /* immutable */
     struct tt_map *entries;            /* key to entry; owns the entries */
     struct tt_share_pool *shares;      /* owned; bytes by namespace; NULL unless has_shares */
+    struct tt_store *store;            /* borrowed; its shares also apply; may be NULL */
     struct tt_list ready;              /* KEY_READY entries, oldest first */
     struct tt_map *flows;              /* namespace to flow; owns the flows */
     struct tt_list turns;              /* the flows; the first is served next */
@@ -91,6 +97,15 @@ struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
     tt_list_init(&queue->turns);
     tt_list_init(&queue->active);
     TT_ASSERT(pthread_mutex_init(&queue->lock, NULL) == 0);
+    return queue;
+}
+
+struct tt_key_queue *key_queue_new_for_store(const struct tt_key_queue_limits *limits,
+                                             struct tt_store *store)
+{
+    TT_ASSERT(limits->has_shares);
+    struct tt_key_queue *queue = tt_key_queue_new(limits);
+    queue->store = store;
     return queue;
 }
 
@@ -248,14 +263,36 @@ static void make_ready(struct tt_key_queue *queue, struct entry *entry)
     queue->ready_count++;
 }
 
+/* Reports whether the entries of `ns`, including the new `claim`, take no more than its share of
+ * the store, or than its usage if that is higher. An entry is smaller than any stored object, so a
+ * key for each of its objects always fits, while the keys of deleted ones cannot accumulate. */
+static bool fits_store_share(const struct tt_key_queue *queue, struct tt_str ns,
+                             const struct tt_share_claim *claim)
+{
+    size_t size = tt_share_count(claim->share);
+    if (queue->store == NULL || size < NAMESPACE_SIZE_MIN ||
+        size / STORE_CHECK_STEP == (size - claim->count) / STORE_CHECK_STEP) {
+        return true;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(queue->store);
+    uint64_t share = tt_capacity_share(version, ns);
+    return share == 0 || size < share || size < tt_usage_in(version, ns);
+}
+
+static bool charge(struct tt_key_queue *queue, struct tt_str key, struct tt_share_claim *claim)
+{
+    return queue->shares == NULL ||
+           (tt_share_claim(queue->shares, flow_name(key), charged_size(key.len), claim) &&
+            fits_store_share(queue, tt_key_queue_namespace(key), claim));
+}
+
 /* Creates an entry whose state is not yet set. Returns NULL if there is no room for it. */
 static struct entry *entry_new(struct tt_key_queue *queue, struct tt_str key)
 {
     struct entry *entry = TT_NEW(struct entry);
     tt_list_init(&entry->link);
     tt_list_init(&entry->in_flow);
-    if ((queue->shares != NULL &&
-         !tt_share_claim(queue->shares, flow_name(key), charged_size(key.len), &entry->claim)) ||
+    if (!charge(queue, key, &entry->claim) ||
         tt_map_set(queue->entries, key, entry, NULL) != TT_OK) {
         entry_free(entry);
         return NULL;

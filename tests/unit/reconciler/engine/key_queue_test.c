@@ -9,7 +9,10 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "reconciler/engine/engine_internal.h"
 #include "reconciler/engine/key_queue.h"
+#include "store/store.h"
+#include "store/usage.h"
 
 static const struct tt_key_queue_limits limits = {
     .key_count_max = 8, .backoff_ms_min = 10, .backoff_ms_max = 50};
@@ -262,9 +265,29 @@ static void long_keys_fill_a_share_sooner(void **state)
     tt_key_queue_free(queue);
 }
 
+static void store_share_limits_the_keys_of_a_namespace(void **state)
+{
+    enum { MIB = 1 << 20, NAME_SIZE = 830, KEYS_PER_MIB = 1024 }; /* an entry takes 1 KiB */
+    const struct tt_key_queue_limits large = {
+        .key_count_max = 200000, .backoff_ms_min = 1, .backoff_ms_max = 1, .has_shares = true};
+    struct tt_store *store = tt_store_new();
+    struct tt_key_queue *queue = key_queue_new_for_store(&large, store);
+    (void)state;
+    tt_store_set_limits(store, (struct tt_store_limits){.per_namespace = MIB});
+    assert_int_equal(fill_share(queue, "a", NAME_SIZE), 32 * KEYS_PER_MIB - 1);
+    assert_true(tt_key_queue_add(queue, TT_STR("b/x"), 1));
+    tt_store_set_limits(store, (struct tt_store_limits){.per_namespace = 40 * MIB});
+    assert_int_equal(fill_share(queue, "a", NAME_SIZE), 40 * KEYS_PER_MIB - 1);
+    tt_store_set_limits(store, (struct tt_store_limits){.per_namespace = 0});
+    assert_true(fill_share(queue, "a", NAME_SIZE) > 45 * KEYS_PER_MIB);
+    tt_key_queue_free(queue);
+    tt_store_free(store);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(store_share_limits_the_keys_of_a_namespace),
         cmocka_unit_test(long_keys_fill_a_share_sooner),
         cmocka_unit_test(a_waiting_namespace_keeps_its_order_and_blocks_no_other),
         cmocka_unit_test_setup_teardown(a_clock_step_brings_delayed_keys_forward, setup, teardown),
