@@ -25,7 +25,6 @@
 enum {
     RUNS_MAX = 256,                     /* executions with a commit in flight */
     NESTED_MAX = 10000,                 /* see step_may_start_child */
-    INDEX_MAX = 100000,                 /* root executions that have nested ones */
     TERM_SIZE = TT_OBJECT_KEY_SIZE_MAX, /* namespace/name */
     DEPTH_MAX = 8,                      /* nesting limit; stops infinite recursion */
     TASKS_SIZE_MAX = 384 << 10,         /* leaves space for the pass's other writes */
@@ -680,8 +679,11 @@ static void execution_observe(struct tt_controller *self, const struct tt_change
     }
 }
 
+/* Empties the index. Each entry is a stored execution, so the store's shares bound the index. With
+ * a lower limit, one namespace could fill it and prevent the counting in all others. */
 static void execution_reset(struct tt_controller *base)
 {
+    enum { INDEX_MAX = 1 << 30 };
     tt_index_free(self_of(base)->nested);
     self_of(base)->nested = tt_index_new("nested executions", INDEX_MAX);
 }
