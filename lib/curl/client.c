@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/share.h"
 #include "base/sm.h"
 #include "lib/curl/loader.h"
 #include "lib/tls/address.h"
@@ -33,16 +34,15 @@ enum {
 enum state { RUNNING, CANCELLED, ENDED };
 
 struct tt_web_client {
-    struct tt_loop *loop;   /* borrowed */
-    struct curl curl;       /* loaded by the first call */
-    CURLM *multi;           /* owned; NULL before the first call */
-    struct tt_timer timer;  /* curl's timeout */
-    size_t handle_count;    /* open libuv handles: the timer and one per socket */
-    size_t call_count;      /* calls in progress */
-    size_t responses_size;  /* bytes reserved for responses */
-    struct tt_list waiting; /* calls waiting for a reservation */
+    struct tt_loop *loop;         /* borrowed */
+    struct curl curl;             /* loaded by the first call */
+    CURLM *multi;                 /* owned; NULL before the first call */
+    struct tt_timer timer;        /* curl's timeout */
+    size_t handle_count;          /* open libuv handles: the timer and one per socket */
+    size_t call_count;            /* calls in progress */
+    struct tt_list waiting;       /* calls waiting for a reservation */
+    struct tt_share_pool *shares; /* owned; bytes reserved for responses; NULL: unlimited */
     struct tt_web_limits limits;
-    bool is_closing; /* freed when the last handle closes */
 };
 
 struct watcher {
@@ -57,7 +57,8 @@ struct tt_web_call {
     struct curl_slist *headers;    /* owned; request headers */
     struct tt_buf body;            /* response body */
     size_t size_max;               /* limit of body */
-    size_t reserved;               /* share of responses_size; 0 until the body begins */
+    char *tenant;                  /* owned */
+    struct tt_share_claim claim;   /* of client->shares; empty until the body begins */
     struct tt_list wait_link;      /* in client->waiting, or unlinked */
     size_t headers_size;           /* response header bytes so far */
     const char *rejection;         /* static; why the call was rejected; NULL: it was not */
@@ -102,6 +103,7 @@ static void call_free(struct tt_web_call *call)
     curl->easy_cleanup(call->easy);
     curl->slist_free_all(call->headers);
     tt_buf_fini(&call->body);
+    tt_free(call->tenant);
     tt_free(call);
 }
 
@@ -109,32 +111,25 @@ static void call_free(struct tt_web_call *call)
 static bool reserve_response(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
-    size_t limit = client->limits.responses_size_max;
-    if (call->reserved == 0 && limit > 0 && limit - client->responses_size < call->size_max) {
-        return false;
-    }
-    client->responses_size += call->reserved == 0 ? call->size_max : 0;
-    call->reserved = call->size_max;
-    return true;
+    return client->shares == NULL ||
+           tt_share_claim(client->shares, tt_str_c(call->tenant), call->size_max, &call->claim);
 }
 
-/* Releases the call's reservation and resumes waiting calls, which process their buffered bytes
- * before this function returns. */
+/* Releases the call's reservation and resumes the waiting calls that now fit their tenant's share.
+ * They process their buffered bytes before this function returns. */
 static void release_response(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
     tt_list_remove(&call->wait_link);
-    client->responses_size -= call->reserved;
-    call->reserved = 0;
-    while (!tt_list_empty(&client->waiting)) {
-        struct tt_web_call *next =
-            TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, wait_link);
-        if (!reserve_response(next)) {
-            break;
+    tt_share_unclaim(&call->claim);
+    for (struct tt_list *at = client->waiting.next; at != &client->waiting;) {
+        struct tt_web_call *next = TT_CONTAINER_OF(at, struct tt_web_call, wait_link);
+        at = at->next;
+        if (reserve_response(next)) {
+            tt_list_remove(&next->wait_link);
+            /* finished() reports any rejection by on_body. */
+            (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
         }
-        tt_list_remove(&next->wait_link);
-        /* finished() reports any rejection by on_body. */
-        (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
     }
 }
 
@@ -414,6 +409,8 @@ struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_we
     struct tt_web_client *client = TT_NEW(struct tt_web_client);
     client->loop = loop;
     client->limits = *limits;
+    client->shares =
+        limits->responses_size_max > 0 ? tt_share_pool_new(limits->responses_size_max) : NULL;
     client->handle_count = 1;
     tt_list_init(&client->waiting);
     tt_timer_init(&client->timer, loop, on_timer);
@@ -422,7 +419,7 @@ struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_we
 
 size_t tt_web_responses_size(const struct tt_web_client *client)
 {
-    return client->responses_size;
+    return client->shares != NULL ? tt_share_pool_count(client->shares) : 0;
 }
 
 static void timer_closed(struct tt_timer *timer)
@@ -441,6 +438,7 @@ void tt_web_client_close(struct tt_web_client *client)
         TT_ASSERT(r == CURLM_OK);
         client->curl.global_cleanup();
     }
+    tt_share_pool_free(client->shares);
     tt_timer_close(&client->timer, timer_closed);
 }
 
@@ -729,8 +727,8 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     size_t size_max =
         request->response_size_max > 0 ? request->response_size_max : TT_WEB_RESPONSE_SIZE_DEFAULT;
     TT_ASSERT(request->done != NULL && size_max <= RESPONSE_SIZE_LIMIT);
-    TT_ASSERT(client->limits.responses_size_max == 0 ||
-              size_max <= client->limits.responses_size_max);
+    TT_ASSERT(client->shares == NULL ||
+              tt_share_fits(size_max, size_max, client->limits.responses_size_max));
     if (client->call_count == client->limits.calls_max) {
         return TT_FAIL(err, TT_EBUSY, "too many concurrent requests");
     }
@@ -748,6 +746,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     TT_ASSERT(call->easy != NULL);
     tt_buf_init(&call->body, size_max);
     call->size_max = size_max;
+    call->tenant = tt_str_xdup(request->tenant);
     tt_list_init(&call->wait_link);
     set_hooks(call, request);
     r = set_method(call, request, err);

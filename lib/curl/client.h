@@ -71,6 +71,7 @@ struct tt_web_request {
     struct tt_str scope;                 /* "aws:amz:REGION:SERVICE" */
     struct tt_str ca_pem;                /* the only trusted CAs; empty: the system's */
     struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
+    struct tt_str tenant;                /* whose share of responses_size_max it uses */
     uint32_t timeout_ms;                 /* for the whole request; 0: none */
     size_t response_size_max;            /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
     uint32_t redirects_max;              /* GET and HEAD only, same origin; 0: none */
@@ -82,14 +83,14 @@ struct tt_web_request {
 
 struct tt_web_limits {
     size_t calls_max; /* concurrent calls; more fail with TT_EBUSY */
-    /* Total bytes reserved for the responses being read. A call whose maximum response size does
-     * not fit is paused until others finish. 0: unlimited. */
+    /* Total bytes reserved for the responses being read, divided among tenants (base/share.h). A
+     * call whose maximum response size does not fit is paused until others finish. 0: unlimited. */
     size_t responses_size_max;
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
 /* Returns the bytes reserved for response bodies: the sum of the size limits of the calls that are
- * reading one, not the bytes received. */
+ * reading one, not the bytes received. Returns 0 if responses_size_max is 0. */
 size_t tt_web_responses_size(const struct tt_web_client *client);
 /* Closes the client, which is freed once the loop has closed its handles. No call may be active,
  * and it must not be called from `done`. Accepts NULL. */

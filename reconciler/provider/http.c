@@ -304,6 +304,7 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
                                      .token = call->token,
                                      .scope = tt_json_get_str(call->request, "scope"),
                                      .allows_plain = tt_egress_is_plain(url),
+                                     .tenant = call->ns,
                                      .response_size_max = RESPONSE_SIZE_MAX,
                                      .done = done,
                                      .ctx = work};

@@ -19,7 +19,7 @@ enum {
     SHARE_MAX = 64,
     STARTS_PER_S = 500,
     RESPONSE_SIZE_MAX = 1 << 20, /* XML is larger than the result that it becomes */
-    /* A slow response holds its reservation, so one namespace must not be able to take all. */
+    /* A slow response holds its reservation, so namespaces have shares of this total. */
     RESPONSES_SIZE_MAX = 2 * SHARE_MAX * RESPONSE_SIZE_MAX,
     BODY_SIZE_MAX = 2 << 20,
     SCRATCH_CHUNK = 64 << 10,
@@ -197,6 +197,7 @@ static int send_request(struct work *work, struct tt_err *err)
         .header_count = request.header_count,
         .body = tt_buf_view(&work->body),
         .ca_pem = account->ca_pem,
+        .tenant = work->call->ns,
         .response_size_max = RESPONSE_SIZE_MAX,
         .allows_plain = tt_egress_is_plain(target.endpoint), /* the allowlist has permitted it */
         .keeps_path = true,

@@ -59,7 +59,8 @@ static void stop_server(struct world *world)
 
 static int setup(void **state)
 {
-    const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .responses_size_max = BUFFER_MAX};
+    const struct tt_web_limits limits = {.calls_max = CALLS_MAX,
+                                         .responses_size_max = 5 * BUFFER_MAX / 2};
     struct world *world = TT_NEW(struct world);
     char path[FIXTURE_PATH_SIZE];
     (void)signal(SIGPIPE, SIG_IGN); /* the loop runs on this thread */
@@ -435,18 +436,25 @@ static void record_order(void *ctx, const struct tt_web_result *end)
     order->first_bytes[order->count++] = end->body.len > 0 ? end->body.ptr[0] : '-';
 }
 
-static bool has_three(void *ctx)
+static bool has_one(void *ctx)
 {
-    return ((struct order *)ctx)->count == 3;
+    return ((struct order *)ctx)->count > 0;
 }
 
-static void start_recorded(struct world *world, struct order *order, const char *path)
+static bool has_four(void *ctx)
+{
+    return ((struct order *)ctx)->count == 4;
+}
+
+static void start_recorded(struct world *world, struct order *order, const char *tenant,
+                           const char *path)
 {
     char url[64];
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", world->plain_port, path);
     struct tt_web_request request = {.method = TT_STR("GET"),
                                      .url = tt_str_c(url),
                                      .allows_plain = true,
+                                     .tenant = tt_str_c(tenant),
                                      .response_size_max = BUFFER_MAX,
                                      .timeout_ms = FIXTURE_TURN_MS_MAX,
                                      .done = record_order,
@@ -459,17 +467,20 @@ static bool has_begun(void *ctx)
     return tt_web_responses_size(((struct world *)ctx)->client) > 0;
 }
 
-/* The first response is half received and has reserved the whole buffer budget. The last has no
+/* The first response is half received and has reserved its tenant's whole share. The last has no
  * body and needs no buffer. */
-static void response_waits_for_buffer_space(void **state)
+static void response_waits_only_for_its_tenants_share(void **state)
 {
     struct world *world = *state;
     struct order order = {.count = 0};
-    start_recorded(world, &order, "/half");
+    start_recorded(world, &order, "a", "/half");
     assert_true(fixture_turn_until(&world->tls, has_begun, world));
-    start_recorded(world, &order, "/big");
-    start_recorded(world, &order, "/release");
-    assert_true(fixture_turn_until(&world->tls, has_three, &order));
+    start_recorded(world, &order, "a", "/big");
+    start_recorded(world, &order, "b", "/echo");
+    assert_true(fixture_turn_until(&world->tls, has_one, &order));
+    assert_string_equal(order.first_bytes, "{");
+    start_recorded(world, &order, "a", "/release");
+    assert_true(fixture_turn_until(&world->tls, has_four, &order));
     assert_true(strchr(order.first_bytes, '1') < strchr(order.first_bytes, 'x'));
     assert_int_equal(tt_web_responses_size(world->client), 0);
 }
@@ -494,7 +505,7 @@ int main(void)
         cmocka_unit_test(invalid_requests_are_rejected_immediately),
         cmocka_unit_test(cancel_completes_once_and_client_stays_usable),
         cmocka_unit_test(concurrent_calls_are_limited),
-        cmocka_unit_test(response_waits_for_buffer_space),
+        cmocka_unit_test(response_waits_only_for_its_tenants_share),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
