@@ -1,23 +1,29 @@
 /* A named port resolves to a number per destination pod, so its pods are grouped by number. The
- * destinations are the policy's own pods for ingress and its peers for egress. */
+ * destinations are the policy's own pods for ingress and its peers for egress. Each namespace
+ * can add only a few numbers, so that its pods do not displace those of the next namespaces. */
 #include "reconciler/containers/network/network_policy.h"
 
 #include "lib/json/build.h"
 #include "reconciler/containers/pods.h"
 
-enum { NUMBERS_MAX = 8, ENTRY_SIZE = 64, RULE_SIZE = 1024 /* for its load time */ };
+enum {
+    NAMESPACE_NUMBERS_MAX = 8, /* that the pods of one namespace add to a named port */
+    NUMBERS_MAX = 32,          /* beyond this total, only the policy's own namespace adds any */
+};
+enum { ENTRY_SIZE = 64, RULE_SIZE = 1024 /* for its load time */ };
 
 struct port_number {
+    struct port_number *next;
     int64_t number;          /* the resolved port */
+    struct tt_str ns;        /* of the first pod that has it; borrowed from that pod's key */
     struct address_set pods; /* pods on which the name has this number */
 };
 struct policy_port {
-    struct tt_str protocol;                  /* such as "TCP" */
-    struct tt_str name;                      /* empty: a numeric range */
-    int64_t first;                           /* first port of the range */
-    int64_t last;                            /* inclusive */
-    struct port_number numbers[NUMBERS_MAX]; /* of a named port; further ones are omitted */
-    size_t number_count;
+    struct tt_str protocol;      /* such as "TCP" */
+    struct tt_str name;          /* empty: a numeric range */
+    int64_t first;               /* first port of the range */
+    int64_t last;                /* inclusive */
+    struct port_number *numbers; /* of a named port, in the order in which they were found */
 };
 struct peer {
     const struct tt_label_selector *pods;       /* NULL: all */
@@ -209,22 +215,41 @@ static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod
     return false;
 }
 
+/* Returns the port's entry for `number`, adding it for the pod's namespace if necessary. Returns
+ * NULL if the entry exceeds a limit or the arena. */
+static struct port_number *find_number(struct policy_port *port, int64_t number,
+                                       const struct policy_pod *pod, struct tt_arena *arena)
+{
+    struct tt_str ns = pod->view->ref.ns;
+    struct port_number **end = &port->numbers;
+    size_t count = 0, ns_count = 0;
+    for (; *end != NULL; end = &(*end)->next) {
+        if ((*end)->number == number) {
+            return *end;
+        }
+        count++;
+        ns_count += tt_str_eq((*end)->ns, ns);
+    }
+    if (ns_count == NAMESPACE_NUMBERS_MAX || (count >= NUMBERS_MAX && !pod->is_own)) {
+        return NULL;
+    }
+    *end = tt_arena_alloc(arena, sizeof **end);
+    if (*end != NULL) {
+        **end = (struct port_number){.number = number, .ns = ns};
+    }
+    return *end;
+}
+
 static void resolve_named_port(struct policy_port *port, const struct policy_pod *pod,
                                struct address_pool *pool)
 {
     int64_t number = pod_port(pod->view, port->name, port->protocol);
-    size_t i = 0;
-    while (i < port->number_count && port->numbers[i].number != number) {
-        i++;
-    }
-    if (number == 0 || i == NUMBERS_MAX) {
+    struct port_number *found = number != 0 ? find_number(port, number, pod, pool->arena) : NULL;
+    if (found == NULL) {
         pool->is_truncated |= number != 0;
         return;
     }
-    port->number_count = i == port->number_count ? i + 1 : port->number_count;
-    port->numbers[i].number = number;
-    address_set_add(&port->numbers[i].pods, pool,
-                    (struct address_range){pod->address, pod->address});
+    address_set_add(&found->pods, pool, (struct address_range){pod->address, pod->address});
 }
 
 static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod,
@@ -335,8 +360,8 @@ static yyjson_mut_val *write_ports(struct policy_rule *rule, struct policy_write
     for (size_t i = 0; ok && i < rule->port_count; i++) {
         struct policy_port *port = &rule->ports[i];
         ok = port->name.len > 0 || write_port(list, port, NULL, writer);
-        for (size_t j = 0; ok && j < port->number_count; j++) {
-            ok = write_port(list, port, &port->numbers[j], writer);
+        for (struct port_number *named = port->numbers; ok && named != NULL; named = named->next) {
+            ok = write_port(list, port, named, writer);
         }
     }
     return ok ? list : NULL;

@@ -344,7 +344,7 @@ static void policies_that_exhaust_memory_fail_closed(void **state)
 {
     struct world *world = *state;
     add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
-    for (char name[] = "a"; name[0] < 'e'; name[0]++) {
+    for (char name[] = "a"; name[0] < 'k'; name[0]++) { /* 1.5 MB, less than the size limit */
         create_open_policy(world, name, 50000);
     }
     world_run(world);
@@ -416,6 +416,46 @@ static void pod_that_costs_too_much_fails_closed(void **state)
     assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
 }
 
+/* Adds nine pods to `ns`. Their addresses end in `first` and up, as do their port numbers. */
+static void add_nine_numbers(struct world *world, const char *ns, int first)
+{
+    char json[256];
+    for (int i = first; i < first + 9; i++) {
+        (void)snprintf(json, sizeof json,
+                       "{\"namespace\":\"%s\",\"name\":\"p%d\",\"ip\":\"10.244.0.%d\","
+                       "\"labels\":{},\"www\":%d}",
+                       ns, i, i, i);
+        add(world, json);
+    }
+}
+
+static void namespaces_have_their_own_numbers_of_a_named_port(void **state)
+{
+    static const char *const others[] = {"a", "b", "c", "d", "d2"}; /* precede "default" */
+    struct world *world = *state;
+    char json[128];
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    for (int i = 0; i < 5; i++) {
+        (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"}}", others[i]);
+        world_create(world, "v1", "Namespace", "", json);
+    }
+    for (int i = 0; i < 5; i++) {
+        add_nine_numbers(world, others[i], 10 * (i + 1));
+    }
+    add_nine_numbers(world, "default", 60);
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"podSelector\":{},"
+                 "\"egress\":[{\"ports\":[{\"port\":\"www\"}]}]}}");
+    world_settle(world);
+    write_isolation(world, "default", &text);
+    for (int i = 10; i < 70; i++) {
+        (void)snprintf(json, sizeof json, "TCP %d-%d at 10.244.0.%d\n", i, i, i);
+        assert_int_equal(strstr(text.ptr, json) != NULL, i % 10 < 8 && i / 10 != 5);
+    }
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -425,6 +465,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(omitted_rule_is_reported_although_nothing_is_written, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(policies_whose_names_exceed_the_object_fail_closed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(namespaces_have_their_own_numbers_of_a_named_port, setup,
                                         teardown),
         cmocka_unit_test(policies_resolve_to_addresses),
         cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
