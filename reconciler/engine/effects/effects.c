@@ -12,7 +12,7 @@
  * still run twice; is_repeated makes the next effector check the target first.
  *
  * While there are runs, a timer starts queued calls, cancels overdue ones and retries failed result
- * writes. */
+ * writes with exponential backoff. */
 #include "reconciler/engine/effects/effects.h"
 
 #include <stdatomic.h>
@@ -37,6 +37,7 @@ enum {
     SCAN_STEP = 1024, /* rows per loop iteration */
     MAILBOX_MAX = 16384,
     TICK_MS = 20,
+    BACKOFF_MS_MAX = 5000, /* between writes of a result; it doubles from TICK_MS */
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
     CPU_QUIET_FACTOR = 10,
@@ -66,7 +67,8 @@ struct run {
     bool is_offered_again;      /* the row changed: read it again when the run ends */
     bool is_cancelled;          /* `cancel` was called */
     struct effect_times times;
-    uint64_t deadline_ms;         /* monotonic; of the call */
+    uint64_t deadline_ms;         /* monotonic; of the call, then of the result's backoff */
+    uint64_t backoff_ms;          /* after the latest write of the result began */
     struct tt_effect_call call;   /* lent to the effector while RUNNING */
     struct tt_msg ended;          /* posted by tt_effect_done */
     atomic_bool is_ended;         /* set by tt_effect_done, on any thread */
@@ -116,7 +118,7 @@ static const struct tt_sm_def run_def = {"effect", run_states, 7, run_is_valid};
 
 static void offer(struct tt_effects *effects, struct tt_str key);
 static void pump(struct tt_effects *effects, struct class_lane *lane);
-static void record(struct run *run);
+static void maybe_close(struct tt_effects *effects);
 
 static uint64_t now_ms(const struct tt_effects *effects)
 {
@@ -246,7 +248,7 @@ static void recorded(struct tt_propose_op *op)
         end(run);
         return;
     }
-    tt_sm_move(&run->sm, DELAYED); /* full disk or commit timeout: the next tick retries */
+    tt_sm_move(&run->sm, DELAYED); /* full disk or commit timeout: a later tick retries */
 }
 
 static void record(struct run *run)
@@ -254,6 +256,8 @@ static void record(struct run *run)
     struct tt_err err;
     tt_err_init(&err);
     tt_sm_move(&run->sm, RECORDING);
+    run->backoff_ms = tt_u64_min(tt_u64_max(2 * run->backoff_ms, TICK_MS), BACKOFF_MS_MAX);
+    run->deadline_ms = now_ms(run->effects) + run->backoff_ms;
     int r = put_row(run, recorded, &err);
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "effects", "cannot write an effect's result; retrying",
@@ -407,12 +411,10 @@ static void claimed(struct tt_propose_op *op)
  * started the call. */
 static void claim(struct run *run)
 {
-    struct tt_err err;
-    tt_err_init(&err);
     tt_sm_move(&run->sm, CLAIMING);
     run->row.term = run->term;
     run->row.is_repeated = true;
-    if (put_row(run, claimed, &err) != TT_OK) {
+    if (put_row(run, claimed, NULL) != TT_OK) {
         requeue_run(run);
     }
 }
@@ -580,12 +582,10 @@ static void check_run(struct run *run, uint64_t now)
         run->deadline_ms = now; /* rate-limits the warning */
         TT_LOG(TT_LOG_WARN, "effects", "a cancelled call has not ended",
                TT_F_C("class", run->lane->effector->class), TT_F_STR("name", run->key));
-    } else if (state == DELAYED) {
+    } else if (state == DELAYED && now >= run->deadline_ms) {
         record(run);
     }
 }
-
-static void maybe_close(struct tt_effects *effects);
 
 static void on_tick(struct tt_timer *timer)
 {

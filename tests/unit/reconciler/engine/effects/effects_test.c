@@ -509,15 +509,17 @@ static void namespace_at_its_limit_does_not_block_others(void **state)
     WAIT_UNTIL(row_contains(f, "c", "\"state\":\"done\""));
 }
 
-static void a_result_that_cannot_be_written_is_written_later(void **state)
+static void failed_result_write_is_retried_with_backoff(void **state)
 {
     struct fixture *f = *state;
     tt_effects_set_term(f->effects, 1);
     request_effect(f, "a", 1, "fake");
     WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
-    tt_direct_fail_next(f->direct, 3, TT_ENOSPACE);
+    tt_direct_fail_next(f->direct, 5, TT_ENOSPACE);
+    uint64_t begin_ms = tt_clock_ms(tt_clock_real());
     complete_call(f->fake->open[0], TT_OK);
     WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
+    assert_true(tt_clock_ms(tt_clock_real()) - begin_ms >= 20 + 40 + 80 + 160 + 320);
     assert_int_equal(count(f->fake, &f->fake->started), 1);
 }
 
@@ -600,7 +602,7 @@ int main(void)
         TEST(a_class_has_its_own_bound),
         TEST(class_start_rate_is_limited),
         TEST(namespace_at_its_limit_does_not_block_others),
-        TEST(a_result_that_cannot_be_written_is_written_later),
+        TEST(failed_result_write_is_retried_with_backoff),
         TEST(many_effects_each_run_once),
         TEST(effects_beyond_the_tracking_limit_all_run),
         TEST(slow_class_does_not_block_other_classes),
