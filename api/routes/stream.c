@@ -6,12 +6,13 @@
  * it responds once a leader has confirmed that this server is current.
  * Failure: 400 for another subprotocol, and 503 for a heartbeat without a leader. */
 #include "api/routes/features.h"
+#include "api/serve/query.h"
 #include "api/serve/worker.h"
 #include "lib/http/multiplex.h"
 
-/* Allows no proxy other than a Site's, because the console's guard cannot see inside the socket.
- * The path of a Site's proxy is followed by the path at that site. */
-static bool is_allowed(struct tt_str path)
+/* Reports whether the path leads to a proxy other than a Site's. The path of a Site's proxy is
+ * followed by the path at that site. */
+static bool is_workload_proxy(struct tt_str path)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 64 << 10);
     static const struct api_routing no_routes;
@@ -19,13 +20,24 @@ static bool is_allowed(struct tt_str path)
         struct api_path parsed = {0};
         if (api_path_parse(&no_routes, arena, TT_HTTP_GET, path, &parsed, NULL) != TT_OK ||
             !tt_str_eq_c(parsed.subresource, "proxy")) {
-            return true;
+            return false;
         }
         if (!tt_str_eq_c(parsed.resource, "sites") || parsed.rest.len >= path.len) {
-            return false;
+            return true;
         }
         path = parsed.rest;
     }
+}
+
+/* Rejects those proxies, because the console's guard cannot see inside the socket. This server does
+ * not serve a proxy path whose fixed segments are percent-encoded, but a Kubernetes site does. */
+static bool is_allowed(struct tt_str path)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 64 << 10);
+    struct tt_str decoded;
+    return !is_workload_proxy(path) &&
+           api_percent_decode(arena, path, false, &decoded, NULL) == TT_OK &&
+           !is_workload_proxy(decoded);
 }
 
 static int respond_current(struct api_request *rq, struct tt_version *version, struct tt_err *err)

@@ -134,7 +134,8 @@ class StreamTest(unittest.TestCase):
         site = "/apis/site.tutti.dev/v1/sites/a/proxy"
         with Stream(self.cluster) as stream:
             for prefix in ("", site, site + site):
-                for rest in ("pods/a/proxy/x", "services/a:80/proxy", "pods/a/%70roxy"):
+                for rest in ("pods/a/proxy/x", "services/a:80/proxy", "pods/a/%70roxy",
+                             "pods/a/%70roxy/x"):  # fmt: skip
                     self.assertEqual(stream.get(f"{prefix}/api/v1/namespaces/default/{rest}"), 403)
             self.assertNotEqual(stream.get(f"{site}/api/v1/namespaces/proxy/pods/proxy"), 403)
 
