@@ -95,8 +95,10 @@ static bool rbac_allows(const struct tt_subject *subject, const struct tt_auth_r
                                          .ns = request->ns,
                                          .name = request->name};
     if (request->access != TT_ACCESS_RESOURCE) {
-        attributes =
-            (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
+        /* Routing ignores a trailing slash, so a rule for /a/ and below must not allow /a. */
+        struct tt_str path = request->path;
+        path.len -= path.len > 1 && tt_str_ends(path, TT_STR("/"));
+        attributes = (struct tt_rbac_request){.verb = method_of(request->verb), .path = path};
     } else if (request->name.len == 0 && is_list(request->verb)) {
         attributes.name = request->selector_name; /* a list for one name reads no other object */
     }

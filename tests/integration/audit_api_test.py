@@ -283,6 +283,17 @@ class Audit(unittest.TestCase):
         self.call("GET", "/tutti/v1/cluster/backup/")
         self.assertGreater(count(), before)
 
+    def test_trailing_slash_changes_neither_handler_nor_permission(self):
+        self.assertNotIn("items", self.call("GET", "/tutti/v1/audit/verify/").json)
+        self.assertEqual(self.send("GET", "/tutti/v1/history/").code, 400)
+        rule = {"nonResourceURLs": ["/tutti/v1/tokens/*", "/tutti/v1/ca"], "verbs": ["get"]}
+        self.call("POST", f"{RBAC}/clusterroles", named("paths", rules=[rule]))
+        self.call("POST", f"{RBAC}/clusterrolebindings",
+                  named("paths", roleRef={"kind": "ClusterRole", "name": "paths"},
+                        subjects=[{"kind": "User", "name": "bob"}]))
+        self.call("GET", "/tutti/v1/ca", user="bob")
+        self.assertEqual(self.send("GET", "/tutti/v1/tokens/", user="bob").code, 403)
+
     def test_failed_validations_are_recorded_without_values(self):
         def install(name, actions, *validations):
             path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"

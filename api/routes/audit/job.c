@@ -143,8 +143,8 @@ static int handle(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
     rq->uses_rbac = true;
-    api_barrier(rq, tt_str_ends(rq->http->path, TT_STR("/verify")) ? audit_verify_from
-                                                                   : audit_search_from);
+    bool is_verify = tt_str_ends(tt_str_c(rq->path.route->path), TT_STR("/verify"));
+    api_barrier(rq, is_verify ? audit_verify_from : audit_search_from);
     return TT_OK;
 }
 

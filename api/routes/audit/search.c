@@ -279,7 +279,7 @@ static int resolve(struct search *self, const struct api_request *rq, struct tt_
 int audit_search_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct search *self = TT_NEW(struct search);
-    self->is_history = tt_str_ends(rq->http->path, TT_STR("/history"));
+    self->is_history = tt_str_ends(tt_str_c(rq->path.route->path), TT_STR("/history"));
     int r = parse(self, rq, err);
     if (r == TT_OK) {
         r = authorize(self, rq, version, err);
