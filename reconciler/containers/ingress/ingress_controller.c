@@ -37,6 +37,7 @@ enum {
     REFUSED_SIZE_MAX = 4 << 20,   /* of the Ingresses that one pass parses to report a refusal */
     ACCEPTED_SIZE_MAX = 8 << 20,  /* of the Ingresses that provide the routes of one host */
     SHARE_DIVISOR = 8,            /* see size_for_routes */
+    STORED_ROUTE_SIZE_MIN = 32,   /* approximately; see route_weight */
     UNDECIDED_RETRY_MS = 5000
 };
 
@@ -61,7 +62,7 @@ struct host_pass {
     struct claim *claims;         /* in order of precedence after read_claims */
     size_t count;
     size_t accepted_size, refused_size;
-    uint64_t others_size; /* of the namespace's other VirtualHosts */
+    uint64_t others_size; /* weighted; of the namespace's other VirtualHosts */
 };
 
 static struct tt_str term_of(char out[TEXT_SIZE], const char *type, struct tt_str value)
@@ -214,6 +215,13 @@ static void report_refusal(struct host_pass *rec, const struct claim *claim, con
     }
 }
 
+/* Returns the factor with which the routes of a host count. A VirtualHost stores the names of the
+ * host and the namespace once, but each node repeats them for every route. */
+static uint64_t route_weight(struct tt_str ns, struct tt_str host)
+{
+    return 1 + (ns.len + host.len) / STORED_ROUTE_SIZE_MIN;
+}
+
 static void add_other_size(void *ctx, struct tt_str host)
 {
     struct host_pass *rec = ctx;
@@ -222,7 +230,7 @@ static void add_other_size(void *ctx, struct tt_str host)
         const struct tt_item *item =
             tt_version_get(rec->pass->version,
                            term_of(key, "o/" VIRTUAL_HOST_GROUP "/virtualhosts/", tt_str_c(name)));
-        rec->others_size += item != NULL ? item->value.bytes.len : 0;
+        rec->others_size += item != NULL ? item->value.bytes.len * route_weight(rec->ns, host) : 0;
     }
 }
 
@@ -241,7 +249,8 @@ static uint64_t size_for_routes(struct host_pass *rec)
         held += ingress_route_size(tt_json_get_str(route, "path"));
     }
     tt_index_each(rec->self->claims, term_of(term, "owns", rec->ns), add_other_size, rec);
-    return tt_u64_max(held, limit - tt_u64_min(limit, rec->others_size));
+    uint64_t left = limit - tt_u64_min(limit, rec->others_size);
+    return tt_u64_max(held, left / route_weight(rec->ns, rec->host));
 }
 
 static int resolve_host(struct host_pass *rec, struct ingress_routes *routes, struct tt_err *err)

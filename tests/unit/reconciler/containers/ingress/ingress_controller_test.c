@@ -255,9 +255,37 @@ static void a_pass_validates_few_secrets(void **state)
     world_free(world);
 }
 
+static void long_host_names_count_toward_the_limit_on_routes(void **state)
+{
+    enum { SHARE = 1 << 20, HOSTS = 4, PATHS = 400 };
+    struct world *world = ingress_world();
+    size_t names_size = 0;
+    (void)state;
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = SHARE});
+    for (int number = 0; number < HOSTS; number++) {
+        TT_AUTO_FREE char *host = tt_xasprintf("h%060d.h%060d.h%060d.h%060d", number, 0, 0, 0);
+        TT_AUTO_BUF struct tt_buf rule;
+        tt_buf_init(&rule, 1 << 20);
+        tt_buf_printf(&rule, "{\"host\":\"%s\",\"http\":{\"paths\":[", host);
+        for (int i = 0; i < PATHS; i++) {
+            tt_buf_printf(&rule,
+                          "%s{\"path\":\"/%d\",\"pathType\":\"Exact\","
+                          "\"backend\":{\"service\":{\"name\":\"s\",\"port\":{\"number\":80}}}}",
+                          i > 0 ? "," : "", i);
+        }
+        tt_buf_c(&rule, "]}}");
+        add_ingress(world, "a", number, rule.ptr);
+        world_settle(world);
+        names_size += route_count(world, host) * strlen(host);
+    }
+    assert_in_range(names_size, 1, SHARE / 8);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_host_names_count_toward_the_limit_on_routes),
         cmocka_unit_test(large_backends_do_not_fail_the_pass),
         cmocka_unit_test(a_backend_with_invalid_stored_text_is_resolved),
         cmocka_unit_test(the_ingresses_of_a_host_are_limited_in_size),
