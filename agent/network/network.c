@@ -112,11 +112,9 @@ static int commit_rules(struct network *network, const struct isolation_target *
     r = r != TT_OK ? r : ruleset_commit(target->rules, err);
     uint64_t cpu_ms = target->is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
     uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
-    const uv_handle_t *batch = (uv_handle_t *)&network->batch.uv;
     network->is_dirty |= r != TT_OK || delay_ms > 0;
-    if (delay_ms > 0 && !uv_is_closing(batch) &&
-        (!uv_is_active(batch) || delay_ms < uv_timer_get_due_in(&network->batch.uv))) {
-        tt_timer_start(&network->batch, delay_ms, 0);
+    if (delay_ms > 0) {
+        pacer_schedule(&network->batch, delay_ms);
     }
     return r;
 }
@@ -497,7 +495,7 @@ static void update_services(struct network *network, enum tt_informer_change cha
     bool is_api_slice = set == services_set_slice && tt_str_eq_c(object->namespace, "default") &&
                         yyjson_equals_str(owner, "kubernetes");
     set(network->services, object->namespace, object->name, is_api_slice ? NULL : root);
-    tt_timer_start(&network->batch, BATCH_MS, 0);
+    pacer_schedule(&network->batch, BATCH_MS);
 }
 
 static void service_changed(void *ctx, enum tt_informer_change change,
@@ -519,7 +517,7 @@ static void isolation_changed(void *ctx, enum tt_informer_change change,
     if (tt_str_eq_c(object->name, "policies")) { /* the object that the leader writes */
         isolation_set(network->isolation, object->namespace,
                       change != TT_INFORMER_DELETED ? object->json : TT_STR(""));
-        tt_timer_start(&network->batch, BATCH_MS, 0);
+        pacer_schedule(&network->batch, BATCH_MS);
     }
 }
 
@@ -533,7 +531,7 @@ static void activator_changed(void *ctx, enum tt_informer_change change,
         change != TT_INFORMER_DELETED && tt_json_read(arena, object->json, &doc, NULL) == TT_OK;
     activators_set(network->activators, object->namespace, object->name,
                    exists ? yyjson_doc_get_root(doc) : NULL);
-    tt_timer_start(&network->batch, BATCH_MS, 0);
+    pacer_schedule(&network->batch, BATCH_MS);
 }
 
 static void synced(void *ctx)

@@ -4,6 +4,7 @@
 
 #include "base/cpu_share.h"
 #include "base/intmath.h"
+#include "base/loop.h"
 #include "base/map.h"
 #include "base/mem.h"
 
@@ -95,4 +96,13 @@ uint64_t pacer_commit(struct pacer *pacer, uint64_t cpu_ms)
     pacer->size = 0;
     pacer->delay_ms = 0;
     return delay_ms;
+}
+
+void pacer_schedule(struct tt_timer *timer, uint64_t delay_ms)
+{
+    const uv_handle_t *handle = (uv_handle_t *)&timer->uv;
+    if (!uv_is_closing(handle) &&
+        (!uv_is_active(handle) || delay_ms < uv_timer_get_due_in(&timer->uv))) {
+        tt_timer_start(timer, delay_ms, 0);
+    }
 }

@@ -31,4 +31,9 @@ void pacer_add(struct pacer *pacer, struct tt_str ns, size_t size);
  * delay after which deferred changes can continue, or 0 if there are none. */
 uint64_t pacer_commit(struct pacer *pacer, uint64_t cpu_ms);
 
+struct tt_timer;
+/* Makes `timer` fire within `delay_ms`, unless it is closing. Keeps an earlier deadline, so that a
+ * stream of changes in one namespace cannot postpone the commit for all. */
+void pacer_schedule(struct tt_timer *timer, uint64_t delay_ms);
+
 #endif
