@@ -13,6 +13,7 @@ enum {
     PROJECT_RETRY_MS = 10000,
     PASS_NS_MAX = 5000000, /* per namespace, for planning volumes */
     REFRESHES_MAX = 4,     /* per namespace; each holds the content of a pod's volumes */
+    CLAIM_JOBS_MAX = 8,    /* per namespace; the same applies to a job that waits for the lane */
 };
 
 struct work {
@@ -123,6 +124,29 @@ bool sync_defer_volumes(struct sync_pod *sp)
     }
     sync_requeue(sp, 1);
     return true;
+}
+
+static bool has_claim(const struct pod *pod)
+{
+    yyjson_arr_iter volumes = yyjson_arr_iter_with(yyjson_obj_get(pod->spec, "volumes"));
+    for (yyjson_val *volume; (volume = yyjson_arr_iter_next(&volumes)) != NULL;) {
+        if (yyjson_obj_get(volume, "persistentVolumeClaim") != NULL ||
+            yyjson_obj_get(volume, "ephemeral") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sync_defer_claims(const struct sync_pod *sp)
+{
+    size_t count = 0;
+    const struct tt_list *head = &sp->sync->files.running;
+    for (const struct tt_list *node = head->next; node != head; node = node->next) {
+        const struct files_job *job = TT_CONTAINER_OF(node, const struct files_job, link);
+        count += strcmp(job->namespace, sp->namespace) == 0;
+    }
+    return count >= CLAIM_JOBS_MAX && has_claim(sp->pod);
 }
 
 int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,

@@ -57,6 +57,9 @@ struct sync_heavy {
 };
 /* Requeues the pod and returns true if its namespace has used its time for volumes in this pass. */
 bool sync_defer_volumes(struct sync_pod *sp);
+/* Reports whether the pod has a claim and must not prepare its volumes yet, because its namespace
+ * has too many file jobs in the lane (files.h). sp->pod must not be NULL. */
+bool sync_defer_claims(const struct sync_pod *sp);
 void sync_reset_volume_time(struct sync *sync);
 void sync_checks_cancel(struct sync *sync);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */

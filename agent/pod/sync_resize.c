@@ -5,6 +5,8 @@
  * The allocation changes only while no step of the pod is running or unobserved, so an instance
  * that appears has the allocated size. After a restart, the agent reads the sizes from the status.
  *
+ * An update counts as a heavy step, because the runtime starts a process for it.
+ *
  * Failure: an increase that does not fit is deferred, and a failed update is retried. */
 #include <stdio.h>
 
@@ -17,6 +19,7 @@ struct resize {
     struct pod *pod;     /* referenced */
     struct rt_container_config config;
     struct rt_call call;
+    struct sync_heavy heavy;
     struct tt_size size;
     char id[RT_ID_SIZE];
 };
@@ -165,6 +168,7 @@ static void resized(struct rt_call *call, const struct tt_err *err)
         slot->actual = resize->size;
     }
     slot->running = false;
+    sync_heavy_release(&resize->heavy);
     sp->pod_changes++;
     sp->steps--;
     sync->steps--;
@@ -193,6 +197,9 @@ static void actuate(struct sync_pod *sp, size_t index)
         slot->restarts_to_resize = true;
         return;
     }
+    if (!sync_heavy_has_room(sp)) {
+        return; /* retried when a heavy step ends */
+    }
     struct resize *resize = TT_NEW(struct resize);
     resize->sp = sp;
     resize->size = container->allocated;
@@ -208,6 +215,8 @@ static void actuate(struct sync_pod *sp, size_t index)
         return;
     }
     resize->pod = pod_ref(sp->pod);
+    tt_list_init(&resize->heavy.link);
+    sync_heavy_take(sp, &resize->heavy);
     slot->running = true;
     sp->steps++;
     sp->sync->steps++;

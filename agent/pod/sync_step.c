@@ -771,6 +771,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
     const struct sync_slot *slot =
         index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
     bool full = is_heavy(action->verb) && (!sync_heavy_has_room(sp) || sync_defer_volumes(sp));
+    full |= action->verb == PLAN_PREPARE && sync_defer_claims(sp);
     bool is_start = action->verb == PLAN_PREPARE || action->verb == PLAN_START;
     uint64_t now_ms = sync_mono_ms(sp->sync);
     if (!is_start && now_ms < slot->end_retry_ms) {

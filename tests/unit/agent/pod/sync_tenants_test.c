@@ -10,6 +10,7 @@
 #include "agent/pod/sync_internal.h"
 #include "agent/request.h"
 #include "agent/runtime/cri_config.h"
+#include "agent/volumes/claims.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -543,9 +544,166 @@ static void long_waits_do_not_retain_previous_versions_of_a_pod(void **state)
     sync_world_run(step_probe);
 }
 
+enum { RESIZED_CONTAINERS = 20 };
+
+static void set_sized_pod(struct test *test, const char *ns, int count, const char *memory)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 16);
+    tt_buf_printf(&json,
+                  "{\"metadata\":{\"name\":\"p\",\"namespace\":\"%s\",\"uid\":\"%s\"},"
+                  "\"spec\":{\"containers\":[",
+                  ns, ns);
+    for (int i = 0; i < count; i++) {
+        tt_buf_printf(&json,
+                      "%s{\"name\":\"c%d\",\"image\":\"i:1\","
+                      "\"resources\":{\"limits\":{\"memory\":\"%s\"}}}",
+                      i > 0 ? "," : "", i, memory);
+    }
+    tt_buf_c(&json, "]}}");
+    sync_pod_changed(test->sync, tt_buf_view(&json));
+}
+
+/* Counts the containers of a pod that run with a memory limit of `mib` and have no step. */
+static size_t count_sized(const struct test *test, const char *uid, int64_t mib)
+{
+    const struct sync_pod *sp = tt_map_get(test->sync->pods, tt_str_c(uid));
+    size_t count = 0;
+    for (size_t i = 0; i < sp->container_count; i++) {
+        const struct sync_slot *slot = &sp->containers[i];
+        count += slot->actual.limits[TT_MEMORY] == mib << 20 && !sync_slot_busy(test->sync, slot);
+    }
+    return count;
+}
+
+static void step_resizes(struct test *test)
+{
+    if (test->phase == 0) {
+        set_sized_pod(test, "flood", RESIZED_CONTAINERS, "1Mi");
+        set_sized_pod(test, "shop", 1, "1Mi");
+        test->phase++;
+    } else if (test->phase == 1 && count_sized(test, "flood", 1) == RESIZED_CONTAINERS &&
+               count_sized(test, "shop", 1) == 1) {
+        test->sim.stalled = "flood";
+        set_sized_pod(test, "flood", RESIZED_CONTAINERS, "2Mi");
+        test->phase++;
+    } else if (test->phase == 2 && test->sim.hanging_count >= HEAVY_MAX) {
+        set_sized_pod(test, "shop", 1, "2Mi");
+        test->phase++;
+    } else if (test->phase == 3 && count_sized(test, "shop", 2) == 1) {
+        test->failed |= test->sim.hanging_count != HEAVY_MAX;
+        test->sim.stalled = NULL;
+        while (test->sim.hanging_count > 0) {
+            struct rt_call *call = test->sim.hanging[--test->sim.hanging_count];
+            call->done(call, NULL);
+        }
+        test->phase++;
+    } else if (test->phase == 4 && count_sized(test, "flood", 2) == RESIZED_CONTAINERS) {
+        sync_world_end(test);
+    }
+}
+
+static void concurrent_resizes_are_limited(void **state)
+{
+    (void)state;
+    sync_world_run(step_resizes);
+}
+
+enum { CLAIM_PODS = 15, CLAIM_JOBS_MAX = 8 };
+
+/* A job that occupies the lane until the test releases it. */
+static struct slow_lane {
+    struct claims *claims;
+    struct files_job job;
+    sem_t proceed;
+    bool is_released;
+} slow_lane;
+
+static int enter_lane(struct files_job *job, struct tt_err *err)
+{
+    (void)job, (void)err;
+    return slow_lane.is_released ? TT_OK : TT_EPENDING;
+}
+
+static int occupy_lane(struct files_job *job, struct tt_err *err)
+{
+    (void)job, (void)err;
+    while (sem_wait(&slow_lane.proceed) != 0) {
+    }
+    slow_lane.is_released = true;
+    return TT_OK;
+}
+
+static void lane_left(struct files_job *job, const struct tt_err *err)
+{
+    (void)job, (void)err;
+}
+
+static void open_slow_lane(struct test *test)
+{
+    const struct claims_config config = {.loop = test->loop,
+                                         .clock = &test->sim.clock,
+                                         .root = test->root,
+                                         .node_name = "n1",
+                                         .changed = sync_world_ignore};
+    slow_lane.claims = claims_new(&config);
+    claims_volume_changed(
+        slow_lane.claims, TT_STR("v"),
+        TT_STR("{\"metadata\":{\"name\":\"v\"},\"spec\":{\"claimRef\":{\"namespace\":\"flood\","
+               "\"name\":\"c\"},\"local\":{\"path\":\"volumes/v\"},\"nodeAffinity\":{\"required\":"
+               "{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":\"kubernetes.io/hostname\","
+               "\"operator\":\"In\",\"values\":[\"n1\"]}]}]}}},\"status\":{\"phase\":\"Bound\"}}"));
+    test->sync->config.claims = slow_lane.claims;
+    test->sync->config.limits.pods = 110;
+    test->sync->files.lane = claims_lane(slow_lane.claims);
+    slow_lane.job =
+        (struct files_job){.work = enter_lane, .lane_work = occupy_lane, .done = lane_left};
+    files_run(&test->sync->files, &slow_lane.job);
+}
+
+static void step_lane(struct test *test)
+{
+    if (test->phase == 0) {
+        open_slow_lane(test);
+        test->phase++;
+    } else if (test->phase == 1 && test->sync->files.lane->is_busy) {
+        for (int i = 1; i <= CLAIM_PODS; i++) {
+            TT_AUTO_FREE char *json = tt_xasprintf(
+                "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"flood\",\"uid\":\"u%d\"},"
+                "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}],\"volumes\":"
+                "[{\"name\":\"v\",\"persistentVolumeClaim\":{\"claimName\":\"c\"}}]}}",
+                i, i);
+            sync_pod_changed(test->sync, tt_str_c(json));
+        }
+        test->phase++;
+    } else if (test->phase == 2 && test->sync->steps >= CLAIM_JOBS_MAX) {
+        add_pod(test, "flood", 0); /* it has no claim, so it does not wait */
+        test->phase++;
+    } else if (test->phase == 3 && running(test, "flood0") != NULL &&
+               tt_list_empty(&test->sync->heavy)) {
+        test->failed |= test->sync->steps >= CLAIM_JOBS_MAX + HEAVY_MAX;
+        assert_int_equal(sem_post(&slow_lane.proceed), 0);
+        test->phase++;
+    } else if (test->phase == 4 && test->sim.starts == CLAIM_PODS + 1) {
+        sync_world_end(test);
+    }
+}
+
+/* Each waiting start holds the content of its pod's volumes. */
+static void few_starts_of_a_namespace_wait_for_the_lane(void **state)
+{
+    (void)state;
+    assert_int_equal(sem_init(&slow_lane.proceed, 0, 0), 0);
+    sync_world_run(step_lane);
+    claims_free(slow_lane.claims);
+    (void)sem_destroy(&slow_lane.proceed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(few_starts_of_a_namespace_wait_for_the_lane),
+        cmocka_unit_test(concurrent_resizes_are_limited),
         cmocka_unit_test(slow_starts_do_not_block_another_namespace),
         cmocka_unit_test(exited_containers_count_against_their_namespace),
         cmocka_unit_test(excess_containers_do_not_reject_another_namespace),

@@ -157,8 +157,10 @@ static bool sim_hangs(struct sim *sim, const struct rt_call *call)
         const struct sim_object *object = sim_find(sim, call->id);
         return call->grace_s >= SIM_ENDLESS_S && object != NULL && object->is_up;
     }
-    return call->verb == RT_PREPARE && sim->stalled != NULL &&
-           strcmp(call->namespace, sim->stalled) == 0;
+    const char *ns = call->verb == RT_PREPARE  ? call->namespace
+                     : call->verb == RT_RESIZE ? call->container->pod->namespace
+                                               : NULL;
+    return ns != NULL && sim->stalled != NULL && strcmp(ns, sim->stalled) == 0;
 }
 
 static void sim_run(struct sim *sim, struct rt_call *call)

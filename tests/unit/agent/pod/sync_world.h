@@ -51,7 +51,7 @@ struct sim {
     unsigned execs_at_stop; /* value of execs at the last container stop */
     int exec_code;          /* exit code of subsequent execs */
     bool execs_hang;        /* subsequent execs never complete */
-    const char *stalled;    /* namespace whose sandboxes are never created; may be NULL */
+    const char *stalled;    /* namespace whose new sandboxes and resizes hang; may be NULL */
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
     unsigned removals;     /* removal calls received */
