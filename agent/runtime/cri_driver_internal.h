@@ -23,7 +23,7 @@ struct cri_driver {
     struct tt_http_client *client;               /* owned; for calls that pods cannot prolong */
     struct tt_http_client *long_client;          /* owned; for calls that hold a share */
     struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
-    struct tt_http_client *event_client;         /* separate connection for the event stream */
+    struct tt_http_client *event_client;         /* for the event stream and the health poll */
     struct pull_records *records;                /* owned */
     struct cri_pruner *pruner;                   /* owned */
     struct devices *devices;                     /* borrowed; may be NULL */

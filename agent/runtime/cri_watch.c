@@ -1,7 +1,8 @@
 /* Monitors the runtime's health and events.
  *
  * Version is polled every few seconds, and each change in health is reported. Before reporting the
- * runtime as ready, the driver also fetches its CNI directories.
+ * runtime as ready, the driver also fetches its CNI directories. These calls have their own
+ * connection, because a timeout behind the calls for pods would make the node NotReady.
  *
  * While the runtime is ready, an event stream runs: GetContainerEvents if available (containerd
  * 1.7, CRI-O), otherwise containerd's own stream on the same socket. Events only trigger a relist,
@@ -135,8 +136,8 @@ static void fetch_dirs(struct cri_driver *driver)
     driver->version_call.done = dirs_done;
     struct tt_err err;
     tt_err_init(&err);
-    if (tt_unary_start(driver->client, &driver->version_call, CRI_RUNTIME "Status", &request.base,
-                       VERSION_MS, &err) == TT_OK) {
+    if (tt_unary_start(driver->event_client, &driver->version_call, CRI_RUNTIME "Status",
+                       &request.base, VERSION_MS, &err) == TT_OK) {
         driver->version_running = true;
     } else {
         report_unready(driver, &err);
@@ -182,8 +183,8 @@ static void poll_fired(struct tt_timer *timer)
     driver->version_call.ctx = driver;
     struct tt_err err;
     tt_err_init(&err);
-    if (tt_unary_start(driver->client, &driver->version_call, CRI_RUNTIME "Version", &request.base,
-                       VERSION_MS, &err) == TT_OK) {
+    if (tt_unary_start(driver->event_client, &driver->version_call, CRI_RUNTIME "Version",
+                       &request.base, VERSION_MS, &err) == TT_OK) {
         driver->version_running = true;
     } else {
         report_condition(driver, false, tt_err_cause(&err));

@@ -29,22 +29,26 @@ struct test {
     struct rt_call probes[PROBES], other_probe, removal;
     size_t accepted;
     bool is_list_oversized;
-    bool saw_probe, saw_removal, saw_header_limit; /* written by the runtime's thread */
+    bool saw_probe, saw_removal, saw_header_limit,
+        saw_version; /* written by the runtime's thread */
 };
 
-/* Reads requests until the other namespace's two calls have arrived, then disconnects. */
+/* Reads requests until the other namespace's two calls or a health check have arrived, then
+ * disconnects. */
 static void *serve(void *ctx)
 {
     struct test *test = ctx;
     struct pollfd fds[SOCKETS_MAX] = {{.fd = test->listener, .events = POLLIN}};
     nfds_t count = 1;
     char bytes[8192];
-    while (!(test->saw_probe && test->saw_removal) && poll(fds, count, HANG_MS) > 0) {
+    while (!(test->saw_probe && test->saw_removal) && !test->saw_version &&
+           poll(fds, count, HANG_MS) > 0) {
         for (nfds_t i = 1; i < count; i++) {
             ssize_t size = recv(fds[i].fd, bytes, sizeof bytes, MSG_DONTWAIT);
             struct tt_str text = tt_str(bytes, size > 0 ? (size_t)size : 0);
             test->saw_probe |= tt_str_find_str(text, TT_STR("other-probe")) >= 0;
             test->saw_removal |= tt_str_find_str(text, TT_STR("other-removal")) >= 0;
+            test->saw_version |= tt_str_find_str(text, TT_STR("\x0a\x02v1")) >= 0;
             fds[i].fd = size == 0 ? close(fds[i].fd) - 1 : fds[i].fd;
         }
         if (fds[0].revents != 0 && count < SOCKETS_MAX) {
@@ -236,9 +240,40 @@ static void the_runtime_is_told_the_size_limit_for_errors(void **state)
     assert_true(test->saw_header_limit);
 }
 
+static void ignore_condition(void *ctx, bool ready, const char *reason)
+{
+    (void)ctx, (void)ready, (void)reason;
+}
+
+static void start_removals(void *ctx)
+{
+    enum { REMOVALS = 300 }; /* more than the client has streams */
+    struct test *test = ctx;
+    const struct cri_driver_config config = {.endpoint = test->address.sun_path,
+                                             .root = test->root};
+    const struct rt_events events = {.condition = ignore_condition};
+    assert_int_equal(cri_driver_new(test->loop, &config, &test->driver, NULL), TT_OK);
+    for (size_t i = 0; i < REMOVALS; i++) {
+        struct rt_call *call = i == 0 ? &test->removal : &test->probes[i];
+        *call =
+            (struct rt_call){.verb = RT_REMOVE_CONTAINER, .id = "hangs", .done = done, .ctx = test};
+        assert_int_equal(rt_start(test->driver, call, NULL), TT_OK);
+    }
+    test->driver->ops->watch(test->driver, &events);
+}
+
+static void the_health_check_does_not_wait_behind_other_calls(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    run(test, start_removals, serve);
+    assert_true(test->saw_version);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_health_check_does_not_wait_behind_other_calls),
         cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
         cmocka_unit_test(an_oversized_image_list_does_not_prevent_a_pull),
         cmocka_unit_test(the_runtime_is_told_the_size_limit_for_errors),
