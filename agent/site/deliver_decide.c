@@ -323,3 +323,16 @@ bool deliver_is_ready(yyjson_val *object, char ret_missing[TT_MISSING_SIZE])
     (void)snprintf(ret_missing, TT_MISSING_SIZE, "%s", lag != NULL ? lag : ""); /* fits */
     return lag == NULL;
 }
+
+struct tt_str deliver_redact_rejection(int status, struct tt_str message)
+{
+    static const char *const denials[] = {" denied the request", " denied request"};
+    if (status == 400 || status == 422) {
+        return TT_STR("the site rejects the Secret as invalid, or as immutable");
+    }
+    for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++) {
+        ptrdiff_t at = tt_str_find_str(message, tt_str_c(denials[i]));
+        message = at >= 0 ? tt_str_head(message, (size_t)at + strlen(denials[i])) : message;
+    }
+    return message;
+}

@@ -43,5 +43,9 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
  * tt_object_is_ready, have no outdated observedGeneration, and not be terminating, Stalled or
  * Reconciling. */
 bool deliver_is_ready(yyjson_val *object, char ret_missing[TT_MISSING_SIZE]);
+/* Returns what the hub may learn of the `message` with which the site rejected a Secret with the
+ * HTTP `status`. Validation errors and the reasons of admission webhooks and policies can quote
+ * values, and a Placement's status repeats the message. The result is static or borrowed. */
+struct tt_str deliver_redact_rejection(int status, struct tt_str message);
 
 #endif

@@ -212,10 +212,10 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
         return true;
     }
     if (is_rejection(status, err)) {
-        /* A validation error may quote values, and the Placement's status repeats the message. */
-        bool is_hidden = is_kind(run, "", "secrets") && (status == 400 || status == 422);
-        reject(run, is_hidden ? "the site rejects the Secret as invalid, or as immutable"
-                              : tt_err_cause(err));
+        struct tt_str cause = tt_str_c(tt_err_cause(err));
+        TT_AUTO_FREE char *why = tt_str_xdup(
+            is_kind(run, "", "secrets") ? deliver_redact_rejection(status, cause) : cause);
+        reject(run, why);
         return false;
     }
     if (err->code != TT_ECANCELED && status != 409) {

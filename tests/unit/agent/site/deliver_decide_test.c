@@ -274,9 +274,30 @@ static void managed_keys_are_removed_in_linear_time(void **state)
     tt_kinds_unref(kinds);
 }
 
+static void the_rejection_of_a_secret_quotes_no_value(void **state)
+{
+    static const struct {
+        int status;
+        const char *message, *expected;
+    } rejections[] = {
+        {422, "data[k]: hunter2", "the site rejects the Secret as invalid, or as immutable"},
+        {403, "admission webhook \"w\" denied the request: hunter2 denied request",
+         "admission webhook \"w\" denied the request"},
+        {403, "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: hunter2",
+         "ValidatingAdmissionPolicy 'p' with binding 'b' denied request"},
+        {403, "secrets is forbidden: exceeded quota", "secrets is forbidden: exceeded quota"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rejections / sizeof rejections[0]; i++) {
+        TT_AUTO_FREE char *shown = tt_str_xdup(
+            deliver_redact_rejection(rejections[i].status, tt_str_c(rejections[i].message)));
+        assert_string_equal(shown, rejections[i].expected);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_rejection_of_a_secret_quotes_no_value),
         cmocka_unit_test(managed_keys_are_removed_in_linear_time),
         cmocka_unit_test(each_state_has_expected_action),
         cmocka_unit_test(metadata_that_the_hub_removes_from_data_is_removed),
