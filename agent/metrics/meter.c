@@ -66,7 +66,7 @@ static void copy_reading(struct meter *meter, enum meter_reading to, enum meter_
 static bool read_pod(struct meter *meter, const struct counters_host *host, uint64_t now_ns)
 {
     bool may_search = now_ns >= meter->search_ns;
-    bool is_known = meter->part_count > 0 && meter->part_count <= TT_METRICS_CONTAINERS_MAX;
+    bool is_known = meter->part_count > 0;
     meter->search_ns = may_search ? now_ns + SEARCH_RETRY_NS : meter->search_ns;
     for (size_t i = 0; is_known && i < meter->part_count; i++) {
         struct meter_part *part = &meter->parts[i];
@@ -82,7 +82,8 @@ static bool read_pod(struct meter *meter, const struct counters_host *host, uint
     meter->traffic[METER_CURRENT] = meter->sandbox_cgroup != NULL
                                         ? counters_read_pod_traffic(host, meter->sandbox_cgroup)
                                         : (struct traffic){0};
-    return is_known;
+    /* Eviction needs the counters even if a sample cannot hold them. */
+    return is_known && meter->part_count <= TT_METRICS_CONTAINERS_MAX;
 }
 
 static bool read_node(struct meter *meter, const struct counters_host *host)

@@ -202,10 +202,26 @@ static void the_node_excludes_idle_and_stolen_time(void **state)
     assert_int_equal(sample.rx_bytes_per_s, 100);
 }
 
+/* Eviction sums the containers of a pod that has no cgroup of its own. */
+static void all_containers_of_a_pod_without_samples_are_read(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_metrics sample;
+    put_v2(f, 9000, 0, 0);
+    for (int i = 0; i < TT_METRICS_CONTAINERS_MAX; i++) {
+        meter_add_part(f->meter, "app", "c1", 0);
+    }
+    assert_false(step(f, &sample));
+    assert_false(step(f, &sample));
+    const struct meter_part *last = &f->meter->parts[TT_METRICS_CONTAINERS_MAX];
+    assert_int_equal(last->counters[METER_CURRENT].memory_bytes, 7000);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(all_containers_of_a_pod_without_samples_are_read),
         TEST(cgroup_v2_yields_rates),
         TEST(cgroup_v1_of_the_systemd_driver_is_found),
         TEST(a_reset_counter_or_unreadable_container_is_unknown),
