@@ -325,6 +325,9 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
         }
+        if (tt_pass_is_full(rec->pass)) {
+            return TT_FAIL(err, TT_EBUSY, "more dependents will be handled in the next pass");
+        }
         if (rec->orphan) {
             return drop_references(rec->pass, dependent, &rec->uid, 1, err);
         }

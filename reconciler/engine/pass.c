@@ -342,7 +342,8 @@ bool tt_pass_is_full(const struct tt_pass *pass)
 {
     size_t largest = WRITE_OVERHEAD + 2 * TT_KEY_SIZE_MAX + TT_OBJECT_GROWN_MAX;
     return pass->write_count == TT_PASS_WRITES_MAX ||
-           (pass->write_count > 0 && pass->write_size + largest > TT_PASS_SIZE_MAX);
+           (pass->write_count > 0 &&
+            (pass->write_size + largest > TT_PASS_SIZE_MAX || pass_capacity_lacks_memory(pass)));
 }
 
 static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
@@ -437,6 +438,9 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
     if (pass->admission_scanned_size >=
         (uint64_t)TT_ADMISSION_SCANNED_SIZE_MAX * (pass->write_count > 0 ? 1 : 2)) {
         return TT_FAIL(err, TT_EBUSY, "the pass has spent its budget for scans in admission");
+    }
+    if (pass_capacity_lacks_memory(pass) && pass_capacity_has_grown(pass)) {
+        return TT_FAIL(err, TT_EBUSY, "the pass has spent its memory for admission");
     }
     int r = tt_reviews_begin_object(pass->reviews, pass->write_count > 0, &left, err);
     if (r != TT_OK) {

@@ -234,7 +234,7 @@ void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
  * second write of a key fails with TT_EINVALID, except that tt_pass_create returns TT_EBUSY. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 /* Reports whether the pass's transaction is so close to its count or size limit that the next write
- * could fail with TT_EBUSY. Use it where a pass must not end between two writes. */
+ * could fail with TT_EBUSY, or has writes and half its arena is used. Use it between objects. */
 bool tt_pass_is_full(const struct tt_pass *pass);
 /* Returns the possibly generated name in the latest write, which must exist and be of an object. */
 struct tt_str tt_pass_written_name(const struct tt_pass *pass);

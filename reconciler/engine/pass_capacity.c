@@ -100,6 +100,20 @@ void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
     }
 }
 
+bool pass_capacity_lacks_memory(const struct tt_pass *pass)
+{
+    return tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 2;
+}
+
+bool pass_capacity_has_grown(const struct tt_pass *pass)
+{
+    size_t i = 0;
+    while (i < pass->write_count && pass->writes[i].growth == 0) {
+        i++;
+    }
+    return i < pass->write_count;
+}
+
 int tt_pass_check_memory(struct tt_pass *pass, int r, struct tt_err *err)
 {
     if (tt_arena_failure_count(pass->arena) == 0 &&

@@ -28,6 +28,11 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
  * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
+/* Reports whether the pass has used half of its arena. The rest is for one more large object. */
+bool pass_capacity_lacks_memory(const struct tt_pass *pass);
+/* Reports whether an admitted write of the pass creates or enlarges an object. Unlike a row or a
+ * status, such a write ensures that the next pass has less to admit. */
+bool pass_capacity_has_grown(const struct tt_pass *pass);
 /* Returns TT_ETOOLARGE and discards the pass's Events if an allocation in its arenas has failed
  * since it began or was last discarded. Otherwise returns `r`, the result of the pass so far.
  * tt_controller_reconcile applies it to every pass, because a caller may have mistaken the failure

@@ -486,6 +486,12 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
             balancer_address_error(rec->view.root, tt_view_str(view, "spec.address"));
         server.is_allowed = server.address_error == NULL;
     }
+    if (rec->updates_backends && tt_pass_is_full(rec->pass)) {
+        return TT_FAIL(err, TT_EBUSY, "more backends will be updated in the next pass");
+    }
+    if (rec->updates_backends && tt_arena_used(rec->pass->arena) > TT_PASS_ARENA_MAX / 2) {
+        return TT_OK; /* large backends have failed to update */
+    }
     if (server.is_allowed || server.actual != NULL) {
         return visit_member(rec, &server, err);
     }
@@ -496,8 +502,7 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
         rec->attached += server.is_attached;
         return TT_OK;
     }
-    bool has_room = tt_arena_used(rec->pass->arena) < TT_PASS_ARENA_MAX / 2;
-    return has_room ? reconcile_or_report(rec, &server, err) : TT_OK;
+    return reconcile_or_report(rec, &server, err);
 }
 
 static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_err *err)

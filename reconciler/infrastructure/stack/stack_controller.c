@@ -65,10 +65,8 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
 {
-    const struct tt_pass *pass = stack->pass;
-    bool is_full = pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX ||
-                   tt_pass_is_full(pass) ||
-                   (pass->write_count > 0 && tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 2);
+    bool is_full = stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX ||
+                   tt_pass_is_full(stack->pass);
     return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
 }
 

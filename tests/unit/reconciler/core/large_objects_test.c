@@ -178,6 +178,48 @@ static void create_dependent(struct world *world, const char *ns, const char *na
     world_settle(world);
 }
 
+static void pad(struct tt_object *object)
+{
+    TT_AUTO_FREE char *text = tt_xasprintf("%0*d", 900000, 0);
+    assert_true(tt_json_set_str(object->doc, object->root, "data.a", tt_str_c(text)));
+}
+
+static void block_owner(struct tt_object *dependent)
+{
+    yyjson_mut_val *references = tt_json_mut_get(dependent->root, "metadata.ownerReferences");
+    assert_true(tt_json_set(dependent->doc, yyjson_mut_arr_get_first(references),
+                            "blockOwnerDeletion", yyjson_mut_true(dependent->doc)));
+}
+
+static void delete_in_foreground(struct tt_object *owner)
+{
+    const struct tt_deletion_options options = {.grace_seconds = -1,
+                                                .propagation = TT_PROPAGATE_FOREGROUND};
+    enum tt_deletion deletion;
+    assert_int_equal(tt_object_prepare_delete(owner, &options, &deletion, NULL), TT_OK);
+}
+
+static void a_large_owner_is_deleted_in_the_foreground(void **state)
+{
+    const struct tt_object_ref owner = world_ref("", "configmaps", "shop", "owner");
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_gc_controller_new(100));
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+        create_dependent(world, "shop", name);
+        world_edit(world, world_ref("", "configmaps", "shop", name), block_owner);
+    }
+    world_run(world);
+    world_edit(world, owner, pad);
+    world_edit(world, owner, delete_in_foreground);
+    world_run(world);
+    world->now_ms += WORLD_SOON_MS;
+    world_run(world);
+    assert_false(exists(world, owner));
+    world_free(world);
+}
+
 static void a_full_index_of_owners_recovers(void **state)
 {
     struct world *world = world_new();
@@ -272,6 +314,7 @@ int main(void)
         cmocka_unit_test(a_controller_cannot_create_a_pod_without_room_for_its_status),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
+        cmocka_unit_test(a_large_owner_is_deleted_in_the_foreground),
         cmocka_unit_test(a_full_index_of_owners_recovers),
         cmocka_unit_test(a_terminating_dependent_is_indexed_when_there_is_room),
         cmocka_unit_test(a_deleted_event_leaves_the_queue),

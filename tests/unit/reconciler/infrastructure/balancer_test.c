@@ -1,5 +1,6 @@
 /* Tests what delays the deletion of a load balancer and its backends, and for how long. The test
  * acts as HAProxy. */
+#include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/large.h"
@@ -132,6 +133,39 @@ static struct world *shared_world(void)
                  "\"backend\":\"web\",\"namespaces\":[\"*\"]}}");
     world_settle(world);
     return world;
+}
+
+/* Adds many values in little text, so that the pass's memory is exhausted before its transaction is
+ * full. */
+static void add_managed_fields(struct tt_object *object)
+{
+    yyjson_mut_val *values = yyjson_mut_arr(object->doc);
+    for (size_t i = 0; i < 100000; i++) {
+        assert_true(yyjson_mut_arr_add_int(object->doc, values, 0));
+    }
+    assert_true(tt_json_set(object->doc, object->root, "metadata.managedFields",
+                            TT_JSON_BUILD(object->doc, "[{fieldsV1: {a: %}}]", TT_IN(values))));
+}
+
+static void large_allowed_backends_are_updated_in_several_passes(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    for (char name[] = "a"; name[0] <= 'h'; name[0]++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{"
+                         "\"loadBalancer\":\"lb\",\"address\":\"10.0.0.1\",\"port\":80}}",
+                         name);
+        world_create(world, INFRA "/v1", "LoadBalancerBackend", "a", json);
+        world_edit(world, world_ref(INFRA, "loadbalancerbackends", "a", name), add_managed_fields);
+    }
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("lb"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL),
+                     TT_EBUSY);
+    assert_true(tt_pass_has_written(pass, TT_STR("o/" INFRA "/loadbalancerbackends/a/a")));
+    tt_pass_free(pass);
+    world_free(world);
 }
 
 static void add_backends(struct world *world)
@@ -381,6 +415,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
+        cmocka_unit_test(large_allowed_backends_are_updated_in_several_passes),
         cmocka_unit_test(conflicts_of_one_namespace_do_not_block_others),
         cmocka_unit_test(unchanged_backends_take_no_memory_of_the_pass),
         cmocka_unit_test(servers_are_divided_among_namespaces),

@@ -468,6 +468,26 @@ static void stateful_set_delays_the_replacement_of_a_young_pod(void **state)
     assert_int_equal(count_events(world, "SuccessfulCreate"), 3);
 }
 
+/* Admission parses the parameters again for each pod, in the pass's arena. */
+static void policy_with_large_parameters_does_not_prevent_a_scale_up(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *params =
+        tt_xasprintf("{'metadata':{'name':'x'},'data':{'a':'%0*d'}}", 500000, 0);
+    create(world, "v1", "ConfigMap", NS, params);
+    create(world, ADMISSION "/v1", "ValidatingAdmissionPolicy", "",
+           SPEC("'paramKind':{'apiVersion':'v1','kind':'ConfigMap'},'failurePolicy':'Ignore',"
+                "'matchConstraints':{'resourceRules':[{'apiGroups':[''],'apiVersions':['*'],"
+                "'operations':['CREATE'],'resources':['pods']}]},"
+                "'validations':[{'expression':'has(params.data.a)'}]"));
+    create(world, ADMISSION "/v1", "ValidatingAdmissionPolicyBinding", "",
+           SPEC("'policyName':'x','validationActions':['Deny'],"
+                "'paramRef':{'name':'x','parameterNotFoundAction':'Deny'}"));
+    create(world, "apps/v1", "ReplicaSet", NS, SPEC("'replicas':50," TEMPLATE));
+    run(world, 1);
+    assert_int_equal(pods(world), 50);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -486,6 +506,7 @@ int main(void)
         TEST(cron_job_does_not_replace_a_denied_job),
         TEST(denied_pod_does_not_freeze_the_status),
         TEST(denied_set_is_reported_and_keeps_the_old_pods),
+        TEST(policy_with_large_parameters_does_not_prevent_a_scale_up),
         TEST(pod_that_leaves_the_selector_is_not_created),
         TEST(replica_set_backs_off_while_new_pods_fail),
         TEST(stateful_set_delays_the_replacement_of_a_young_pod),
