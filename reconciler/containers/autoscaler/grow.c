@@ -24,6 +24,7 @@ enum {
     PODS_PER_NAMESPACE_MAX = 256,
     DAEMONS_MAX = 256,
     NEW_NODES_MAX = 512,
+    SCRATCH_CHUNK = 16 << 10,
     NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
     WORK_MAX = 4000000,       /* node evaluations per pass */
     CHOICES_MAX = 4,          /* pools from which a pass picks one to grow */
@@ -194,6 +195,22 @@ static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *er
     return r == TT_OK ? use_template(growth->scaler->pass, view, err) : r;
 }
 
+/* Checks that the pod's claims are usable, and sets *ret_is_pinned if they tie it to a node. Reads
+ * them in a scratch arena, because large ones would leave no memory for other namespaces. */
+static bool check_claims(struct tt_pass *pass, struct tenant *tenant, const struct tt_view *pod,
+                         bool *ret_is_pinned)
+{
+    struct tt_arena *arena = pass->arena;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
+    struct claims claims;
+    pass->arena = scratch;
+    int r = claims_of_pod(pass, pod, &claims, NULL);
+    pass->arena = arena;
+    tenant->arena_size += tt_arena_used(scratch);
+    *ret_is_pinned = claims.node.len > 0;
+    return r == TT_OK && claims.problem == NULL;
+}
+
 /* Adds a pod unless a new node cannot help it. As in Kubernetes' cluster autoscaler, a priority
  * below -10 marks a pod that only fills spare capacity. A pod whose terms take more than one step
  * to match waits for a later pass, so that all placements of a pass use the same counts. */
@@ -201,8 +218,8 @@ static void add_pod(struct growth *growth, struct pod_info *info)
 {
     struct tt_pass *pass = growth->scaler->pass;
     struct movable *pod = &growth->pods[growth->pod_count];
-    struct claims claims;
     size_t budget = MATCH_STEP_BUDGET;
+    bool is_pinned = false;
     struct tenant *tenant = tenant_of(growth, info->ns);
     charge(growth, NULL);
     if (info->nominee != NULL || info->is_daemon ||
@@ -210,13 +227,13 @@ static void add_pod(struct growth *growth, struct pod_info *info)
         !afford(tenant, &tenant->pod_size, tt_version_get(pass->version, info->key),
                 TENANT_SIZE_MAX) ||
         movable_load(pass, info, pod, NULL) != TT_OK ||
-        claims_of_pod(pass, &pod->view, &claims, NULL) != TT_OK || claims.problem != NULL) {
+        !check_claims(pass, tenant, &pod->view, &is_pinned)) {
         charge(growth, tenant);
         return;
     }
     if (info->priority < -10) {
         notify(growth, pod, false, "the pod's priority is below -10");
-    } else if (claims.node.len > 0) {
+    } else if (is_pinned) {
         notify(growth, pod, false, "the pod needs a volume on an existing node");
     } else if (counted_pod_match(&info->counted, &budget)) {
         growth->pod_count++;

@@ -99,7 +99,8 @@ struct movable {
     struct tt_view view;
     struct pod_info *info; /* borrowed from the cache */
 };
-/* Reports whether the pass has used so much of its arena that it should load no more pods. */
+/* Reports whether the pass has used so much memory, in its arena or to admit evictions, that it
+ * should load no more pods. */
 bool movable_lacks_memory(const struct tt_pass *pass);
 /* Fills *ret_pod with the cached pod `info` and its stored object, parsed in the pass's arena.
  * Returns TT_ENOTFOUND if the pod is not in the store. */

@@ -5,7 +5,7 @@
 
 bool movable_lacks_memory(const struct tt_pass *pass)
 {
-    return tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 4;
+    return tt_arena_used(pass->arena) + pass->admission_scanned_size > TT_PASS_ARENA_MAX / 4;
 }
 
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,

@@ -3,23 +3,28 @@
 
 #include "reconciler/engine/deputy.h"
 
-static bool admit(struct tt_pass *pass, const struct tt_view *pod,
+enum { SCRATCH_CHUNK = 16 << 10 };
+
+/* Admits an eviction in `scratch`. Admission parses all budgets of the pod's namespace, which in
+ * the pass's arena could fail the pass for the other namespaces on the node. */
+static bool admit(struct tt_pass *pass, const struct tt_view *pod, struct tt_arena *scratch,
                   struct tt_admission *ret_admission, struct tt_object *ret_object)
 {
-    *ret_admission = (struct tt_admission){.version = pass->version,
-                                           .arena = pass->arena,
-                                           .kinds = pass->kinds,
-                                           .now_ms = pass->now_ms};
-    return tt_pass_check_protection(pass, pod, NULL) == TT_OK &&
-           tt_pass_edit(pass, pod, ret_object, NULL) == TT_OK &&
-           tt_admit_eviction(ret_admission, ret_object, NULL) == TT_OK;
+    *ret_admission = (struct tt_admission){
+        .version = pass->version, .arena = scratch, .kinds = pass->kinds, .now_ms = pass->now_ms};
+    bool is_admitted = tt_pass_check_protection(pass, pod, NULL) == TT_OK &&
+                       tt_pass_edit(pass, pod, ret_object, NULL) == TT_OK &&
+                       tt_admit_eviction(ret_admission, ret_object, NULL) == TT_OK;
+    pass->admission_scanned_size += tt_arena_used(scratch);
+    return is_admitted;
 }
 
 bool tt_pass_may_evict(struct tt_pass *pass, const struct tt_view *pod)
 {
     struct tt_admission admission;
     struct tt_object object;
-    return admit(pass, pod, &admission, &object);
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
+    return admit(pass, pod, scratch, &admission, &object);
 }
 
 static bool can_charge(const struct tt_pass *pass, struct tt_str key)
@@ -55,8 +60,9 @@ int tt_pass_evict(struct tt_pass *pass, const struct tt_view *pod, bool *ret_is_
     enum tt_deletion deletion = TT_DELETION_UNCHANGED;
     struct tt_admission admission;
     struct tt_object object;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     *ret_is_evicted = false;
-    if (!admit(pass, pod, &admission, &object) ||
+    if (!admit(pass, pod, scratch, &admission, &object) ||
         (admission.extra_op_count > 0 && !can_charge(pass, admission.extra_ops[0].key))) {
         return TT_OK;
     }
@@ -66,6 +72,11 @@ int tt_pass_evict(struct tt_pass *pass, const struct tt_view *pod, bool *ret_is_
     }
     if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
         return r;
+    }
+    struct tt_str *budget = &admission.extra_ops[0].value.bytes; /* it must outlive `scratch` */
+    if (admission.extra_op_count > 0 &&
+        (budget->ptr = tt_arena_strndup(pass->arena, budget->ptr, budget->len)) == NULL) {
+        return TT_TOO_LARGE(err, "the disruption budget");
     }
     r = deletion == TT_DELETION_REMOVE ? tt_pass_remove(pass, pod, err)
                                        : tt_pass_replace(pass, pod, &object, err);

@@ -4,7 +4,9 @@
 
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/engine/eviction/pass_evict.h"
 #include "store/pause.h"
+#include "tests/unit/reconciler/large.h"
 
 #define INFRA "infra.tutti.dev"
 #define POOL  world_ref(INFRA, "serverpools", "kube-system", "p")
@@ -177,6 +179,54 @@ static void the_time_to_join_restarts_at_a_resume(void **state)
     assert_true(removes_late_member(world));
 }
 
+static void start_pod(struct tt_object *pod)
+{
+    assert_true(tt_json_set_str(pod->doc, pod->root, "status.phase", TT_STR("Running")));
+}
+
+static void large_disruption_budgets_do_not_fail_the_pool(void **state)
+{
+    struct world *world = *state;
+    add_pod(world, "p", "", "\"nodeName\":\"n0\",");
+    world_edit(world, world_ref("", "pods", "default", "p"), start_pod);
+    large_create(world, "policy/v1", "PodDisruptionBudget",
+                 world_ref("policy", "poddisruptionbudgets", "default", ""),
+                 "},\"spec\":{\"minAvailable\":1}}");
+    reconcile_pool(world, 1);
+    assert_true(pool_contains(world, "\"underused\""));
+    assert_false(pool_contains(world, "\"draining\""));
+}
+
+static void allow_disruption(struct tt_object *budget)
+{
+    assert_true(
+        tt_json_set(budget->doc, budget->root, "status",
+                    TT_JSON_BUILD(budget->doc, "{observedGeneration: %, disruptionsAllowed: %}",
+                                  TT_IN((int64_t)1), TT_IN((int64_t)1))));
+}
+
+static void an_eviction_is_charged_to_its_budget(void **state)
+{
+    const struct tt_object_ref pod = world_ref("", "pods", "default", "p");
+    const struct tt_object_ref budget = world_ref("policy", "poddisruptionbudgets", "default", "b");
+    struct world *world = *state;
+    struct tt_view view;
+    bool is_evicted = false;
+    add_pod(world, "p", "", "\"nodeName\":\"n0\",");
+    world_edit(world, pod, start_pod);
+    world_create(world, "policy/v1", "PodDisruptionBudget", "default",
+                 "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"minAvailable\":0,\"selector\":{}}}");
+    world_edit(world, budget, allow_disruption);
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &pod, &view, NULL), 0);
+    assert_int_equal(tt_pass_evict(pass, &view, &is_evicted, NULL), 0);
+    assert_true(is_evicted);
+    world_commit(world, pass);
+    TT_AUTO(tt_pass) after = world_pass(world);
+    assert_int_equal(tt_pass_get(after, &budget, &view, NULL), 0);
+    assert_non_null(tt_json_get(view.root, "status.disruptedPods.p"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -184,6 +234,8 @@ int main(void)
     const struct CMUnitTest tests[] = {TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
                                        TEST(a_claimed_volume_keeps_its_node),
                                        TEST(a_new_volume_cancels_a_drain),
+                                       TEST(an_eviction_is_charged_to_its_budget),
+                                       TEST(large_disruption_budgets_do_not_fail_the_pool),
                                        TEST(data_without_an_object_keeps_its_node),
                                        TEST(a_node_without_an_owner_keeps_a_member_with_volumes),
                                        TEST(the_time_to_join_restarts_at_a_resume)};

@@ -5,7 +5,9 @@
 #include <stdio.h>
 
 #include "lib/json/build.h"
+#include "model/kinds/storage/volume.h"
 #include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/large.h"
 
 #define INFRA "infra.tutti.dev"
 #define TEMPLATE(location, cpu)                                                                    \
@@ -35,13 +37,14 @@ static void reconcile_growth(struct world *world)
     world_commit(world, pass);
 }
 
-/* Asserts the pool's size and requested location (-1: none) after one pass for four pods. */
-static void check_growth(int pod_cpu, int64_t replicas, int64_t location)
+/* Asserts the pool's size and requested location (-1: none) after one pass for four pods. Frees
+ * the world. */
+static void check_growth(struct world *world, int pod_cpu, int64_t replicas, int64_t location)
 {
-    struct world *world = world_new();
     const struct tt_object_ref ref = world_ref(INFRA, "serverpools", "a", "p");
     struct tt_view view;
     world_add(world, tt_scheduler_controller_new());
+    world_show_all(world);
     for (int i = 0; i < 4; i++) {
         char json[256];
         (void)snprintf(json, sizeof json,
@@ -65,13 +68,30 @@ static void check_growth(int pod_cpu, int64_t replicas, int64_t location)
 static void pool_spreads_the_members_if_all_locations_fit(void **state)
 {
     (void)state;
-    check_growth(2, 5, -1);
+    check_growth(world_new(), 2, 5, -1);
 }
 
 static void suitable_location_with_the_fewest_members_is_requested(void **state)
 {
     (void)state;
-    check_growth(3, 2, 2);
+    check_growth(world_new(), 3, 2, 2);
+}
+
+#define VOLUME(n) "{\"name\":\"v" #n "\",\"persistentVolumeClaim\":{\"claimName\":\"" #n "\"}}"
+
+static void large_claims_of_another_namespace_do_not_prevent_growth(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    large_create(world, "v1", "PersistentVolumeClaim",
+                 world_ref("", "persistentvolumeclaims", "default", ""),
+                 ",\"annotations\":{\"" TT_VOLUME_SELECTED_NODE "\":\"none\"}},\"spec\":{"
+                 "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
+                 "\"storage\":\"1Gi\"}}}}");
+    add_pod(world, "p", "",
+            "\"volumes\":[" VOLUME(0) "," VOLUME(1) "," VOLUME(2) "," VOLUME(3) "," VOLUME(
+                4) "," VOLUME(5) "],");
+    check_growth(world, 2, 5, -1);
 }
 
 static void add_joining_member(struct tt_object *pool)
@@ -126,6 +146,7 @@ static void incomplete_matching_does_not_add_a_second_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(large_claims_of_another_namespace_do_not_prevent_growth),
         cmocka_unit_test(pool_spreads_the_members_if_all_locations_fit),
         cmocka_unit_test(suitable_location_with_the_fewest_members_is_requested),
         cmocka_unit_test(incomplete_matching_does_not_add_a_second_node)};
