@@ -11,6 +11,7 @@
 
 enum { KEY_SIZE_MAX = 512, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, NESTING_MAX = 32 };
 enum { SUMMARY_SIZE_MAX = 512, INITIAL_CAPACITY = 16, LISTED_MAX = 50 };
+enum { ARENA_USED_MAX = 48 << 20 };
 enum { STEPS_MAX = 1 << 25, BISECTION_STEPS = 8, TERM_STEPS = 4 };
 
 struct search {
@@ -55,12 +56,20 @@ static bool is_pool_member(yyjson_val *object)
     return tt_str_eq_c(tt_json_get_str(owner, "kind"), "ServerPool");
 }
 
+/* Reports whether the list may grow by `size` bytes. The caller needs the rest of its arena to
+ * report a list that is too large, and a failed allocation would fail a controller's pass. */
+static bool has_room(const struct search *search, size_t size)
+{
+    return tt_arena_used(search->query->arena) + size <= ARENA_USED_MAX;
+}
+
 static struct tt_schedule_target *add_target(struct search *search)
 {
     struct tt_schedule_targets *found = &search->found;
     if (found->count == search->capacity) {
         search->capacity = search->capacity * 2 + INITIAL_CAPACITY;
-        void *items = tt_arena_alloc(search->query->arena, search->capacity * sizeof *found->items);
+        size_t size = search->capacity * sizeof *found->items;
+        void *items = has_room(search, size) ? tt_arena_alloc(search->query->arena, size) : NULL;
         if (items == NULL) {
             return NULL;
         }
@@ -79,7 +88,8 @@ static int summarize(struct search *search, const struct tt_scaling_kind *kind, 
     bool has_stack = stack.len > 0 && tt_str_cut(&stack, '/', &ns) && tt_str_eq(ns, query->ns);
     const char *copy =
         has_stack && stack.len > 0 ? tt_arena_strndup(query->arena, stack.ptr, stack.len) : "";
-    struct tt_schedule_target *target = copy != NULL ? add_target(search) : NULL;
+    struct tt_schedule_target *target =
+        copy != NULL && has_room(search, 0) ? add_target(search) : NULL;
     if (target == NULL) {
         return TT_TOO_LARGE(err, "the list of targets");
     }

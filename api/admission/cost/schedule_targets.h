@@ -43,7 +43,7 @@ struct tt_schedule_targets {
 /* Lists the objects in query->ns that the Schedule's selectors match, and those that selected
  * Stacks manage, directly or through nested Stacks. Considers only the kinds in tt_scaling_kinds,
  * such as Deployments and Servers. Omits the members of a ServerPool, which the pool stops. Returns
- * TT_ETOOLARGE if matching the selectors takes too many steps. */
+ * TT_ETOOLARGE if matching the selectors takes too many steps, or the list too much memory. */
 int tt_schedule_find_targets(const struct tt_schedule_query *query,
                              struct tt_schedule_targets *ret_targets,
                              struct tt_err *err) TT_MUST_USE;

@@ -1,5 +1,6 @@
 /* Tests the limit on the work that the selectors of a Schedule or a Budget can cause. */
 #include "lib/json/build.h"
+#include "model/patch/three_way.h"
 #include "reconciler/cost/cost.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -84,6 +85,36 @@ static void costly_selectors_are_reported(void **state)
     world_add(world, tt_schedule_controller_new());
     world_add(world, tt_budget_controller_new());
     world_settle(world);
+    assert_limit_exceeded(world, "schedules");
+    assert_limit_exceeded(world, "budgets");
+    world_free(world);
+}
+
+static void a_list_of_targets_that_exceeds_the_memory_is_reported(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    spend_money(world);
+    for (int i = 0; i < 36; i++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"w%d\",\"annotations\":{\"" TT_STACK_ANNOTATION
+                         "\":\"dev/%0*d\"}},\"spec\":{\"provider\":\"lab\"}}",
+                         i, 250000, 0);
+        world_create(world, "infra.tutti.dev/v1", "Server", "dev", json);
+    }
+    create_owner(world, "Schedule",
+                 "\"timeZone\":\"UTC\",\"windows\":[{\"start\":\"08:00\",\"end\":\"18:00\"}]");
+    create_owner(world, "Budget", "\"amount\":0.01");
+    world_add(world, tt_schedule_controller_new());
+    world_add(world, tt_budget_controller_new());
+    for (size_t i = 1; i <= 2; i++) {
+        struct tt_pass *pass = world_pass_for(world, i, TT_STR("dev/s"));
+        struct tt_err err;
+        tt_err_init(&err);
+        assert_non_null(tt_arena_alloc(pass->arena, 56 << 20)); /* replaces 230 more Servers */
+        assert_int_equal(tt_controller_reconcile(world->controllers[i], pass, pass->key, &err), 0);
+        world_commit(world, pass);
+    }
     assert_limit_exceeded(world, "schedules");
     assert_limit_exceeded(world, "budgets");
     world_free(world);
@@ -174,6 +205,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(costly_selectors_are_reported),
+        cmocka_unit_test(a_list_of_targets_that_exceeds_the_memory_is_reported),
         cmocka_unit_test(a_schedule_over_the_limit_keeps_its_stops_until_they_end),
         cmocka_unit_test(instance_targets_share_a_limit_on_scans),
     };
