@@ -1,7 +1,7 @@
 /* Monitors the runtime's health and events.
  *
  * Version is polled every few seconds, and each change in health is reported. Before reporting the
- * runtime as ready, the driver also fetches its CNI directories. These calls have their own
+ * runtime as ready, the driver also fetches its CNI directories. These calls use the event stream's
  * connection, because a timeout behind the calls for pods would make the node NotReady.
  *
  * While the runtime is ready, an event stream runs: GetContainerEvents if available (containerd

@@ -140,8 +140,8 @@ static void observe_primary(struct tt_controller *controller, const struct tt_ch
             update(controller->primary_keys, TT_STR(ALL_TERM), tt_buf_view(&key));
         }
     }
-    /* A deletion ends the delay of a key regardless of the predicate. The keys of deleted objects,
-     * which no store share limits, would otherwise accumulate. */
+    /* A deletion ends the delay of a key regardless of the predicate. The keys of deleted objects
+     * would otherwise fill their namespace's share of the queue. */
     if (enqueues ||
         (change->item == NULL && tt_key_queue_has(observer->queue, tt_buf_view(&key)))) {
         tt_observe_add(observer, tt_buf_view(&key), 0);
