@@ -130,7 +130,6 @@ struct compiler {
     struct tt_arena *arena; /* borrowed */
     yyjson_mut_val *root;
     struct schema_rules *rules; /* output */
-    bool is_full;               /* the arena is full */
 };
 
 /* Compiles an expression so that it reads values as their schema declares them, such as a
@@ -174,7 +173,6 @@ static void compile_rule_sets(void *ctx, yyjson_mut_val *schema)
         struct schema_rule_set *set = &compiler->rules->items[compiler->rules->count++];
         *set = (struct schema_rule_set){.schema = schema};
         set->items = tt_arena_alloc(compiler->arena, count * sizeof *set->items);
-        compiler->is_full |= set->items == NULL;
         yyjson_mut_arr_foreach(list, i, n, source)
         {
             if (set->items != NULL) {
@@ -196,7 +194,7 @@ bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                           struct schema_rules *ret_rules)
 {
     struct compiler compiler = {.arena = arena, .root = schema, .rules = ret_rules};
-    size_t count = 0;
+    size_t count = 0, failure_count = tt_arena_failure_count(arena);
     count_rule_sets(&count, schema);
     *ret_rules = (struct schema_rules){.count = 0};
     if (count == 0) {
@@ -208,7 +206,7 @@ bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
     }
     compile_rule_sets(&compiler, schema);
     qsort(ret_rules->items, ret_rules->count, sizeof *ret_rules->items, by_schema);
-    return !compiler.is_full;
+    return tt_arena_failure_count(arena) == failure_count; /* or a rule may be missing */
 }
 
 /* ---- evaluation ---- */

@@ -451,7 +451,9 @@ yyjson_mut_val *schema_old_item(yyjson_mut_arr_iter *at, yyjson_mut_val *item, y
             next = yyjson_mut_arr_iter_next(at);
         }
         if (is_same_entry(next, item, keys, work)) {
-            return next;
+            /* Duplicates match the same old item, so its excess size is charged each time. */
+            uint64_t weight = schema_weight(next);
+            return deduct(work, weight - tt_u64_min(weight, schema_weight(item))) ? next : NULL;
         }
     }
     return NULL;

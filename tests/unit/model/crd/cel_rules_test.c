@@ -244,6 +244,36 @@ static void compiling_rules_is_bounded(void **state)
     assert_true(tt_arena_used(arena) < 256 << 10);
 }
 
+static void full_arena_drops_no_rule(void **state)
+{
+    yyjson_mut_val *schema = parse(*state, "{\"type\":\"string\",\"x-kubernetes-validations\":[{"
+                                           "\"rule\":\"self == 'a' || self == 'b'\"}]}");
+    bool is_compiled = false;
+    for (size_t size = 64; !is_compiled; size += 64) {
+        TT_AUTO(tt_arena) small = tt_arena_new(64, size);
+        struct schema_rules rules;
+        is_compiled = schema_rules_compile(small, schema, &rules);
+        assert_true(!is_compiled || rules.items[0].items[0].rule != NULL);
+    }
+}
+
+/* Each duplicate is compared with the same large old item. */
+static void comparing_an_old_item_is_charged(void **state)
+{
+    struct tt_arena *arena = *state;
+    struct tt_issues causes;
+    yyjson_mut_val *schema =
+        parse(arena, "{\"x-kubernetes-list-type\":\"map\",\"x-kubernetes-list-map-keys\":[\"k\"],"
+                     "\"items\":{}}");
+    yyjson_mut_val *old = parse(arena, tt_arena_printf(arena, "[{\"k\":1,\"%064000d\":1}]", 0));
+    uint64_t work = 2500;
+    tt_issues_init(&causes, arena);
+    assert_true(schema_value_check(&causes, schema, parse(arena, "[{\"k\":1}]"), old, NULL, &work));
+    assert_false(schema_value_check(&causes, schema, parse(arena, "[{\"k\":1},{\"k\":1}]"), old,
+                                    NULL, &work));
+    assert_cause(&causes, "exceeds the cost budget", "duplicates");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +281,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(all_rules_share_one_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(compiling_a_pattern_is_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(compiling_rules_is_bounded, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_arena_drops_no_rule, setup, teardown),
+        cmocka_unit_test_setup_teardown(comparing_an_old_item_is_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_rules_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(old_self_is_rejected_in_unkeyed_list, setup, teardown),
         cmocka_unit_test_setup_teardown(unchanged_values_need_not_match_the_schema, setup,
