@@ -13,6 +13,7 @@
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/serve/audit/audit.h"
+#include "api/serve/throttle.h"
 #include "base/intmath.h"
 #include "model/events/binding.h"
 
@@ -179,7 +180,7 @@ static int on_result(struct api_request *rq, const struct api_outcome *outcome, 
         return respond(rq, err);
     }
     if (outcome->code == TT_ECONFLICT && ++op->attempts < API_WRITE_ATTEMPTS) {
-        return attempt_newest(rq, err);
+        return api_throttle_retry(rq, err) != TT_OK ? TT_EBUSY : attempt_newest(rq, err);
     }
     int code = outcome->code == TT_ECONFLICT ? TT_EBUSY : outcome->code;
     return TT_FAIL(err, code, "%s; repeat the request",
