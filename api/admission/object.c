@@ -11,6 +11,7 @@
 #include "api/admission/review.h"
 #include "model/crd/crd.h"
 #include "model/patch/three_way.h"
+#include "model/schema/name_set.h"
 
 enum { SITE_STATUS_SIZE_MAX = 16 << 10 };
 
@@ -209,29 +210,26 @@ int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
     return admission_chain_status_update(admission, object, old, err);
 }
 
-static bool has_string(yyjson_mut_val *array, struct tt_str text)
-{
-    yyjson_mut_val *element;
-    yyjson_mut_arr_iter iter;
-    yyjson_mut_arr_iter_init(array, &iter);
-    while ((element = yyjson_mut_arr_iter_next(&iter))) {
-        if (tt_str_eq(tt_json_mut_str_of(element), text)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int check_finalizers(const struct tt_object *object, const struct tt_object *old,
                             struct tt_err *err)
 {
     yyjson_mut_val *before = tt_json_mut_get(old->root, "metadata.finalizers");
     yyjson_mut_val *element;
+    struct name_set names; /* validation has not yet limited the new list */
+    size_t i, count;
+    name_set_init(&names, object->arena, yyjson_mut_arr_size(before));
+    if (names.slots == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    yyjson_mut_arr_foreach(before, i, count, element)
+    {
+        (void)name_set_add(&names, tt_json_mut_str_of(element)); /* may be a duplicate */
+    }
     yyjson_mut_arr_iter iter;
     yyjson_mut_arr_iter_init(tt_json_mut_get(object->root, "metadata.finalizers"), &iter);
     while ((element = yyjson_mut_arr_iter_next(&iter))) {
         struct tt_str name = tt_json_mut_str_of(element);
-        if (!has_string(before, name)) {
+        if (!name_set_has(&names, name)) {
             return TT_FAIL(err, TT_EINVALID,
                            "%.*s \"%.*s\" is invalid: metadata.finalizers: Forbidden: no new "
                            "finalizers can be added if the object is being deleted, found new "

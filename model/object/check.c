@@ -69,6 +69,17 @@ static bool is_in(yyjson_mut_val *list, yyjson_mut_val *item)
     return false;
 }
 
+/* Returns the object's finalizers, or NULL if check_metadata_sizes rejects their number, because
+ * each one is compared with `was`, the old list. */
+static yyjson_mut_val *finalizers_to_check(const struct tt_object *object, yyjson_mut_val *was)
+{
+    yyjson_mut_val *list = tt_json_mut_get(object->root, "metadata.finalizers");
+    size_t count = yyjson_mut_arr_size(list);
+    bool is_rejected =
+        object->kind->namespaced && count > METADATA_ITEMS_MAX && count > yyjson_mut_arr_size(was);
+    return is_rejected ? NULL : list;
+}
+
 /* Requires finalizer names to be standard or domain-qualified, so that their owner can be
  * identified. Finalizers in `was`, the old list, are exempt. */
 static void check_finalizer_names(const struct tt_object *object, yyjson_mut_val *was,
@@ -76,7 +87,8 @@ static void check_finalizer_names(const struct tt_object *object, yyjson_mut_val
 {
     yyjson_mut_val *item;
     size_t i, n;
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "metadata.finalizers"), i, n, item)
+    yyjson_mut_val *list = finalizers_to_check(object, was);
+    yyjson_mut_arr_foreach(list, i, n, item)
     {
         struct tt_str name = tt_json_mut_str_of(item);
         bool is_known = tt_str_eq_c(name, "kubernetes") || tt_str_eq_c(name, "orphan") ||
@@ -195,7 +207,8 @@ static void check_finalizers(const struct tt_object *object, const struct tt_obj
     if (tt_json_mut_get(old->root, "metadata.deletionTimestamp") == NULL) {
         return;
     }
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "metadata.finalizers"), i, n, item)
+    yyjson_mut_val *list = finalizers_to_check(object, was);
+    yyjson_mut_arr_foreach(list, i, n, item)
     {
         if (!is_in(was, item)) {
             tt_issues_add(causes, TT_ISSUE_FORBIDDEN, TT_STR("metadata.finalizers"),

@@ -6,6 +6,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/limits.h"
 #include "model/kinds/autoscaling/vpa.h"
+#include "model/kinds/core/pod_slots.h"
 #include "model/object/condition.h"
 
 int tt_authorize_vpa(struct tt_admission *admission, struct tt_str ns, yyjson_val *target,
@@ -142,6 +143,10 @@ static bool size_containers(struct tt_object *pod, yyjson_val *vpa)
 
 static int pod_create(struct tt_admission *admission, struct tt_object *pod, struct tt_err *err)
 {
+    if (yyjson_mut_arr_size(tt_json_mut_get(pod->root, "spec.containers")) >
+        TT_POD_CONTAINERS_MAX) {
+        return TT_OK; /* validation rejects the pod; each container would search the policies */
+    }
     const struct tt_object_ref vpas = {.group = TT_STR(TT_VPA_GROUP),
                                        .resource = TT_STR(TT_VPA_RESOURCE),
                                        .ns = tt_object_namespace(pod)};

@@ -93,10 +93,28 @@ static void routed_ports_are_limited(void **state)
     assert_int_equal(update(f, object_of(f, &routed, 1, 129), &external), TT_EINVALID);
 }
 
+static void excess_finalizers_are_not_compared(void **state)
+{
+    struct fixture *f = *state;
+    const struct shape shape = {"v1", "Service", "\"ports\":[", "{\"port\":", "}", "]"};
+    struct tt_object old = object_of(f, &shape, 1, 1), object = object_of(f, &shape, 1, 1);
+    yyjson_mut_val *list = yyjson_mut_arr(object.doc);
+    for (int i = 0; i < 257; i++) {
+        assert_true(yyjson_mut_arr_add_str(object.doc, list, "a"));
+    }
+    assert_true(tt_json_set(object.doc, object.root, "metadata.finalizers", list));
+    assert_true(tt_json_set_str(old.doc, old.root, "metadata.deletionTimestamp",
+                                TT_STR("2026-01-01T00:00:00Z")));
+    assert_int_equal(update(f, object, &old), TT_EINVALID);
+    assert_int_equal(tt_issues_total(&f->issues), 1);
+    assert_true(tt_str_starts(f->issues.items[0].message, TT_STR("Too many")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(selectors_are_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(excess_finalizers_are_not_compared, setup, teardown),
         cmocka_unit_test_setup_teardown(routed_ports_are_limited, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

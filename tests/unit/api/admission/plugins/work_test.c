@@ -9,6 +9,7 @@
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/kinds/core/pod_slots.h"
 #include "tests/support/default_rbac.h"
 
 /* A Stack spec with one resource, and an override with such a spec. */
@@ -45,6 +46,12 @@ static int setup(void **state)
         &b->fixture, TT_RBAC_PREFIX "clusterrolebindings//eve",
         "{\"kind\":\"ClusterRoleBinding\",\"metadata\":{\"name\":\"eve\"},\"roleRef\":{\"kind\":"
         "\"ClusterRole\",\"name\":\"eve\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"eve\"}]}");
+    (void)store_fixture_put(
+        &b->fixture, "o/autoscaling.k8s.io/verticalpodautoscalers/shop/web",
+        "{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\"},\"spec\":{\"targetRef\":{"
+        "\"kind\":\"StatefulSet\",\"name\":\"web\"},\"updatePolicy\":{\"updateMode\":\"Auto\"}},"
+        "\"status\":{\"rollout\":{\"phase\":\"Applied\",\"requests\":[{\"containerName\":\"a\","
+        "\"requests\":{\"cpu\":\"2\"}}]}}}");
     assert_int_equal(tt_registry_new(&b->registry, NULL), TT_OK);
     b->kinds = tt_registry_get(b->registry);
     b->rbac = rbac_of(&b->fixture);
@@ -144,10 +151,35 @@ static void long_lists_are_rejected_before_authorization(void **state)
                      TT_EINVALID);
 }
 
+/* Reports whether the VerticalPodAutoscaler resizes a new pod with `count` containers. */
+static bool is_resized(struct bench *b, size_t count)
+{
+    const char *containers =
+        repeat(b, "{\"name\":\"a\",\"resources\":{\"requests\":{\"cpu\":\"1\"}}}", count);
+    begin(
+        b, "v1", "Pod",
+        tt_arena_printf(b->arena,
+                        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"ownerReferences\":"
+                        "[{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"name\":\"web\","
+                        "\"controller\":true}]},\"spec\":{\"containers\":[%s]}}",
+                        containers));
+    assert_int_equal(admission_vpa_pod_plugin.on_create(&b->admission, &b->object, NULL), TT_OK);
+    yyjson_mut_val *first =
+        yyjson_mut_arr_get_first(tt_json_mut_get(b->object.root, "spec.containers"));
+    return tt_str_eq_c(tt_json_mut_get_str(first, "resources.requests.cpu"), "2");
+}
+
+static void pod_with_too_many_containers_is_not_resized(void **state)
+{
+    assert_true(is_resized(*state, TT_POD_CONTAINERS_MAX));
+    assert_false(is_resized(*state, TT_POD_CONTAINERS_MAX + 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rule_without_resources_takes_linear_time),
+        cmocka_unit_test(pod_with_too_many_containers_is_not_resized),
         cmocka_unit_test(request_expands_few_overrides),
         cmocka_unit_test(controller_expands_no_overrides),
         cmocka_unit_test(long_lists_are_rejected_before_authorization),
