@@ -14,6 +14,7 @@
 
 #include "lib/asl/eval.h"
 #include "lib/asl/machine.h"
+#include "lib/json/members.h"
 
 enum asl_phase {
     ASL_ENTER,   /* about to enter the state `at` */
@@ -123,6 +124,7 @@ struct asl_execution {
     struct asl_list cancelled;         /* this step's task numbers (uint64_t) */
     yyjson_mut_val *map_runs;          /* see struct tt_asl_outcome */
     bool is_full;                      /* arena exhausted; the step must be discarded */
+    struct tt_json_members overrides;  /* owned index of info.map_run_updates, built on first use */
 };
 
 /* Appends a zeroed item to `list` and returns it. Sets is_full and returns NULL if the arena is

@@ -10,6 +10,7 @@
 #include "lib/asl/states.h"
 
 enum { CONCURRENCY_MAX = 10000, ERROR_SIZE_MAX = 256, CAUSE_SIZE_MAX = 4096 };
+enum { REPORT_COST = 256, OVERRIDE_COST = 4 }; /* units of the budget */
 
 #define DATA_LIMIT "States.DataLimitExceeded"
 
@@ -54,6 +55,7 @@ void asl_map_run_report(struct asl_execution *x, const struct asl_thread *t, con
     asl_put(x, report, "items", counts_value(x, &run->items, run->total));
     asl_put(x, report, "iterations", counts_value(x, &run->children, children));
     x->map_runs = x->map_runs != NULL ? x->map_runs : yyjson_mut_obj(x->doc);
+    x->load_cost += REPORT_COST + yyjson_mut_obj_size(x->map_runs) / ASL_SCANNED_PER_UNIT;
     x->is_full |= !tt_json_put(x->doc, x->map_runs, tt_json_mut_str_of(run->id), report);
 }
 
@@ -156,9 +158,13 @@ void asl_map_run_start(struct asl_execution *x, struct asl_thread *t, struct asl
 }
 
 /* Applies the settings that a user has changed since the run started. */
-static void apply_update(const struct asl_execution *x, struct asl_map_run *run)
+static void apply_update(struct asl_execution *x, struct asl_map_run *run)
 {
-    yyjson_mut_val *update = tt_json_member(x->info.map_run_updates, tt_json_mut_str_of(run->id));
+    if (x->overrides.object == NULL) {
+        x->overrides = tt_json_members_of(x->info.map_run_updates);
+        x->load_cost += x->overrides.count * OVERRIDE_COST;
+    }
+    yyjson_mut_val *update = tt_json_members_get(&x->overrides, tt_json_mut_str_of(run->id));
     yyjson_mut_val *percentage = tt_json_member(update, TT_STR("toleratedFailurePercentage"));
     run->concurrency =
         (uint64_t)tt_json_mut_get_i64(update, "maxConcurrency", (int64_t)run->concurrency);

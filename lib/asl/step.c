@@ -216,6 +216,7 @@ static void save(struct asl_execution *x, struct tt_asl_outcome *out)
 static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, struct tt_err *err)
 {
     run_ready_threads(x);
+    tt_json_members_fini(&x->overrides);
     struct tt_asl_outcome out = {.state = TT_STR("")};
     if (!x->is_full) { /* otherwise the threads can be incomplete */
         save(x, &out);

@@ -9,6 +9,8 @@
 #include "lib/asl/flow.h"
 #include "lib/asl/states.h"
 
+enum { SECONDS_MAX = 99999999 }; /* the same as for a literal timeout */
+
 enum kind { ACTIVITY, FUNCTION, SERVICE };
 enum task_event { SCHEDULED, STARTED, SUBMITTED, SUCCEEDED, FAILED, TIMED_OUT };
 
@@ -111,7 +113,10 @@ static uint64_t limit_of(struct asl_eval *e, const struct asl_thread *t, const c
 {
     int64_t seconds;
     bool is_present;
-    return asl_number(e, t, field, &seconds, &is_present) ? (uint64_t)seconds * 1000 : 0;
+    if (!asl_number(e, t, field, &seconds, &is_present)) {
+        return 0;
+    }
+    return (uint64_t)(seconds < SECONDS_MAX ? seconds : SECONDS_MAX) * 1000;
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)

@@ -253,6 +253,58 @@ static void large_items_are_charged(void **state)
                    NULL);
 }
 
+/* Starts `count` concurrent Map Runs, each of which waits for a task. */
+static void start_map_runs(struct bench *b, size_t count)
+{
+    tt_buf_c(&b->text, "{'StartAt':'O','States':{'O':{'Type':'Map','End':true,'ItemProcessor':{"
+                       "'StartAt':'M','States':{'M':{'Type':'Map','End':true,'ItemProcessor':{"
+                       "'ProcessorConfig':{'Mode':'DISTRIBUTED'},'StartAt':'T','States':{"
+                       "'T':{'Type':'Task','Resource':'w','End':true}}}}}}}}}");
+    assert_int_equal(compile(b), TT_OK);
+    tt_buf_reset(&b->text);
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_c(&b->text, i > 0 ? ",[1]" : "[[1]");
+    }
+    tt_buf_char(&b->text, ']');
+    b->run.info.input = tt_buf_view(&b->text);
+    b->run.info.object_name = b->run.info.machine_name = TT_STR("e");
+    assert_int_equal(tt_asl_start(&b->run, &b->now, NULL), TT_OK);
+    assert_int_equal(yyjson_mut_obj_size(b->now.map_runs), count);
+}
+
+static void map_runs_and_their_overrides_are_charged_once(void **state)
+{
+    enum { RUNS = 400, OVERRIDES = 100000 };
+    struct bench *b = *state;
+    const struct tt_asl_signal heartbeat = {.kind = TT_ASL_TASK_HEARTBEAT, .task = 1};
+    yyjson_mut_doc *doc = tt_json_new(b->arena);
+    yyjson_mut_val *overrides = yyjson_mut_obj(doc), *setting = yyjson_mut_obj(doc);
+    start_map_runs(b, RUNS);
+    yyjson_mut_obj_iter runs = yyjson_mut_obj_iter_with(b->now.map_runs);
+    struct tt_str id = tt_json_mut_str_of(yyjson_mut_obj_iter_next(&runs));
+    for (size_t i = 0; i < OVERRIDES; i++) {
+        assert_true(yyjson_mut_obj_add_null(doc, overrides, tt_arena_printf(b->arena, "%zu", i)));
+    }
+    assert_true(tt_json_put_i64(doc, setting, TT_STR("maxConcurrency"), 7));
+    assert_true(tt_json_put(doc, overrides, id, setting));
+    b->run.info.map_run_updates = overrides;
+    assert_int_equal(tt_asl_step(&b->run, b->now.state, &heartbeat, &b->now, NULL), TT_OK);
+    assert_int_equal(tt_json_mut_get_i64(tt_json_member(b->now.map_runs, id), "maxConcurrency", 0),
+                     7);
+    assert_in_range(b->now.spent, 4 * OVERRIDES + 256 * RUNS, 6 * OVERRIDES);
+}
+
+static void timeouts_from_the_input_are_limited(void **state)
+{
+    struct bench *b = *state;
+    tt_buf_c(&b->text, "{'StartAt':'T','States':{'T':{'Type':'Task','Resource':'w','End':true,"
+                       "'TimeoutSecondsPath':'$.s','HeartbeatSecondsPath':'$.s'}}}");
+    assert_int_equal(compile(b), TT_OK);
+    b->run.info.input = TT_STR("{\"s\":18446744073709552}");
+    assert_int_equal(tt_asl_start(&b->run, &b->now, NULL), TT_OK);
+    assert_int_equal(b->now.wake_ms, 1000 + 99999999000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +321,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(long_result_paths_are_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(long_numeric_strings_are_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(large_items_are_charged, setup, teardown),
+        cmocka_unit_test_setup_teardown(map_runs_and_their_overrides_are_charged_once, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(timeouts_from_the_input_are_limited, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
