@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 enum {
+    ERROR_SIZE_MAX = 1024,        /* Step Functions allows 256 characters */
     CAUSE_SIZE_MAX = 32 << 10,    /* Step Functions allows 32,768 characters */
     CONDITION_SIZE_MAX = 4096,    /* the condition repeats the cause */
     PAYLOAD_SIZE_MAX = 256 << 10, /* same limit as Step Functions */
@@ -84,7 +85,8 @@ static bool set_result(const struct tt_journal *journal, const struct tt_asl_out
     struct tt_object *object = journal->object;
     yyjson_mut_doc *doc = object->doc;
     bool succeeded = outcome->status == TT_ASL_SUCCEEDED;
-    struct tt_str error = outcome->error.ptr != NULL ? outcome->error : TT_STR("");
+    struct tt_str error =
+        outcome->error.ptr != NULL ? tt_utf8_head(outcome->error, ERROR_SIZE_MAX) : TT_STR("");
     struct tt_str whole = outcome->cause.ptr != NULL ? outcome->cause : TT_STR("");
     struct tt_str cause = tt_elide_copy(object->arena, whole, CAUSE_SIZE_MAX + 1);
     const struct tt_condition complete = {

@@ -18,6 +18,7 @@
 #include "model/execution/map_runs.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/observer.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_expiry.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
@@ -613,11 +614,15 @@ static void index_nested(const struct execution_controller *self, const struct t
     }
 }
 
-static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
-                               const struct tt_view *view, struct tt_err *err)
+/* Reconciles the execution. Reads and updates *oversized_task (see struct execution_step). */
+static int attempt(struct tt_controller *self, struct tt_pass *pass, const struct tt_view *view,
+                   uint64_t *oversized_task, struct tt_err *err)
 {
-    struct execution_step step = {
-        .pass = pass, .view = *view, .nested = self_of(self)->nested, .rbac = &self_of(self)->rbac};
+    struct execution_step step = {.pass = pass,
+                                  .view = *view,
+                                  .nested = self_of(self)->nested,
+                                  .rbac = &self_of(self)->rbac,
+                                  .oversized_task = *oversized_task};
     int r = tt_pass_edit(pass, &step.view, &step.object, err);
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
     struct tt_time_bounds now =
@@ -633,7 +638,29 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     tt_journal_close(&step.journal);
     tt_asl_machine_free(step.machine);
     tt_arena_free(step.run.arena);
+    *oversized_task = step.oversized_task;
     return r;
+}
+
+/* An object task that exhausts the arena would do so in every retry. The pass is therefore repeated
+ * with a new arena and the same randomness, and fails that task instead of executing it. */
+static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
+                               const struct tt_view *view, struct tt_err *err)
+{
+    const struct tt_rng rng = pass->rng;
+    const struct tt_item *item = view->item;
+    uint64_t oversized_task = 0;
+    struct tt_view again;
+    int r = attempt(self, pass, view, &oversized_task, err);
+    if (oversized_task == 0) {
+        return r;
+    }
+    tt_pass_discard(pass);
+    pass->event_count = 0;
+    pass->rng = rng;
+    tt_err_init(err);
+    r = tt_pass_view(pass, item, &again, err);
+    return r == TT_OK ? attempt(self, pass, &again, &oversized_task, err) : r;
 }
 
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms)

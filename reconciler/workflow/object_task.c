@@ -190,7 +190,14 @@ int object_task_execute(struct execution_step *step, yyjson_mut_val *task, struc
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = execute(step, task, &why);
+    size_t failure_count = tt_arena_failure_count(step->pass->arena);
+    int r = step->oversized_task > 0
+                ? TT_FAIL(&why, TT_ETOOLARGE, "the task exceeds the memory limit")
+                : execute(step, task, &why);
+    if (tt_arena_failure_count(step->pass->arena) > failure_count) {
+        step->oversized_task = (uint64_t)tt_json_mut_get_i64(task, "number", 0);
+        return TT_TOO_LARGE(err, "the object task");
+    }
     if (r == TT_EBUSY) {
         *err = why;
         return r;

@@ -36,6 +36,7 @@ struct execution_step {
     bool has_stepped;               /* there are changes to write */
     bool is_unfinished;             /* work remains for another pass */
     struct step_identity *identity; /* of `source` (pause.c); NULL: not needed yet */
+    uint64_t oversized_task;        /* number of the object task that exhausts the arena; 0: none */
 };
 
 /* Advances the workflow execution by passing one signal (such as a task's result) to the state
@@ -91,7 +92,7 @@ int tasks_record_claim(struct execution_step *step, struct tt_err *err) TT_MUST_
 /* Creates the API objects that represent the execution's new tasks, and executes new object tasks.
  * A task that task_authorize denies stays pending, without an error. Cancels the tasks marked for
  * removal (executor_cancel) and removes them from step->tasks. Sets step->is_unfinished if not all
- * fit in the pass. */
+ * fit in the pass. If step->oversized_task is set, only fails that task. */
 int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 /* Checks that the state machine's identity may start `task`, an entry of step->tasks: write its
@@ -138,7 +139,9 @@ yyjson_mut_val *object_task_record(const struct execution_step *step,
 /* Returns the reference of the API object that an object task changes. */
 struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task);
 /* Adds an object task's create, update or delete to the pass and sets step->is_unfinished. A
- * rejected write is recorded in `task` for object_task_poll, not returned; TT_EBUSY is returned. */
+ * rejected write is recorded in `task` for object_task_poll, not returned; TT_EBUSY is returned. If
+ * the task exhausts the pass's arena, sets step->oversized_task and returns TT_ETOOLARGE. If that
+ * member is already set, only records the failure. */
 int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
                         struct tt_err *err) TT_MUST_USE;
 /* Fills `signal` with the outcome of an executed object task; `view` is the object that it changed.

@@ -9,6 +9,7 @@
  *   make         the spec to create; removed once the object is created
  *   uid          of the created object; no other object is accepted
  *   refused      no object was created: too many nested executions
+ *   failed       why the write of an object task was rejected
  *   drop         the task is over, so its object must be deleted
  *   started, submitted, heartbeat   events already processed
  *
@@ -87,6 +88,15 @@ struct tt_str step_text(const struct tt_view *view, const char *field)
     return text.len > 0 ? text : TT_STR_NONE;
 }
 
+/* Reads the task's object. A rejected object task has none, and its name may not be a valid key. */
+static int get_object(const struct execution_step *step, yyjson_mut_val *task,
+                      struct tt_view *ret_view, struct tt_err *err)
+{
+    const struct tt_object_ref ref = executor_ref(step, task);
+    *ret_view = (struct tt_view){.ref = ref};
+    return has(task, "failed") ? TT_OK : tt_pass_get(step->pass, &ref, ret_view, err);
+}
+
 static bool is_end(const struct tt_asl_signal *signal)
 {
     return signal->kind == TT_ASL_TASK_SUCCEEDED || signal->kind == TT_ASL_TASK_FAILED;
@@ -109,12 +119,11 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
     size_t steps = 0, spent = 0;
     for (size_t i = 0; i < count && step->now.status == TT_ASL_RUNNING; i++, task = task->next) {
         struct tt_asl_signal signal = {.task = (uint64_t)tt_json_mut_get_i64(task, "number", 0)};
-        const struct tt_object_ref ref = executor_ref(step, task);
         struct tt_view view;
         if (has(task, "make") || has(task, "drop")) {
             continue;
         }
-        int r = tt_pass_get(step->pass, &ref, &view, err);
+        int r = get_object(step, task, &view, err);
         if (r != TT_OK || !next_signal(step, task, &view, &signal)) {
             if (r != TT_OK) {
                 return r;
@@ -267,9 +276,8 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
 
 static int remove_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
-    const struct tt_object_ref ref = executor_ref(step, task);
     struct tt_view view;
-    int r = tt_pass_get(step->pass, &ref, &view, err);
+    int r = get_object(step, task, &view, err);
     return r == TT_OK && view.item != NULL ? executor_cancel(step, task, &view, err) : r;
 }
 
@@ -310,9 +318,22 @@ static int start_task(struct execution_step *step, yyjson_mut_val *task, struct 
     return r;
 }
 
+/* Reports whether this pass has room to start or cancel the task. `is_first` exempts it from the
+ * memory threshold, so that the pass makes progress. */
+static bool has_room(const struct execution_step *step, yyjson_mut_val *task, bool is_first)
+{
+    const struct tt_pass *pass = step->pass;
+    if (step->oversized_task > 0) {
+        return (uint64_t)tt_json_mut_get_i64(task, "number", 0) == step->oversized_task;
+    }
+    return pass->write_count < TT_PASS_WRITES_MAX / 2 && pass->write_size < CREATE_SIZE_MAX &&
+           (is_first || tt_arena_used(pass->arena) <= TT_PASS_ARENA_MAX / 2) &&
+           !tt_pass_is_depleted(pass) && !is_written(step, task);
+}
+
 int tasks_sync(struct execution_step *step, struct tt_err *err)
 {
-    struct tt_pass *pass = step->pass;
+    bool is_first = true;
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(step->tasks);
     for (yyjson_mut_val *task; (task = yyjson_mut_arr_iter_next(&it)) != NULL;) {
         bool is_dropped = has(task, "drop"), is_created = !has(task, "make");
@@ -320,10 +341,7 @@ int tasks_sync(struct execution_step *step, struct tt_err *err)
         if (!is_dropped && is_created) {
             continue;
         }
-        bool fits = pass->write_count < TT_PASS_WRITES_MAX / 2 &&
-                    pass->write_size < CREATE_SIZE_MAX && !tt_pass_is_depleted(pass) &&
-                    !is_written(step, task);
-        if (!fits && (is_created || !is_dropped)) {
+        if (!has_room(step, task, is_first) && (is_created || !is_dropped)) {
             step->is_unfinished = true;
             continue;
         }
@@ -335,6 +353,7 @@ int tasks_sync(struct execution_step *step, struct tt_err *err)
         if (r != TT_OK) {
             return r;
         }
+        is_first = is_first && has(task, "make");
         if (is_dropped) {
             step->has_stepped = true;
             tt_json_remove_item(&it);

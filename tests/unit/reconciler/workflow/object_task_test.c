@@ -107,12 +107,98 @@ static void identity_is_resolved_once_for_all_tasks(void **state)
     assert_in_range(used, PADDING_SIZE, 40 * PADDING_SIZE);
 }
 
+static void define_named(struct tt_object *machine)
+{
+    static const char definition[] =
+        "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Task\",\"End\":true,"
+        "\"Resource\":\"object:delete\",\"Parameters\":{\"apiVersion\":\"v1\",\"kind\":\"Service\","
+        "\"metadata\":{\"name\":\"a/b\"}}}}}";
+    assert_true(
+        tt_json_set_str(machine->doc, machine->root, "spec.definition", tt_str_c(definition)));
+}
+
+static void unusable_name_fails_the_task(void **state)
+{
+    struct world *world = *state;
+    create_execution(world);
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), define_named);
+    world_settle(world);
+    assert_status(world, "status.error", "\"States.TaskFailed\"");
+    assert_true(world_has_event(world, "cannot be part of a key"));
+}
+
+static void create_large_service(struct world *world)
+{
+    world_create(world, "v1", "Service", "shop",
+                 "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"ports\":[{\"port\":81}]}}");
+    world_edit(world, world_ref("", "services", "shop", "s"), pad);
+}
+
+static void task_that_exhausts_the_memory_fails(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    tt_err_init(&err);
+    create_large_service(world);
+    create_execution(world);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/e"));
+    assert_non_null(tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX - 2 * PADDING_SIZE));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, &err), TT_OK);
+    world_commit(world, pass);
+    world_settle(world);
+    assert_status(world, "status.error", "\"States.TaskFailed\"");
+    assert_true(world_has_event(world, "memory limit"));
+}
+
+static void define_creates(struct tt_object *machine)
+{
+    static const char definition[] =
+        "{\"QueryLanguage\":\"JSONata\",\"StartAt\":\"M\",\"States\":{\"M\":{\"Type\":\"Map\","
+        "\"End\":true,\"Items\":\"{% [1..400] %}\",\"ItemProcessor\":{\"StartAt\":\"A\",\"States\":"
+        "{\"A\":{\"Type\":\"Task\",\"End\":true,\"Resource\":\"object:create\",\"Arguments\":"
+        "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s\"}}}}}}}}";
+    assert_true(
+        tt_json_set_str(machine->doc, machine->root, "spec.definition", tt_str_c(definition)));
+}
+
+static void tasks_that_write_nothing_are_spread_over_passes(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    tt_err_init(&err);
+    create_large_service(world);
+    create_execution(world);
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), define_creates);
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/e"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, &err), TT_OK);
+    world_commit(world, pass);
+    world_settle(world);
+    assert_true(world_has_event(world, "already exists"));
+}
+
+static void long_error_name_is_truncated(void **state)
+{
+    struct world *world = *state;
+    char expected[1024 + 3];
+    (void)snprintf(expected, sizeof expected, "\"%01024d\"", 0);
+    run(world,
+        "{'QueryLanguage':'JSONata','StartAt':'F','States':{'F':{'Type':'Fail',"
+        "'Error':'{% $pad($string(0), 2000, $string(0)) %}'}}}",
+        "\"stateMachine\":\"m\"");
+    assert_status(world, "status.error", expected);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(wait_for_an_allocation_is_reported_with_its_cause, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(identity_is_resolved_once_for_all_tasks, setup, teardown),
+        cmocka_unit_test_setup_teardown(unusable_name_fails_the_task, setup, teardown),
+        cmocka_unit_test_setup_teardown(task_that_exhausts_the_memory_fails, setup, teardown),
+        cmocka_unit_test_setup_teardown(tasks_that_write_nothing_are_spread_over_passes, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(long_error_name_is_truncated, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
