@@ -21,6 +21,7 @@ struct check_run {
     struct sync_pod *sp; /* pinned: counted in sp->steps */
     size_t index;        /* container index */
     enum sync_check_kind kind;
+    bool is_canceled;                              /* its result is ignored */
     char id[RT_ID_SIZE];                           /* the probed instance */
     enum { BY_NETWORK, BY_GRPC, BY_EXEC } handler; /* selects one of the next three */
     struct probe probe;                            /* for httpGet and tcpSocket */
@@ -132,8 +133,10 @@ static void finish(struct check_run *run, bool ok, const char *message)
         check->running = false;
         check->due_ms = sync_mono_ms(sync) +
                         number(spec_of(sp->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
-        record_result(sp, run, ok, message);
-        save_milestones(sp, run->index, reached_of(slot));
+        if (!run->is_canceled) {
+            record_result(sp, run, ok, message);
+            save_milestones(sp, run->index, reached_of(slot));
+        }
     }
     tt_list_remove(&run->link);
     sp->check_count--;
@@ -362,14 +365,33 @@ void sync_check_pod(struct sync_pod *sp)
     }
 }
 
+/* Cancels a probe, unless it is an exec probe, which ends with its container. The probe finishes
+ * asynchronously, so sync->checks does not change. */
+static void cancel(struct check_run *run)
+{
+    run->is_canceled = true;
+    if (run->handler == BY_NETWORK) {
+        probe_cancel(&run->probe);
+    } else if (run->handler == BY_GRPC) {
+        grpc_check_cancel(&run->grpc);
+    }
+}
+
 void sync_checks_cancel(struct sync *sync)
 {
     for (struct tt_list *node = sync->checks.next; node != &sync->checks; node = node->next) {
+        cancel(TT_CONTAINER_OF(node, struct check_run, link));
+    }
+}
+
+void sync_cancel_pod_checks(struct sync_pod *sp)
+{
+    const struct tt_list *head = &sp->sync->checks;
+    for (struct tt_list *node = head->next; sp->check_count > 0 && node != head;
+         node = node->next) {
         struct check_run *run = TT_CONTAINER_OF(node, struct check_run, link);
-        if (run->handler == BY_NETWORK) {
-            probe_cancel(&run->probe); /* done is asynchronous, so the list is stable */
-        } else if (run->handler == BY_GRPC) {
-            grpc_check_cancel(&run->grpc);
+        if (run->sp == sp) {
+            cancel(run);
         }
     }
 }

@@ -113,6 +113,7 @@ bool sync_check_overdue(struct sync_pod *sp)
         return false;
     }
     sync_cancel_pod_hooks(sp);
+    sync_cancel_pod_checks(sp);
     return true;
 }
 

@@ -62,6 +62,8 @@ bool sync_defer_volumes(struct sync_pod *sp);
 bool sync_defer_claims(const struct sync_pod *sp);
 void sync_reset_volume_time(struct sync *sync);
 void sync_checks_cancel(struct sync *sync);
+/* Cancels the network probes of one pod. A connection can stay open after the pod has stopped. */
+void sync_cancel_pod_checks(struct sync_pod *sp);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
 /* Cancels the running httpGet and sleep lifecycle hooks of one pod. */

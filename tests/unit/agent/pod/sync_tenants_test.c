@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <malloc.h>
+#include <netinet/in.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -544,6 +545,43 @@ static void long_waits_do_not_retain_previous_versions_of_a_pod(void **state)
     sync_world_run(step_probe);
 }
 
+static uint16_t silent_port; /* accepts connections and never responds */
+
+static void step_abandoned_probes(struct test *test)
+{
+    if (test->phase == 0) {
+        TT_AUTO_FREE char *json = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u\"},\"spec\":{"
+            "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\",\"readinessProbe\":{"
+            "\"timeoutSeconds\":100000,\"httpGet\":{\"host\":\"127.0.0.1\",\"port\":%u}}}]}}",
+            silent_port);
+        sync_pod_changed(test->sync, tt_str_c(json));
+        test->phase++;
+    } else if (test->phase == 1 && !tt_list_empty(&test->sync->checks)) {
+        sync_pod_deleted(test->sync, TT_STR("u"));
+        test->phase++;
+    } else if (test->phase == 2 && tt_map_get(test->sync->pods, TT_STR("u")) == NULL) {
+        sync_world_end(test);
+    } else if (test->phase == 2) {
+        test->sim.ahead_ms += 1000;
+        sync_requeue_all(test->sync);
+    }
+}
+
+static void probes_do_not_outlive_their_pod(void **state)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof address;
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    (void)state;
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(listen(listener, 8), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
+    silent_port = ntohs(address.sin_port);
+    sync_world_run(step_abandoned_probes);
+    (void)close(listener);
+}
+
 enum { RESIZED_CONTAINERS = 20 };
 
 static void set_sized_pod(struct test *test, const char *ns, int count, const char *memory)
@@ -703,6 +741,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_starts_of_a_namespace_wait_for_the_lane),
+        cmocka_unit_test(probes_do_not_outlive_their_pod),
         cmocka_unit_test(concurrent_resizes_are_limited),
         cmocka_unit_test(slow_starts_do_not_block_another_namespace),
         cmocka_unit_test(exited_containers_count_against_their_namespace),
