@@ -17,6 +17,7 @@
 #include "api/routes/pods/proxy_target.h"
 #include "api/serve/throttle.h"
 #include "lib/http/response.h"
+#include "lib/http/retained.h"
 #include "lib/http/tunnel.h"
 
 enum {
@@ -25,6 +26,7 @@ enum {
     HEADERS_MAX = 20,
     CHUNK_MAX = 64 << 10,
     TLS_OVERHEAD = 128 << 10, /* generous allowance for TLS overhead */
+    TLS_BODY_COPIES = 3,      /* in `head`, in the output buffer of `tls`, and in `ciphertext` */
 };
 
 /* One proxied request. If the client disconnects, it lives until its tunnel is closed. */
@@ -374,6 +376,9 @@ static int begin_tls(struct proxy *proxy, struct tt_tls_pipe_config config, stru
     proxy->rest = TT_STR("");
     if (!tt_buf_ok(&proxy->head)) {
         return api_no_memory(err);
+    }
+    if (proxy->rq->ex) { /* the pod chooses how long the request stays open */
+        tt_http_retain(proxy->rq->ex, TLS_BODY_COPIES * proxy->head.len);
     }
     config.request = tt_buf_view(&proxy->head);
     return tt_tls_pipe_new(&config, &proxy->tls, err);

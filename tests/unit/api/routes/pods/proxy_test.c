@@ -1,4 +1,4 @@
-/* Tests that the proxy checks the CPU share during a TLS handshake, on a stopped clock. This file
+/* Tests that the proxy charges the CPU time and memory of TLS, on a stopped clock. This file
  * replaces the tunnel to the agent, and a dialect receives the response. */
 #include "api/routes/pods/proxy.h"
 
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "api/serve/dialect.h"
+#include "lib/http/server_internal.h"
 #include "lib/http/tunnel.h"
 
 enum { ACCOUNT = 1, NOW_MS = 100000 };
@@ -79,7 +80,7 @@ static void on_response(struct api_request *rq, int http_status, struct tt_str b
 }
 
 /* Admits a request for an HTTPS port, whose tunnel has not opened yet. */
-static int setup(void **state)
+static void admit(void **state, struct tt_http_exchange *ex, struct tt_str body)
 {
     static const struct tt_clock clock = {read_clock, read_clock, NULL};
     static const struct api_dialect dialect = {.on_response = on_response};
@@ -100,13 +101,21 @@ static int setup(void **state)
     tt_list_init(&world->worker.tunnels.requests);
     tt_buf_init(&world->worker.text, 4096);
     world->http.method = TT_HTTP_POST;
+    world->http.body = body;
     world->rq = (struct api_request){.worker = &world->worker,
+                                     .ex = ex,
                                      .http = &world->http,
                                      .arena = tt_arena_new(4096, 1 << 20),
                                      .dialect = &dialect,
                                      .account = ACCOUNT};
     tt_list_init(&world->rq.tunnel);
     assert_int_equal(api_proxy_send(&world->rq, &call, NULL), TT_OK);
+    world->rq.ex = NULL; /* the dialect receives the response */
+}
+
+static int setup(void **state)
+{
+    admit(state, NULL, TT_STR(""));
     return 0;
 }
 
@@ -149,9 +158,22 @@ static void handshake_does_not_continue_beyond_the_share(void **state)
     assert_true(world->tunnel.is_closing);
 }
 
+static void copies_of_the_body_are_charged_to_the_tenant(void **state)
+{
+    enum { BODY_SIZE = 1 << 20 };
+    TT_AUTO_FREE char *body = tt_xcalloc(BODY_SIZE, 1);
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 4096);
+    struct http_account account = {.retained_bytes = 0};
+    struct http_conn conn = {.account = &account};
+    struct tt_http_exchange ex = {.conn = &conn, .arena = arena};
+    admit(state, &ex, tt_str(body, BODY_SIZE));
+    assert_true(account.retained_bytes >= (size_t)3 * BODY_SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(copies_of_the_body_are_charged_to_the_tenant, teardown),
         cmocka_unit_test_setup_teardown(handshake_does_not_start_beyond_the_share, setup, teardown),
         cmocka_unit_test_setup_teardown(handshake_does_not_continue_beyond_the_share, setup,
                                         teardown),
