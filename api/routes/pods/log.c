@@ -7,7 +7,7 @@
  *
  * Backpressure: bytes that the client has not accepted are buffered, and the agent is paused. Once
  * a worker buffers more than WORKER_BUFFER_MAX, the slow clients of a namespace that holds much of
- * it are disconnected. Namespaces also divide the streams of each node's client. Failure: an
+ * it are disconnected. Namespaces also divide the clients, and the streams of each. Failure: an
  * unreachable agent is a 503, and the agent's 400 and 404 are passed on. */
 #include "api/routes/features.h"
 #include "api/routes/pods/log_path.h"
@@ -19,7 +19,7 @@
 
 #define LOG_PROTOCOL "binary.k8s.io"
 enum {
-    AGENTS_MAX = 256,
+    AGENTS_MAX = 384, /* per worker; divided among namespaces */
     AGENT_IDLE_MS = 60000,
     STREAMS_MAX = 128,            /* per node, as many as its agent serves */
     BUFFER_MAX = 4 << 20,         /* bytes per slow client; a paused agent sends less */
@@ -46,6 +46,7 @@ struct agent {
     struct tt_share_pool *shares;      /* owned; divides STREAMS_MAX among namespaces */
     uint64_t used_ms;                  /* monotonic */
     uint32_t calls;                    /* in progress */
+    bool is_counted;                   /* scratch for has_node_share */
 };
 /* One log stream. If the client disconnects, it lives until its call completes. */
 struct log_call {
@@ -93,18 +94,58 @@ static struct agent *agent_find(struct agents *agents, const struct tt_agent_end
     return NULL;
 }
 
+/* Reports whether the request's namespace may have a stream on `target`, which is NULL if the node
+ * has no client yet. Sharing a client that is in use needs no free one, but still counts. */
+static bool has_node_share(struct agents *agents, const struct api_request *rq,
+                           const struct agent *target)
+{
+    size_t own = 1, busy = 1;
+    if (tt_share_fits(agents->count + 1, agents->count + 1, AGENTS_MAX)) {
+        return true; /* every share fits */
+    }
+    for (struct tt_list *node = agents->all.next; node != &agents->all; node = node->next) {
+        struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
+        agent->is_counted = agent == target;
+        busy += agent->calls > 0;
+    }
+    for (struct tt_list *node = agents->logs.next; node != &agents->logs; node = node->next) {
+        const struct log_call *log = TT_CONTAINER_OF(node, struct log_call, link);
+        if (!log->done && log->rq && !log->agent->is_counted &&
+            tt_str_eq(log->rq->path.ns, rq->path.ns)) {
+            log->agent->is_counted = true;
+            own++;
+        }
+    }
+    return tt_share_fits(own, target && target->calls > 0 ? own : busy, AGENTS_MAX);
+}
+
+/* Closes the oldest client that has no calls. */
+static void close_idle_agent(struct agents *agents)
+{
+    for (struct tt_list *node = agents->all.next; node != &agents->all; node = node->next) {
+        struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
+        if (agent->calls == 0) {
+            agent_close(agent);
+            return;
+        }
+    }
+}
+
 static int agent_get(struct api_request *rq, const struct tt_agent_endpoint *endpoint,
                      struct agent **ret_agent, struct tt_err *err)
 {
     struct tt_api_worker *worker = rq->worker;
     struct agents *agents = api_state(worker, &api_log_feature);
     struct agent *agent = agent_find(agents, endpoint);
+    if (!has_node_share(agents, rq, agent)) {
+        return TT_FAIL(err, TT_EBUSY, "log requests are open to too many nodes");
+    }
     if (agent) {
         *ret_agent = agent;
         return TT_OK;
     }
     if (agents->count >= AGENTS_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "log requests are open to too many nodes");
+        close_idle_agent(agents); /* has_node_share has verified that one is idle */
     }
     char uri[TT_AGENT_HOST_SIZE];
     int r = tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, endpoint, uri, err);
