@@ -13,7 +13,7 @@
 #include "model/stack/parameters.h"
 #include "model/stack/provider/plan.h"
 
-enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
+enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_NAME_MAX = 200, CYCLE_TEXT_MAX = 8192 };
 
 enum { EXPRESSION_CHUNK = 4 << 10, EXPRESSION_ARENA_MAX = 32 << 20, EDGES_MAX = 1000000 };
 
@@ -584,8 +584,8 @@ static void report_cycle(struct reader *reader, const uint32_t *left)
     do {
         uint32_t next = unsorted_need(graph, left, at);
         tt_buf_printf(&text, "%s%.*s depends on %.*s", at != first ? ", " : "",
-                      TT_STR_ARG(graph->resources[at].name),
-                      TT_STR_ARG(graph->resources[next].name));
+                      TT_STR_ARG(TT_ELIDED(graph->resources[at].name, CYCLE_NAME_MAX)),
+                      TT_STR_ARG(TT_ELIDED(graph->resources[next].name, CYCLE_NAME_MAX)));
         at = next;
     } while (at != first && ++shown < CYCLE_SHOWN_MAX);
     reader->index = first;

@@ -27,11 +27,12 @@ struct tt_plan_output {
     size_t object;                       /* index of the current input object */
     /* The names of the resources that are the nested Stacks being planned; may be NULL. */
     const struct tt_field_path *within;
-    yyjson_mut_val *costs;      /* the changes in cost; NULL: none */
-    int64_t monthly_change;     /* their sum */
-    yyjson_mut_val *violations; /* of PlanPolicies; NULL: none */
-    size_t checked_count;       /* lines that tt_plan_policies_report has seen */
-    int64_t checked_cost;       /* their part of monthly_change */
+    yyjson_mut_val *costs;        /* the changes in cost; NULL: none */
+    int64_t monthly_change;       /* their sum */
+    yyjson_mut_val *violations;   /* of PlanPolicies; NULL: none */
+    size_t checked_count;         /* lines that tt_plan_policies_report has seen */
+    int64_t checked_cost;         /* their part of monthly_change */
+    yyjson_mut_val *checked_last; /* the last of them; NULL: none */
 };
 /* One line of the plan. */
 struct tt_plan_line {

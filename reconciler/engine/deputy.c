@@ -17,7 +17,7 @@
 enum {
     NESTING_MAX = 32,
     MATCH_STEPS_MAX = 1 << 24, /* for all Stacks above one object */
-    STEP_SIZE = 16,            /* bytes of searched text */
+    STEP_SIZE = 16,            /* bytes of compared text */
 };
 #define STACK_GROUP "infra.tutti.dev"
 
@@ -95,8 +95,17 @@ static bool is_rendered_value(struct tt_str pattern, yyjson_val *value, unsigned
            may_stand_for_value(value, match, budget);
 }
 
+/* Returns the offset of `literal` in `text`, or -1 if it is absent or the budget is exhausted. Each
+ * searched byte costs a step, because repetitive text makes a search slower than a comparison. */
+static ptrdiff_t find_literal(struct tt_str text, struct tt_str literal, size_t *budget)
+{
+    ptrdiff_t at = tt_str_find_str(text, literal);
+    return spend(budget, at < 0 ? text.len : (size_t)at) ? at : -1;
+}
+
 /* Reports whether `text` can result from `pattern` by replacing its references. */
-static bool is_rendered_text(struct tt_str pattern, struct tt_str text, unsigned match)
+static bool is_rendered_text(struct tt_str pattern, struct tt_str text, unsigned match,
+                             size_t *budget)
 {
     for (bool is_first = true;; is_first = false) {
         ptrdiff_t open = match & MATCH_LITERAL ? -1 : tt_str_find_str(pattern, TT_STR("${"));
@@ -106,10 +115,11 @@ static bool is_rendered_text(struct tt_str pattern, struct tt_str text, unsigned
                                   may_stand_for(tt_str_head(text, text.len - pattern.len), match);
         }
         struct tt_str literal = tt_str_head(pattern, (size_t)open);
-        ptrdiff_t at = literal.len > 0 ? tt_str_find_str(text, literal) : 0;
+        ptrdiff_t at = !is_first                      ? find_literal(text, literal, budget)
+                       : tt_str_starts(text, literal) ? 0
+                                                      : -1;
         pattern = tt_str_skip(pattern, (size_t)open);
-        if (at < 0 || (is_first && at > 0) ||
-            !may_stand_for(tt_str_head(text, (size_t)at), match)) {
+        if (at < 0 || !may_stand_for(tt_str_head(text, (size_t)at), match)) {
             return false;
         }
         text = tt_str_skip(text, (size_t)at + literal.len);
@@ -160,7 +170,7 @@ static bool is_rendered(yyjson_val *pattern, yyjson_val *value, unsigned match, 
     }
     if (yyjson_is_str(pattern)) {
         struct tt_str text = tt_json_str_of(pattern);
-        return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value), match)
+        return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value), match, budget)
                                     : is_rendered_value(text, value, match, budget);
     }
     if (!yyjson_is_ctn(pattern)) {

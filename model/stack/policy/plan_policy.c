@@ -244,11 +244,10 @@ static int report_violation(struct tt_plan_output *output, const struct tt_objec
 static yyjson_mut_val *new_changes(const struct tt_plan_output *output)
 {
     yyjson_mut_doc *doc = tt_json_new(output->scratch);
-    yyjson_mut_val *changes = yyjson_mut_arr(doc), *line;
-    size_t i, n;
-    yyjson_mut_arr_foreach(output->changes, i, n, line)
-    {
-        if (i >= output->checked_count && tt_plan_is_change(line) &&
+    yyjson_mut_val *changes = yyjson_mut_arr(doc), *line = output->checked_last;
+    for (size_t i = output->checked_count; i < yyjson_mut_arr_size(output->changes); i++) {
+        line = i > 0 ? line->next : yyjson_mut_arr_get_first(output->changes);
+        if (tt_plan_is_change(line) &&
             !yyjson_mut_arr_append(changes, tt_json_copy_values(doc, line))) {
             return NULL;
         }
@@ -309,6 +308,7 @@ int tt_plan_policies_report(struct tt_plan_output *output, yyjson_val *object, s
                 ? report_stack(output, &ref, is_stored ? NULL : object, err)
                 : TT_OK;
     output->checked_count = yyjson_mut_arr_size(output->changes);
+    output->checked_last = yyjson_mut_arr_get_last(output->changes);
     output->checked_cost = output->monthly_change;
     return r;
 }

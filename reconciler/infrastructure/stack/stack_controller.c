@@ -19,7 +19,6 @@
 #include "model/kinds/policy/plan_expression.h"
 #include "model/object/repair.h"
 #include "model/schema/format.h"
-#include "model/stack/expired.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
@@ -68,18 +67,6 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
     bool is_full = stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX ||
                    tt_pass_is_full(stack->pass);
     return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
-}
-
-int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *ref,
-                         struct tt_err *err)
-{
-    if (tt_expired_get(stack->pass->version, &stack->id, ref) == NULL) {
-        return TT_OK;
-    }
-    TT_AUTO_BUF struct tt_buf id;
-    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_expired_id(&stack->id, ref, &id);
-    return tt_pass_remove_row(stack->pass, TT_STR(TT_EXPIRED_TABLE), tt_buf_view(&id), err);
 }
 
 bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
@@ -581,15 +568,23 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
 static int remove_inventory(struct stack_pass *stack, uint64_t before, bool *ret_found,
                             struct tt_err *err)
 {
-    struct tt_inventory inventory;
-    int r =
-        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
-    for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        const struct tt_inventory_entry *entry = &inventory.items[i];
-        if (entry->item->mod_revision < before) {
+    TT_AUTO(tt_scan) scan = NULL;
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_inventory_prefix(&stack->id, &from);
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    int r = tt_scan_new(stack->pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    for (const struct tt_item *row; r == TT_OK && (row = tt_scan_next(scan)) != NULL;) {
+        if (row->mod_revision < before) {
+            struct tt_inventory_entry entry;
             *ret_found = true;
-            r = stack_forget_expired(stack, &entry->ref, err);
-            r = r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, err);
+            r = tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id,
+                                 tt_str_skip(row->key, from.len), &entry, err);
+            r = r ? r : stack_forget_expired(stack, &entry.ref, err);
+            r = r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), entry.id, err);
+            tt_arena_reset(stack->world.arena); /* the whole inventory may not fit */
         }
     }
     return r == TT_OK && (*ret_found || stack->view.item == NULL) ? remove_records(stack, err) : r;

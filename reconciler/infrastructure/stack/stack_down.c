@@ -10,6 +10,8 @@
  * because the earlier spec may list the objects again. */
 #include <stdlib.h>
 
+#include "model/object/ready.h"
+#include "model/stack/expired.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 /* An inventory entry to prune. */
@@ -62,6 +64,23 @@ static bool is_current(const struct stack_pass *stack, const struct tt_inventory
 {
     const struct tt_stack_resource *resource = tt_graph_find(&stack->graph, entry->name);
     return resource != NULL && tt_graph_find_object(&stack->graph, &entry->ref) == resource;
+}
+
+int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *ref,
+                         struct tt_err *err)
+{
+    if (tt_expired_get(stack->pass->version, &stack->id, ref) == NULL) {
+        return TT_OK;
+    }
+    /* The row's ID has no API group, and a custom resource can also be named "jobs". */
+    const struct tt_kind *kind = tt_pass_kind(stack->pass, ref);
+    if (kind == NULL || !tt_kind_runs_to_completion(kind->group, kind->kind)) {
+        return TT_OK;
+    }
+    TT_AUTO_BUF struct tt_buf id;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_expired_id(&stack->id, ref, &id);
+    return tt_pass_remove_row(stack->pass, TT_STR(TT_EXPIRED_TABLE), tt_buf_view(&id), err);
 }
 
 static int remove_entry(struct stack_pass *stack, const struct tt_inventory_entry *entry,

@@ -27,6 +27,7 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, RETRY_MS = 30000, LISTED_MAX = 100 };
+enum { LINES_MAX = 1 << 22 }; /* more than fit in the arena */
 enum { CREATE = 1, UPDATE = 2, REPLACE = 4, DELETE = 8, RELEASE = 16 }; /* flags */
 enum { DIGEST_SIZE = 12, DIGEST_TEXT_SIZE = 2 * DIGEST_SIZE + 1 };
 
@@ -103,9 +104,18 @@ static int allow_deletion(void *ctx, struct tt_object *object, const struct tt_i
     return TT_OK;
 }
 
+/* Adds a line to `lines`, which indexes them by "NAMESPACE/STACK/RESOURCE". */
+static int index_line(struct tt_map *lines, yyjson_mut_val *line, struct tt_err *err)
+{
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("%.*s/%.*s", TT_STR_ARG(tt_json_mut_get_text(line, "stack")),
+                     TT_STR_ARG(tt_json_mut_get_text(line, "resource")));
+    return tt_map_set(lines, tt_str_c(key), line, err);
+}
+
 /* Lists the resource as replaced if `decision` (stack_replace.c) names its current object. */
-static int add_replacement(struct gate *gate, const struct tt_stack_id *id, struct tt_str resource,
-                           yyjson_val *decision, struct tt_err *err)
+static int add_replacement(struct gate *gate, struct tt_map *lines, const struct tt_stack_id *id,
+                           struct tt_str resource, yyjson_val *decision, struct tt_err *err)
 {
     struct tt_inventory_entry entry;
     int r = tt_inventory_get(gate->subject.version, gate->subject.arena, id, resource, &entry, err);
@@ -113,29 +123,24 @@ static int add_replacement(struct gate *gate, const struct tt_stack_id *id, stru
         !stack_is_decided_for(decision, tt_world_item(&gate->stack->world, &entry.ref))) {
         return r;
     }
-    const char *owner =
-        tt_arena_printf(gate->subject.arena, "%.*s/%.*s", TT_STR_ARG(id->ns), TT_STR_ARG(id->name));
-    yyjson_mut_val *line, *found = NULL;
-    size_t i, n;
-    yyjson_mut_arr_foreach(owner != NULL ? gate->subject.changes : NULL, i, n, line)
-    {
-        if (tt_str_eq(tt_json_mut_get_str(line, "resource"), resource) &&
-            tt_str_eq_c(tt_json_mut_get_str(line, "stack"), owner)) {
-            found = line;
-        }
+    const char *key = tt_arena_printf(gate->subject.arena, "%.*s/%.*s/%.*s", TT_STR_ARG(id->ns),
+                                      TT_STR_ARG(id->name), TT_STR_ARG(resource));
+    if (key == NULL) {
+        return TT_TOO_LARGE(err, "the plan");
     }
-    bool ok =
-        found != NULL
-            ? tt_json_set_str(gate->doc, found, "action", TT_STR("replace"))
-            : owner != NULL &&
-                  yyjson_mut_arr_append(
-                      gate->subject.changes,
-                      TT_JSON_BUILD(
-                          gate->doc,
-                          "{action: %, stack: %, resource: %, kind: %, namespace: %?, name: %}",
-                          TT_IN("replace"), TT_IN(owner), TT_IN(resource), TT_IN(entry.kind),
-                          TT_IN(entry.ref.ns), TT_IN(entry.ref.name)));
-    return ok ? TT_OK : TT_TOO_LARGE(err, "the plan");
+    yyjson_mut_val *line = tt_map_get(lines, tt_str_c(key));
+    if (line != NULL) {
+        return tt_json_set_str(gate->doc, line, "action", TT_STR("replace"))
+                   ? TT_OK
+                   : TT_TOO_LARGE(err, "the plan");
+    }
+    struct tt_str owner = tt_str(key, id->ns.len + 1 + id->name.len);
+    line = TT_JSON_BUILD(gate->doc,
+                         "{action: %, stack: %, resource: %, kind: %, namespace: %?, name: %}",
+                         TT_IN("replace"), TT_IN(owner), TT_IN(resource), TT_IN(entry.kind),
+                         TT_IN(entry.ref.ns), TT_IN(entry.ref.name));
+    return yyjson_mut_arr_append(gate->subject.changes, line) ? index_line(lines, line, err)
+                                                              : TT_TOO_LARGE(err, "the plan");
 }
 
 /* Adds the replacements that providers have required, which a plan alone cannot find. */
@@ -149,16 +154,23 @@ static int add_replacements(struct gate *gate, struct tt_err *err)
                         !stack_is_from_root(stack, row))) {
         return TT_OK;
     }
+    struct tt_map *lines = tt_map_new(LINES_MAX, NULL);
+    yyjson_mut_val *line;
+    yyjson_mut_arr_foreach(gate->subject.changes, i, n, line)
+    {
+        r = r ? r : index_line(lines, line, err);
+    }
     yyjson_obj_foreach(yyjson_obj_get(row, "decisions"), i, n, key, item)
     {
-        r = r ? r : add_replacement(gate, &stack->id, tt_json_str_of(key), item, err);
+        r = r ? r : add_replacement(gate, lines, &stack->id, tt_json_str_of(key), item, err);
     }
     yyjson_arr_foreach(yyjson_obj_get(row, "deletions"), i, n, item)
     {
         const struct tt_stack_id id = {tt_json_get_str(item, "namespace"),
                                        tt_json_get_str(item, "stack")};
-        r = r ? r : add_replacement(gate, &id, tt_json_get_str(item, "resource"), item, err);
+        r = r ? r : add_replacement(gate, lines, &id, tt_json_get_str(item, "resource"), item, err);
     }
+    tt_map_free(lines);
     return r;
 }
 

@@ -1,5 +1,6 @@
 /* Tests that a pass does not repeat a scan for each of a Stack's many objects or scan another
  * Stack's inventory, and that unrelated objects cause no passes. */
+#include "model/stack/expired.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
@@ -311,6 +312,92 @@ static void any_row_of_an_object_retains_it(void **state)
     assert_true(exists(world, map_ref("a")));
 }
 
+static void inventory_that_exceeds_an_arena_is_removed_with_its_stack(void **state)
+{
+    struct world *world = *state;
+    for (int i = 0; i < 100; i++) {
+        TT_AUTO_FREE char *id = tt_xasprintf("default.shop.r%02d", i);
+        put_row(world, TT_STACK_TABLE, id, JSON("{'needs':['%0*d']}", LARGE_SIZE, 0));
+    }
+    run_pass(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_null(tt_version_get(pass->version, TT_STR("t/" TT_STACK_TABLE "/default.shop.r99")));
+}
+
+static void custom_resource_does_not_remove_the_record_of_an_expired_job(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref job = world_ref("batch", "jobs", "default", "a");
+    const struct tt_object_ref custom = world_ref("example.com", "jobs", "default", "a");
+    put_row(world, TT_EXPIRED_TABLE, "default.shop.jobs.default.a", JSON("{}"));
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct stack_pass stack = {.pass = pass, .id = {TT_STR("default"), TT_STR("shop")}};
+    assert_int_equal(stack_forget_expired(&stack, &custom, NULL), TT_OK);
+    assert_int_equal(pass->write_count, 0);
+    assert_int_equal(stack_forget_expired(&stack, &job, NULL), TT_OK);
+    assert_int_equal(pass->write_count, 1);
+}
+
+/* Reports whether a large state machine inherits the identity of the Stack `name`, which
+ * lists it after `count` machines with the definition `other`. */
+static bool inherits_after(struct world *world, const char *name, int count, const char *other)
+{
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 1 << 20);
+    for (int i = 0; i <= count; i++) {
+        tt_buf_printf(&list,
+                      "{'name':'m%d','when':false,'object':{'apiVersion':'workflow.tutti.dev/v1',"
+                      "'kind':'StateMachine','spec':{'definition':'%s'}}},",
+                      i, i < count ? other : "0${parameters.p}0");
+    }
+    TT_AUTO_FREE char *stack = JSON("{'metadata':{'name':'%s'},'spec':{'parameters':{'p':'0'},"
+                                    "'resources':[%s" PLAIN("a") "]}}",
+                                    name, list.ptr);
+    world_create(world, STACK, "Stack", "default", stack);
+    const struct tt_object_ref ref = world_ref("infra.tutti.dev", "stacks", "default", name);
+    TT_AUTO_FREE char *machine = JSON("{'spec':{'definition':'%0*d','author':{'username':'own',"
+                                      "'stack':{'namespace':'default','name':'%s','uid':'%s'}}}}",
+                                      LARGE_SIZE, 0, name, text_at(world, ref, "metadata.uid"));
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_rbac *rbac = NULL;
+    struct tt_identity identity;
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(machine), &doc, NULL), TT_OK);
+    int r = tt_pass_identity(pass, &rbac, ref.ns, yyjson_doc_get_root(doc), &identity, NULL);
+    tt_rbac_unref(rbac);
+    assert_int_equal(r, TT_OK);
+    return identity.deputy == NULL; /* the Stack has no author */
+}
+
+static void identity_resolution_limits_the_text_that_it_searches(void **state)
+{
+    assert_true(inherits_after(*state, "few", 20, "0${parameters.p}1${parameters.p}"));
+    assert_true(inherits_after(*state, "distinct", 200, "1${parameters.p}"));
+    assert_false(inherits_after(*state, "many", 200, "0${parameters.p}1${parameters.p}"));
+}
+
+static void cycle_of_long_names_is_reported(void **state)
+{
+    TT_AUTO(tt_pass) pass = world_pass(*state);
+    TT_AUTO_FREE char *spec =
+        JSON("{'resources':[{'name':'%0*d','dependsOn':['%0*d'],'object':{"
+             "'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'a'}}}]}",
+             5000, 0, 5000, 0);
+    yyjson_doc *doc = NULL;
+    struct tt_issues issues;
+    struct tt_graph graph;
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_issues_init(&issues, pass->arena);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(spec), &doc, NULL), TT_OK);
+    const struct tt_graph_source source = {.arena = pass->arena,
+                                           .kinds = pass->kinds,
+                                           .ns = TT_STR("default"),
+                                           .spec = yyjson_doc_get_root(doc)};
+    assert_int_equal(tt_graph_read(&source, &issues, &graph, &err), TT_EINVALID);
+    assert_non_null(strstr(tt_err_cause(&err), " depends on "));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -325,6 +412,10 @@ int main(void)
         TEST(planning_limits_the_objects_that_nested_stacks_do_not_own),
         TEST(successors_do_not_read_the_whole_inventory),
         TEST(any_row_of_an_object_retains_it),
+        TEST(inventory_that_exceeds_an_arena_is_removed_with_its_stack),
+        TEST(custom_resource_does_not_remove_the_record_of_an_expired_job),
+        TEST(identity_resolution_limits_the_text_that_it_searches),
+        TEST(cycle_of_long_names_is_reported),
         TEST(services_are_created_over_several_passes),
         TEST(rejected_services_are_admitted_over_several_passes),
     };
