@@ -8,6 +8,7 @@
 #include "api/admission/review.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     ENTRIES_MAX = 1400000, /* as many as a controller's queue holds */
@@ -80,7 +81,10 @@ struct tt_round tt_round_begin(struct tt_rounds *rounds, const struct tt_pass *p
 
 bool tt_pass_is_depleted(const struct tt_pass *pass)
 {
-    return tt_reviews_is_depleted(pass->reviews) ||
+    /* Admission returns TT_EBUSY at half of the arena, and the caller builds its object first. */
+    bool lacks_memory =
+        tt_arena_used(pass->arena) > TT_PASS_ARENA_MAX / 4 && pass_capacity_has_grown(pass);
+    return lacks_memory || tt_reviews_is_depleted(pass->reviews) ||
            pass->admission_scanned_size >= TT_ADMISSION_SCANNED_SIZE_MAX;
 }
 

@@ -47,8 +47,8 @@ int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const s
  * incomplete or backs off. The caller must poll while objects remain, so that a change of the
  * admission configuration starts the next round. */
 void tt_round_end(struct tt_rounds *rounds, struct tt_pass *pass, const struct tt_round *round);
-/* Reports whether admission has spent the pass's budget for CEL steps or for scans, so that the
- * pass should submit no further objects. */
+/* Reports whether admission has spent the pass's budget for CEL steps, scans or memory, so that
+ * the pass should submit no further objects. */
 bool tt_pass_is_depleted(const struct tt_pass *pass);
 
 #endif

@@ -1,4 +1,4 @@
-/* Tests that the limit on running descendants does not depend on other namespaces. */
+/* Tests the limits on starting child executions. */
 #include "tests/unit/reconciler/workflow/executions.h"
 
 /* Makes the execution controller observe `count` running descendants in `ns`, which are not stored.
@@ -39,10 +39,38 @@ static void many_roots_do_not_disable_the_limit_of_another_namespace(void **stat
     assert_status(world, "status.error", "\"StepFunctions.ExecutionLimitExceeded\"");
 }
 
+#define BRANCH(name)                                                                               \
+    "{'StartAt':'" name "','States':{'" name "':{'Type':'Task','Resource':'arn:aws:states:::"      \
+    "states:startExecution.sync','Parameters':{'StateMachineArn':'m'},'End':true}}}"
+
+static void a_pass_with_little_memory_starts_some_of_the_children(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    tt_err_init(&err);
+    run(world,
+        "{'StartAt':'W','States':{'W':{'Type':'Wait','Seconds':60,'Next':'P'},'P':{'Type':"
+        "'Parallel','End':true,'Branches':[" BRANCH("A") "," BRANCH("B") "]}}}",
+        "\"stateMachine\":\"m\"");
+    world->now_ms += 61000;
+    for (int i = 0; i < 4; i++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/e"));
+        assert_non_null(tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX / 2));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, &err), 0);
+        world_commit(world, pass);
+    }
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    assert_int_equal(tt_version_count_range(version, TT_STR("o/" GROUP "/executions/"),
+                                            TT_STR("o/" GROUP "/executions0")),
+                     3);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(many_roots_do_not_disable_the_limit_of_another_namespace,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pass_with_little_memory_starts_some_of_the_children,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
