@@ -34,7 +34,7 @@
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
-enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
+enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000, OWN_PASS_DELAY_MS = 10000 };
 enum { AUTHORIZED_SIZE_MAX = 16 << 20 };    /* per pass; further Stacks wait for a later one */
 enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see skips_foreign */
 /* An index entry takes ten times the memory of its reference. An object with more owners than this
@@ -490,6 +490,23 @@ static void observe_deleted(struct gc_controller *self, const struct tt_item *pr
     tt_observe_each(observer, self->owners, scope_term(ns, term), enqueue_dependent, 0);
 }
 
+/* Enqueues the dependents of a cluster-scoped owner in foreground deletion. All namespaces share
+ * the owner's pass, which one dependent can fail. The delay normally lets it finish first. */
+static void observe_shared_owner(const struct gc_controller *self, const struct tt_change *change,
+                                 struct tt_str ns, struct tt_observer *observer)
+{
+    char term[SCOPE_TERM_SIZE];
+    const struct tt_item *owner = change->item;
+    if (ns.len == 0 && change->prev != NULL &&
+        !tt_observe_same_metadata(observer, change->prev, owner) &&
+        tt_observe_contains(observer, owner, "\"" TT_FINALIZER_FOREGROUND "\"")) {
+        tt_observe_each(observer, self->owners, uid_of(observer, owner), enqueue_dependent,
+                        OWN_PASS_DELAY_MS);
+        tt_observe_each(observer, self->owners, scope_term(TT_STR(""), term), enqueue_dependent,
+                        OWN_PASS_DELAY_MS);
+    }
+}
+
 static void observe_gc(struct tt_controller *base, const struct tt_change *change,
                        const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -520,6 +537,7 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
                (tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_FOREGROUND "\"") ||
                 tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_ORPHAN "\""))) {
         tt_observe_add(observer, change->item->key, 0);
+        observe_shared_owner(self, change, ref->ns, observer);
     }
 }
 

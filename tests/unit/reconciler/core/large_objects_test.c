@@ -1,5 +1,6 @@
 /* Tests that large objects, many owners and deleted objects do not exhaust the core controllers. */
 #include "reconciler/core/core.h"
+#include "tests/unit/reconciler/large.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { OWNER_COUNT = 20 };
@@ -220,6 +221,70 @@ static void a_large_owner_is_deleted_in_the_foreground(void **state)
     world_free(world);
 }
 
+/* Creates the ConfigMap ns/d, which blocks the deletion of `role` and has further owners. */
+static void create_role_dependent(struct world *world, const char *ns, struct tt_object_ref role,
+                                  int extra_count)
+{
+    struct tt_view owner;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 64 << 10);
+    assert_int_equal(tt_pass_get(pass, &role, &owner, NULL), TT_OK);
+    tt_buf_printf(&json, "{\"metadata\":{\"name\":\"d\",\"ownerReferences\":[");
+    for (int i = 0; i < extra_count; i++) {
+        tt_buf_printf(
+            &json, "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"name\":\"%d\",\"uid\":\"%d\"},",
+            i, i);
+    }
+    tt_buf_printf(&json,
+                  "{\"apiVersion\":\"rbac.authorization.k8s.io/v1\",\"kind\":\"ClusterRole\","
+                  "\"name\":\"r\",\"uid\":\"%.*s\",\"blockOwnerDeletion\":true}]}}",
+                  TT_STR_ARG(tt_view_uid(&owner)));
+    TT_AUTO_FREE char *text = tt_xasprintf("%.*s", TT_STR_ARG(tt_buf_view(&json)));
+    world_create(world, "v1", "ConfigMap", ns, text);
+}
+
+/* Runs the due keys and, like the engine, commits nothing of a pass that fails. */
+static void run_with_failures(struct world *world)
+{
+    struct tt_str key;
+    world_observe(world);
+    while (tt_key_queue_take(world->queues[0], world->now_ms, &key)) {
+        struct tt_pass *pass = world_pass_for(world, 0, key);
+        struct tt_err err;
+        tt_err_init(&err);
+        int r = tt_controller_reconcile(world->controllers[0], pass, key, &err);
+        if (r == TT_OK || r == TT_EBUSY) {
+            world_commit(world, pass);
+        } else {
+            tt_pass_free(pass);
+        }
+        tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);
+    }
+}
+
+static void a_failing_dependent_does_not_keep_those_of_other_namespaces(void **state)
+{
+    const struct tt_object_ref role =
+        world_ref("rbac.authorization.k8s.io", "clusterroles", "", "r");
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_gc_controller_new(100));
+    world_create(world, "rbac.authorization.k8s.io/v1", "ClusterRole", "",
+                 "{\"metadata\":{\"name\":\"r\"}}");
+    large_create(world, "v1", "ConfigMap", world_ref("", "configmaps", "tenant", ""), "}}");
+    create_role_dependent(world, "tenant", role, 20); /* its owners exhaust the arena */
+    create_role_dependent(world, "shop", role, 0);
+    run_with_failures(world);
+    world_edit(world, role, delete_in_foreground);
+    run_with_failures(world);
+    world->now_ms += 11000;
+    run_with_failures(world);
+    assert_true(exists(world, world_ref("", "configmaps", "tenant", "d")));
+    assert_false(exists(world, world_ref("", "configmaps", "shop", "d")));
+    world_free(world);
+}
+
 static void a_full_index_of_owners_recovers(void **state)
 {
     struct world *world = world_new();
@@ -315,6 +380,7 @@ int main(void)
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
         cmocka_unit_test(a_large_owner_is_deleted_in_the_foreground),
+        cmocka_unit_test(a_failing_dependent_does_not_keep_those_of_other_namespaces),
         cmocka_unit_test(a_full_index_of_owners_recovers),
         cmocka_unit_test(a_terminating_dependent_is_indexed_when_there_is_room),
         cmocka_unit_test(a_deleted_event_leaves_the_queue),
