@@ -105,7 +105,7 @@ static int lower_checkpoint(void *ctx, const struct tt_view *view, struct tt_err
         tt_xasprintf("%.*s/%.*s", TT_STR_ARG(view->ref.ns), TT_STR_ARG(view->ref.name));
     const struct known_source *known = tt_map_get(checkpoint->self->sources, tt_str_c(key));
     (void)err;
-    if (is_ready(view)) {
+    if (is_ready(view) && !tt_view_is_deleting(view)) { /* a deleted source never advances */
         checkpoint->revision =
             tt_u64_min(checkpoint->revision, cursor_of(checkpoint->pass, view, known));
     }
