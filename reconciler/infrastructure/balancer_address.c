@@ -33,16 +33,30 @@ const char *balancer_address_error(yyjson_val *balancer, struct tt_str ip)
                : NULL;
 }
 
+/* Writes the canonical form of `ip` to `text`. Returns false if it is not an IP address. */
+static bool canonicalize(struct tt_str ip, char text[ADDRESS_TEXT_SIZE])
+{
+    unsigned char binary[16];
+    int family = tt_str_find(ip, ':') >= 0 ? AF_INET6 : AF_INET;
+    (void)snprintf(text, ADDRESS_TEXT_SIZE, "%.*s", TT_STR_ARG(ip)); /* the schema bounds it */
+    return inet_pton(family, text, binary) == 1 &&
+           inet_ntop(family, binary, text, ADDRESS_TEXT_SIZE) != NULL;
+}
+
+struct tt_str balancer_ip(struct tt_arena *arena, yyjson_val *backend)
+{
+    struct tt_str ip = tt_json_get_str(backend, "spec.address");
+    char text[ADDRESS_TEXT_SIZE];
+    const char *copy = canonicalize(ip, text) ? tt_arena_printf(arena, "%s", text) : NULL;
+    return copy != NULL ? tt_str_c(copy) : ip;
+}
+
 struct tt_str balancer_address(struct tt_arena *arena, yyjson_val *backend)
 {
     struct tt_str ip = tt_json_get_str(backend, "spec.address");
     char text[ADDRESS_TEXT_SIZE];
-    unsigned char binary[16];
     bool is_v6 = tt_str_find(ip, ':') >= 0;
-    (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(ip)); /* the schema bounds its length */
-    int family = is_v6 ? AF_INET6 : AF_INET;
-    if (inet_pton(family, text, binary) != 1 ||
-        inet_ntop(family, binary, text, sizeof text) == NULL) {
+    if (!canonicalize(ip, text)) {
         return TT_STR("");
     }
     const char *full = tt_arena_printf(arena, is_v6 ? "[%s]:%lld" : "%s:%lld", text,

@@ -189,7 +189,7 @@ static int add_command(struct balancer_pass *rec, const struct server *server, s
     }
     yyjson_mut_val *one = TT_JSON_BUILD(
         rec->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?}", TT_IN(what),
-        TT_IN(server->name), TT_IN(tt_view_str(view, "spec.address")),
+        TT_IN(server->name), TT_IN(balancer_ip(rec->pass->arena, view->root)),
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
         TT_IN(tt_json_get(rec->view.root, "spec.check")));
     return yyjson_mut_arr_append(rec->commands, one)

@@ -256,6 +256,23 @@ static void commands_of_a_write_are_divided_among_namespaces(void **state)
     world_free(world);
 }
 
+/* AWS stores the address in a tag, which must equal the desired address. */
+static void commands_have_canonical_addresses(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
+                 "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"loadBalancer\":\"lb\","
+                 "\"address\":\"2001:db8:0:0::01\",\"port\":80}}");
+    world_settle(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    yyjson_val *commands =
+        yyjson_obj_get(world_effect(pass, balancer_ref(), "write").request, "orders");
+    assert_true(tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(commands), "ip"), "2001:db8::1"));
+    world_free(world);
+}
+
 /* A full arena would fail the pass for all namespaces. */
 static void unchanged_backends_take_no_memory_of_the_pass(void **state)
 {
@@ -420,6 +437,7 @@ int main(void)
         cmocka_unit_test(unchanged_backends_take_no_memory_of_the_pass),
         cmocka_unit_test(servers_are_divided_among_namespaces),
         cmocka_unit_test(commands_of_a_write_are_divided_among_namespaces),
+        cmocka_unit_test(commands_have_canonical_addresses),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
