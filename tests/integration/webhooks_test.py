@@ -437,16 +437,17 @@ class Webhooks(unittest.TestCase):
         wait_for("the deletions", lambda: not self.dependents(stuck))
 
     def test_connect_requests_are_admitted(self):
-        """Covers pods and sites. Admission runs before their reachability is checked."""
+        """Covers pods, nodes and sites. Admission runs before their reachability is checked."""
         sites = "/apis/site.tutti.dev/v1/sites"
         self.cluster.call("POST", sites, {"metadata": {"name": "far"}}, codes=[201])
-        self.register("validating", "/never", ["pods/exec", "pods/proxy", "sites/proxy"],
-                      ["CONNECT"])  # fmt: skip
+        self.register("validating", "/never", ["pods/exec", "*/proxy"], ["CONNECT"])
         pod = "/api/v1/namespaces/default/pods/far"
         upgrade = {"Connection": "Upgrade", "Upgrade": "websocket"}
         for path, headers, kind, version in (
             (f"{pod}/exec?command=sh", upgrade, "PodExecOptions", "v1"),
             (f"{pod}/proxy/x", None, "PodProxyOptions", "v1"),
+            ("/api/v1/nodes/far/proxy/logs/", None, "NodeProxyOptions", "v1"),
+            ("/api/v1/nodes/far/proxy/pods", None, "NodeProxyOptions", "v1"),
             (f"{sites}/far/proxy/x", None, "SiteProxyOptions", "site.tutti.dev/v1"),
         ):
             denied = self.call("GET", path, headers=headers)
@@ -456,6 +457,8 @@ class Webhooks(unittest.TestCase):
             self.assertEqual((received["operation"], received["name"]), ("CONNECT", "far"))
             options = received["object"]
             self.assertEqual((options["kind"], options["apiVersion"]), (kind, version))
+        dry_run = self.call("GET", f"{pod}/exec?command=sh&dryRun=All", headers=upgrade)
+        self.assertEqual((dry_run.code, dry_run.json["message"]), (400, "dryRun is not supported"))
 
     def test_pods_created_by_controllers_are_admitted(self):
         self.register("mutating", "/label", ["pods"], ["CREATE"])

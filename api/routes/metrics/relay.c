@@ -5,6 +5,7 @@
 
 #include "api/resolver/agent.h"
 #include "api/routes/features.h"
+#include "api/routes/pods/connect.h"
 #include "api/serve/throttle.h"
 #include "base/host_port.h"
 #include "base/map.h"
@@ -360,20 +361,30 @@ static int list_pods(struct api_request *rq, struct tt_err *err)
     return http->query.len > 0 ? api_serve(rq, err) : api_no_memory(err);
 }
 
+static bool is_pods(const struct api_request *rq)
+{
+    return tt_str_eq_c(rq->path.rest, "/pods") || tt_str_eq_c(rq->path.rest, "/pods/");
+}
+
+static int admit_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    int r = api_connect_review(rq, version, err);
+    if (r != TT_OK) {
+        return r == TT_EPENDING ? api_reviews_send(rq, admit_from, err) : r;
+    }
+    return is_pods(rq) ? list_pods(rq, err) : relay_from(rq, version, err);
+}
+
 int api_relay_to_node(struct api_request *rq, struct tt_err *err)
 {
     struct tt_str rest = rq->path.rest;
-    bool is_pods = tt_str_eq_c(rest, "/pods") || tt_str_eq_c(rest, "/pods/");
-    bool is_known = is_pods || is_logs(rq) || tt_str_eq_c(rest, "/metrics/resource") ||
+    bool is_known = is_pods(rq) || is_logs(rq) || tt_str_eq_c(rest, "/metrics/resource") ||
                     tt_str_eq_c(rest, "/stats/summary") || tt_str_eq_c(rest, "/healthz");
     if (rq->http->method != TT_HTTP_GET || !is_known) {
         return TT_FAIL(err, TT_ENOTFOUND,
                        "a node serves only GET /healthz, /logs/, /metrics/resource, /pods and "
                        "/stats/summary");
     }
-    if (is_pods) {
-        return list_pods(rq, err);
-    }
-    api_barrier(rq, relay_from);
+    api_barrier(rq, admit_from);
     return TT_OK;
 }

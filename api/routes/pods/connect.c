@@ -77,6 +77,9 @@ int api_connect_review(struct api_request *rq, struct tt_version *version, struc
     yyjson_mut_doc *doc = tt_json_new(rq->arena);
     yyjson_mut_val *options = doc != NULL ? yyjson_mut_obj(doc) : NULL;
     TT_ASSERT(sub != NULL);
+    if (api_is_dry_run(rq)) { /* admission would treat a real session as a dry run */
+        return TT_FAIL(err, TT_EBADREQUEST, "dryRun is not supported");
+    }
     if (options == NULL || !tt_json_put_str(doc, options, TT_STR("kind"), sub->kind) ||
         !tt_json_put_str(doc, options, TT_STR("apiVersion"), rq->kind->api_version)) {
         return api_no_memory(err);
