@@ -346,6 +346,8 @@ class Agents(SecurityTest):
         self.assertEqual(reply.code, 403, reply.text)
         self.assertIn("not allowed to set the following labels", reply.json["message"])
         del node["metadata"]["labels"]["node-restriction.kubernetes.io/pci"]
+        for spec in ({"podCIDR": "10.244.0.0/24"}, {"podCIDRs": ["10.244.0.0/24"]}):
+            self.assertEqual(self.call("n3", "POST", nodes, {**node, "spec": spec}).code, 403)
         self.must("n3", "POST", nodes, node)
         merge = {"Content-Type": "application/merge-patch+json"}
         for change, word in (

@@ -146,8 +146,9 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
     yyjson_mut_val *key;
     yyjson_mut_val *value;
     /* It could attract other nodes' pod traffic. */
-    if (tt_json_mut_get(object->root, "spec.podCIDR") != NULL) {
-        return forbid(object, "set spec.podCIDR", err);
+    if (tt_json_mut_get(object->root, "spec.podCIDR") != NULL ||
+        yyjson_mut_arr_size(tt_json_mut_get(object->root, "spec.podCIDRs")) > 0) {
+        return forbid(object, "set spec.podCIDR or spec.podCIDRs", err);
     }
     yyjson_mut_obj_foreach(tt_json_mut_get(object->root, "metadata.labels"), index, count, key,
                            value)
