@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "api/serve/audit/event.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
@@ -209,20 +210,33 @@ int api_throttle_retry(struct api_request *rq, struct tt_err *err)
     return api_throttle_resume(rq, err);
 }
 
+/* Returns the account name of an impersonated user site:HUB/USER, or "" for any other request. */
+static struct tt_str hub_user_account(const struct api_request *rq)
+{
+    struct tt_str user = rq->subject.user, at_hub = user, hub;
+    if (rq->claims == NULL || !tt_str_starts(user, TT_STR("site:")) ||
+        !tt_str_cut(&at_hub, '/', &hub) || at_hub.len == 0) {
+        return TT_STR("");
+    }
+    return tt_str_head(user, hub.len + 1 + tt_http_tenant_of(at_hub).len);
+}
+
 struct tt_str api_throttle_relayed_name(const struct api_request *rq)
 {
-    const struct tt_subject *subject = &rq->subject;
-    struct tt_str caller = subject->impersonator.len > 0 ? subject->impersonator : subject->user;
-    return rq->account != TT_CPU_EXEMPT ? tt_http_tenant_of(caller) : TT_STR("");
+    bool is_granted;
+    const struct tt_subject *caller =
+        rq->claims != NULL ? api_claims_caller(rq->claims, &is_granted) : &rq->subject;
+    struct tt_str name = hub_user_account(rq);
+    if (rq->account == TT_CPU_EXEMPT) {
+        return TT_STR("");
+    }
+    return name.len > 0 ? name : tt_http_tenant_of(caller->user);
 }
 
 int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
 {
-    struct tt_subject at_hub = rq->subject;
-    struct tt_str hub;
-    if (rq->claims == NULL || rq->account == TT_CPU_EXEMPT ||
-        !tt_str_starts(at_hub.user, TT_STR("site:")) || !tt_str_cut(&at_hub.user, '/', &hub) ||
-        at_hub.user.len == 0) {
+    struct tt_str name = hub_user_account(rq);
+    if (name.len == 0 || rq->account == TT_CPU_EXEMPT) {
         return TT_OK;
     }
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
@@ -231,7 +245,7 @@ int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, stru
         return TT_OK; /* the request's authorization reports it */
     }
     tt_cpu_share_end(rq->worker->cpu, *step);
-    rq->account = (account_of(&at_hub) ^ tt_cpu_account(hub)) | 1; /* never TT_CPU_EXEMPT */
+    rq->account = tt_cpu_account(name);
     *step = tt_cpu_share_begin(rq->worker->cpu, rq->account);
     return check(rq, 0, err);
 }

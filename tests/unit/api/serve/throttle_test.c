@@ -1,4 +1,4 @@
-/* Tests which CPU account an anonymous request is charged to. */
+/* Tests which CPU account a request is charged to. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -96,9 +96,31 @@ static void login_is_charged_to_the_namespace_of_its_token(void **state)
     assert_int_equal(api_throttle_login(&login, TT_STR("shop"), work, NULL), TT_EBUSY);
 }
 
+/* Returns the account name that is relayed when bob, who has a certificate, impersonates `user`. */
+static struct tt_str relayed_name(struct world *world, const char *user)
+{
+    const struct tt_http_repeated header = {.header = {TT_STR("impersonate-user"), tt_str_c(user)}};
+    const struct tt_http_request http = {.impersonation = &header};
+    struct api_request rq = request_of(world, TT_SUBJECT_USER, "bob");
+    rq.http = &http;
+    rq.subject.actor = TT_STR("spiffe://test/user/bob");
+    assert_int_equal(api_throttle_admit(&rq, NULL), TT_OK);
+    assert_int_equal(api_impersonate(&rq, NULL), TT_OK);
+    return api_throttle_relayed_name(&rq);
+}
+
+static void relayed_request_keeps_its_account(void **state)
+{
+    assert_true(tt_str_eq_c(relayed_name(*state, "alice"), "bob"));
+    assert_true(tt_str_eq_c(relayed_name(*state, "site:hq/system:serviceaccount:shop:web"),
+                            "site:hq/system:serviceaccount:shop:"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(
-        login_is_charged_to_the_namespace_of_its_token, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(login_is_charged_to_the_namespace_of_its_token, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(relayed_request_keeps_its_account, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
