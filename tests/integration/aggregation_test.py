@@ -183,6 +183,9 @@ class AggregationTest(unittest.TestCase):
         self.assertEqual(self.request("eve", "GET", f"{toys}/a", None, upgrade).code, 400)
         for path, code in (("moved", 503), ("..", 404), ("a/why", 404), ("a/status", 403)):
             self.assertEqual(self.request("eve", "GET", f"{toys}/{path}").code, code, path)
+        selected = f"{toys}?fieldSelector=metadata.name=a,b!="
+        for end, code in ((";", 400), ("%3B", 200)):
+            self.assertEqual(self.request("eve", "GET", selected + end).code, code, end)
         with contextlib.closing(self.cluster.client(user="eve").open()) as connection:
             connection.request("GET", f"{toys}?watch=true")
             self.assertIn(b"watch=true", connection.getresponse().readline())

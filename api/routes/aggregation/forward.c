@@ -199,6 +199,10 @@ static int handle_resource(struct api_request *rq, struct tt_err *err)
         is_dots(path->subresource) || api_path_is_view(path, rq->verb)) {
         return TT_FAIL(err, TT_ENOTFOUND, "the server could not find the requested resource");
     }
+    /* Go ignores a parameter with a semicolon, such as the selector that was authorized. */
+    if (tt_str_find(rq->http->query, ';') >= 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a semicolon in the query must be escaped as %%3B");
+    }
     if (rq->http->method == TT_HTTP_GET) {
         return start_resource(rq, err);
     }
