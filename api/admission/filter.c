@@ -1,6 +1,6 @@
 /* Matches a request against the rules (at least one must match), the namespaceSelector and the
  * objectSelector. With matchPolicy Equivalent, a rule that names another version of the resource
- * also matches, and the object is presented in that version. */
+ * also matches, and the object is presented in that version. Events have versions in two groups. */
 #include "api/admission/filter.h"
 
 #include "api/admission/context.h"
@@ -84,6 +84,17 @@ static const struct tt_kind *equivalent_version(yyjson_val *versions, const stru
     return NULL;
 }
 
+/* Returns the kind through which another API group serves the same objects, or NULL. */
+static const struct tt_kind *in_other_group(const struct tt_kind *kind,
+                                            const struct tt_kinds *kinds)
+{
+    if (kind->group.len == 0 && tt_str_eq_c(kind->plural, "events")) {
+        return tt_kinds_resource(kinds, TT_STR("events.k8s.io"), TT_STR("v1"), kind->plural);
+    }
+    const struct tt_kind *stored = tt_kind_stored(kind);
+    return stored != kind && !tt_str_eq(stored->group, kind->group) ? stored : NULL;
+}
+
 /* An empty list matches every name. */
 static bool has_name(yyjson_val *names, const struct tt_review *review)
 {
@@ -98,12 +109,12 @@ static bool has_name(yyjson_val *names, const struct tt_review *review)
     return yyjson_arr_size(names) == 0;
 }
 
-static bool rule_matches(const struct tt_review_rule *rule, const struct tt_review *review)
+static bool rule_matches(const struct tt_review_rule *rule, const struct tt_review *review,
+                         struct tt_str group)
 {
     return (rule->operations >> review->operation & 1) != 0 &&
            (review->kind->namespaced ? rule->has_namespaced : rule->has_cluster) &&
-           list_matches(rule->groups, review->kind->group) &&
-           has_resource(rule->resources, review) &&
+           list_matches(rule->groups, group) && has_resource(rule->resources, review) &&
            (rule->names == NULL || has_name(rule->names, review));
 }
 
@@ -114,10 +125,16 @@ static const struct tt_kind *match_rules(struct tt_review_rules rules, bool is_e
                                          const struct tt_review *review)
 {
     const struct tt_kind *found = NULL;
+    const struct tt_kind *other =
+        !is_exact && kinds != NULL ? in_other_group(review->kind, kinds) : NULL;
     for (size_t i = 0; i < rules.count; i++) {
         const struct tt_review_rule *rule = &rules.items[i];
         yyjson_val *versions = rule->versions;
-        if (!rule_matches(rule, review)) {
+        if (other != NULL && found == NULL && rule_matches(rule, review, other->group) &&
+            list_matches(versions, other->version)) {
+            found = other;
+        }
+        if (!rule_matches(rule, review, review->kind->group)) {
             continue;
         }
         if (list_matches(versions, review->kind->version)) {

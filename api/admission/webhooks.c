@@ -57,6 +57,9 @@ static bool grow(struct loader *loader, size_t count)
 
 static uint64_t group_bits(struct tt_str group)
 {
+    if (tt_str_eq_c(group, "events.k8s.io")) { /* equivalent to Events in the core group */
+        group = TT_STR("");
+    }
     /* The groups without a domain, which have the most writes, share a bit only with each other. */
     return tt_str_eq_c(group, "*") ? UINT64_MAX
            : tt_str_find(group, '.') < 0

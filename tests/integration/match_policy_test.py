@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Tests that admission rules receive objects in the API version that they name.
+"""Tests that admission rules receive objects in the API version that they name, and with the name
+and namespace to which the request applies.
 
 Usage: match_policy_test.py [--seed N] [unittest arguments]
 """
@@ -23,7 +24,7 @@ def rules_for(group, resource, operations):
 
 
 class MatchPolicy(unittest.TestCase):
-    """Every rule names v2, and every request uses v1."""
+    """Unless a test overrides it, every rule names v2, and every request uses v1."""
 
     @classmethod
     def setUpClass(cls):
@@ -96,6 +97,36 @@ class MatchPolicy(unittest.TestCase):
         created = self.create_autoscaler("cpu", {})
         self.assertEqual(created.code, 201, created.text)
         self.assertEqual(created.json["spec"]["targetCPUUtilizationPercentage"], 50)
+
+    def test_an_eviction_has_the_name_and_namespace_of_its_path(self):
+        pods = "/api/v1/namespaces/default/pods"
+        spec = {"containers": [{"name": "c", "image": "example.com/none"}]}
+        self.cluster.call("POST", pods, {"metadata": {"name": "kept"}, "spec": spec}, codes=[201])
+        rules = [{**rules_for("", "pods/eviction", ["CREATE"])[0], "apiVersions": ["v1"]}]
+        self.validate(rules, "!has(object.metadata) || !has(object.metadata.name) ||"
+                             " object.metadata.namespace != 'default'")  # fmt: skip
+        for body in ({}, {"metadata": {"name": "kept", "namespace": "other"}}):
+            self.assertIn("not allowed", self.call("POST", f"{pods}/kept/eviction", body).text)
+
+    def check_events(self, group, field, path, event, member):
+        rules = [{**rules_for(group, "events", ["CREATE"])[0], "apiVersions": ["v1"]}]
+        self.validate(rules, f"!has(object.{field}) || object.{field} != 'bad'")
+        self.mutate(rules, f"[JSONPatch{{op: 'add', path: '/reason', value: object.{field}}}]")
+        at = f"{path}/namespaces/default/events"
+        event = {"metadata": {"generateName": "e"}, **event}
+        self.assertIn("not allowed", self.call("POST", at, {**event, member: "bad"}).text)
+        created = self.call("POST", at, {**event, member: "good"})
+        self.assertEqual((created.code, created.json.get("reason")), (201, "good"), created.text)
+
+    def test_a_rule_for_core_events_matches_the_events_group(self):
+        event = {"eventTime": "2026-01-01T00:00:00.000000Z", "type": "Normal", "action": "Test",
+                 "reason": "Test", "reportingController": "example.com/c", "reportingInstance": "c",
+                 "regarding": {"kind": "Pod", "namespace": "default", "name": "p"}}  # fmt: skip
+        self.check_events("", "message", "/apis/events.k8s.io/v1", event, "note")
+
+    def test_a_rule_for_the_events_group_matches_core_events(self):
+        event = {"involvedObject": {"kind": "Pod", "namespace": "default", "name": "p"}}
+        self.check_events("events.k8s.io", "note", "/api/v1", event, "message")
 
     def test_policies_see_converted_custom_resources(self):
         rules = rules_for("example.com", "doors", ["CREATE", "UPDATE"])

@@ -121,6 +121,13 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
     if (r == TT_OK && old.len > 0) {
         r = tt_json_parse(scratch, old, TT_JSON_DUPLICATES_REJECT, NULL, &old_doc, err);
     }
+    /* The write applies to the object in the path, whatever the body's metadata contains. */
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    if (r == TT_OK && old.len == 0 &&
+        !(tt_json_set_str(doc, root, "metadata.name", rq->path.name) &&
+          tt_json_set_str(doc, root, "metadata.namespace", rq->path.ns))) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the metadata of the request body is invalid");
+    }
     const char *version = tt_arena_printf(scratch, "%.*s%s%.*s", TT_STR_ARG(sub->group),
                                           sub->group.len > 0 ? "/" : "", TT_STR_ARG(sub->version));
     struct tt_review review = {.operation = old.len > 0 ? TT_REVIEW_UPDATE : TT_REVIEW_CREATE,
@@ -132,7 +139,7 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
                                .body_version =
                                    sub->version.len > 0 ? tt_str_c(version) : rq->kind->api_version,
                                .doc = doc,
-                               .object = yyjson_mut_doc_get_root(doc),
+                               .object = root,
                                .old = yyjson_mut_doc_get_root(old_doc)};
     return r ? r : tt_review_readonly(&op->admission, &review, err);
 }
