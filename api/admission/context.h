@@ -12,6 +12,10 @@
 /* Returns the store key of the object `ref`, allocated in the admission's arena, or an empty string
  * if the reference is invalid. */
 struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref);
+/* Reports whether the namespace of the new `object` may have one more object of its kind, if the
+ * namespaces share `limit` of them (base/share.h). Does not count concurrent writes. */
+bool admission_has_share(const struct tt_admission *admission, const struct tt_object *object,
+                         uint64_t limit);
 /* Calls `each`, in key order, for every stored object of prefix->resource in prefix->ns ("" for all
  * namespaces). Stops at the first result other than TT_OK and returns it. Does not make the write
  * conditional on the objects. */

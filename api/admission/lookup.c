@@ -1,6 +1,7 @@
 /* Reads the other stored objects that an admission decision depends on. */
 #include "api/admission/context.h"
 
+#include "base/share.h"
 #include "model/object/renames.h"
 
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
@@ -69,4 +70,26 @@ void admission_count_work(const struct tt_admission *admission, size_t work)
     if (admission->scanned_size != NULL) {
         *admission->scanned_size += work / WORK_PER_SCANNED_BYTE;
     }
+}
+
+static uint64_t count_objects(const struct tt_admission *admission, const struct tt_kind *kind,
+                              struct tt_str ns)
+{
+    const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural, .ns = ns};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
+        return 0; /* an invalid namespace, which validation rejects */
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    return tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
+}
+
+bool admission_has_share(const struct tt_admission *admission, const struct tt_object *object,
+                         uint64_t limit)
+{
+    return tt_share_fits(count_objects(admission, object->kind, tt_object_namespace(object)) + 1,
+                         count_objects(admission, object->kind, TT_STR("")) + 1, limit);
 }

@@ -8,6 +8,8 @@
 #include "model/events/event.h"
 #include "model/events/object_source.h"
 
+enum { SOURCES_MAX = 8192 }; /* the controller visits every source after each write to the store */
+
 int tt_authorize_object_source(struct tt_admission *admission, struct tt_str ns,
                                const struct tt_kind *kind, struct tt_str topic, struct tt_err *err)
 {
@@ -45,14 +47,21 @@ static int authorize(struct tt_admission *admission, const struct tt_object *sou
 static int source_create(struct tt_admission *admission, struct tt_object *source,
                          struct tt_err *err)
 {
+    if (!admission_has_share(admission, source, SOURCES_MAX)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "exceeded quota: namespace %.*s has used its share of the cluster's "
+                       "ObjectSources; delete those that are no longer needed",
+                       TT_STR_ARG(tt_object_namespace(source)));
+    }
     return admission_authorize_author(admission, source, authorize, err);
 }
 
 static int source_update(struct tt_admission *admission, struct tt_object *source,
                          const struct tt_object *old, struct tt_err *err)
 {
-    return admission_keeps_author(admission, source, old) ? TT_OK
-                                                          : source_create(admission, source, err);
+    return admission_keeps_author(admission, source, old)
+               ? TT_OK
+               : admission_authorize_author(admission, source, authorize, err);
 }
 
 const struct tt_admission_plugin admission_object_source_plugin = {

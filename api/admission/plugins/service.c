@@ -524,30 +524,13 @@ static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx
                : TT_OK;
 }
 
-static uint64_t count_objects(const struct tt_admission *admission, const struct tt_kind *kind,
-                              struct tt_str ns)
-{
-    const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural, .ns = ns};
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
-    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
-        return 0; /* an invalid namespace, which validation rejects */
-    }
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    return tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
-}
-
 /* Fails if the new object exceeds its namespace's share of `limit` objects of its kind. */
 static int check_count(const struct tt_admission *admission, const struct tt_object *object,
                        uint64_t limit, const char *what, struct tt_err *err)
 {
-    struct tt_str ns = tt_object_namespace(object);
-    return tt_share_fits(count_objects(admission, object->kind, ns) + 1,
-                         count_objects(admission, object->kind, TT_STR("")) + 1, limit)
+    return admission_has_share(admission, object, limit)
                ? TT_OK
-               : exceeded(ns, what, err);
+               : exceeded(tt_object_namespace(object), what, err);
 }
 
 /* ---- the row that serializes all allocations ---- */
