@@ -128,6 +128,28 @@ class MatchPolicy(unittest.TestCase):
         event = {"involvedObject": {"kind": "Pod", "namespace": "default", "name": "p"}}
         self.check_events("events.k8s.io", "note", "/api/v1", event, "message")
 
+    def register_wildcard(self):
+        rule = {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"],
+                "resources": ["events", "nodes/proxy"]}  # fmt: skip
+        hook = {"name": "all.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+                "clientConfig": self.client_config("/all"), "rules": [rule]}  # fmt: skip
+        self.configure("validatingwebhookconfigurations", webhooks=[hook])
+
+    def test_a_wildcard_webhook_receives_an_event_once_in_its_own_group(self):
+        self.register_wildcard()
+        event = {"metadata": {"name": "once"}, "involvedObject": {"namespace": "default"}}
+        self.cluster.call("POST", "/api/v1/namespaces/default/events", event, codes=[201])
+        (received,) = [one for one in self.webhook.requests_to("/all") if one["name"] == "once"]
+        self.assertEqual(received["resource"]["group"], "")
+
+    def test_an_allowed_node_proxy_request_is_served(self):
+        """The query of a proxied request belongs to the backend, so dryRun has no effect."""
+        self.register_wildcard()
+        listed = self.call("GET", "/api/v1/nodes/near/proxy/pods?dryRun=All")
+        self.assertEqual((listed.code, listed.json["kind"]), (200, "PodList"), listed.text)
+        (received,) = [one for one in self.webhook.requests_to("/all") if one["name"] == "near"]
+        self.assertFalse(received["dryRun"])
+
     def test_policies_see_converted_custom_resources(self):
         rules = rules_for("example.com", "doors", ["CREATE", "UPDATE"])
         self.validate(rules, "!has(object.port) || object.port != '22' &&"
