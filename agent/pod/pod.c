@@ -6,6 +6,7 @@
 
 #include "agent/pod/pod_objects.h"
 #include "base/clock.h"
+#include "lib/json/compact.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/schema/quantity.h"
 
@@ -73,14 +74,66 @@ static void read_containers(struct pod *pod, const char *list,
     }
 }
 
+static bool is_one_of(struct tt_str key, const char *const *names)
+{
+    while (*names != NULL && !tt_str_eq_c(key, *names)) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+static enum tt_json_compact_action filter_complete(const struct tt_json_compact_member *member)
+{
+    static const char *const unused[] = {"managedFields", "ownerReferences", NULL};
+    if (member->depth != 2 || !tt_str_eq_c(member->section, "metadata")) {
+        return TT_JSON_KEEP;
+    }
+    if (tt_str_eq_c(member->key, "finalizers")) {
+        return TT_JSON_FIRST; /* only their presence matters */
+    }
+    return is_one_of(member->key, unused) ? TT_JSON_DROP : TT_JSON_KEEP;
+}
+
+static enum tt_json_compact_action filter_trimmed(const struct tt_json_compact_member *member)
+{
+    static const char *const growing[] = {"labels", "annotations", "tolerations", NULL};
+    return member->depth == 2 && is_one_of(member->key, growing) ? TT_JSON_DROP
+                                                                 : filter_complete(member);
+}
+
+static enum tt_json_compact_action filter_summary(const struct tt_json_compact_member *member)
+{
+    static const char *const kept[] = {"containers",
+                                       "initContainers",
+                                       "ephemeralContainers",
+                                       "name",
+                                       "image",
+                                       "restartPolicy",
+                                       "resources",
+                                       "requests",
+                                       "limits",
+                                       "cpu",
+                                       "memory",
+                                       "hostNetwork",
+                                       "priority",
+                                       "terminationGracePeriodSeconds",
+                                       NULL};
+    return member->depth > 1 && tt_str_eq_c(member->section, "spec") &&
+                   !is_one_of(member->key, kept)
+               ? TT_JSON_DROP
+               : filter_trimmed(member);
+}
+
 static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
 {
-    yyjson_doc *doc = NULL;
-    int r = tt_json_read(pod->arena, json, &doc, err);
+    int r = tt_json_compact_read(json,
+                                 pod->form == POD_COMPLETE  ? filter_complete
+                                 : pod->form == POD_TRIMMED ? filter_trimmed
+                                                            : filter_summary,
+                                 &pod->root, &pod->memory, err);
     if (r != TT_OK) {
         return r;
     }
-    pod->root = yyjson_doc_get_root(doc);
     pod->spec = yyjson_obj_get(pod->root, "spec");
     pod->status = yyjson_obj_get(pod->root, "status");
     pod->init_count = yyjson_arr_size(yyjson_obj_get(pod->spec, "initContainers"));
@@ -110,7 +163,13 @@ static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
 
 int pod_new(struct tt_str json, struct pod **ret_pod, struct tt_err *err)
 {
+    return pod_new_as(json, POD_COMPLETE, ret_pod, err);
+}
+
+int pod_new_as(struct tt_str json, enum pod_form form, struct pod **ret_pod, struct tt_err *err)
+{
     struct pod *pod = TT_NEW(struct pod);
+    pod->form = (uint8_t)form;
     pod->refs = 1;
     pod->size = json.len;
     pod->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -119,6 +178,7 @@ int pod_new(struct tt_str json, struct pod **ret_pod, struct tt_err *err)
         pod_unref(pod);
         return r;
     }
+    pod->memory += tt_arena_used(pod->arena);
     *ret_pod = pod;
     return TT_OK;
 }
@@ -138,6 +198,7 @@ void pod_unref(struct pod *pod)
     TT_ASSERT(pod->refs > 0);
     if (--pod->refs == 0) {
         tt_arena_free(pod->arena);
+        tt_free(pod->root);
         tt_free(pod);
     }
 }

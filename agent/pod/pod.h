@@ -14,6 +14,13 @@ enum { POD_CONTAINERS_MAX = TT_POD_CONTAINERS_MAX, POD_OBJECTS_MAX = 128 };
 
 enum pod_restart { POD_RESTART_ALWAYS, POD_RESTART_ON_FAILURE, POD_RESTART_NEVER };
 
+/* How much of the object is kept. A pod that is not complete must not be started. */
+enum pod_form {
+    POD_COMPLETE, /* everything that the agent reads */
+    POD_TRIMMED,  /* without labels, annotations and tolerations, which updates can enlarge */
+    POD_SUMMARY,  /* only what the status, logs and deletion of a pod that does not run need */
+};
+
 struct pod_container {
     const char *name;  /* unique within the pod */
     const char *image; /* as in the spec; "" if absent */
@@ -35,8 +42,8 @@ struct pod_resources {
 };
 struct pod {
     uint32_t refs;                    /* freed at 0 */
-    struct tt_arena *arena;           /* owned; holds all parsed data */
-    yyjson_val *root;                 /* the whole object; never NULL */
+    struct tt_arena *arena;           /* owned; holds the data derived from root */
+    yyjson_val *root;                 /* owned; the object, reduced to `form` */
     yyjson_val *spec;                 /* never NULL */
     yyjson_val *status;               /* may be NULL */
     const char *uid;                  /* metadata.uid; never "" */
@@ -56,10 +63,14 @@ struct pod {
     struct pod_object *objects;       /* referenced objects, without duplicates */
     size_t object_count;              /* at most POD_OBJECTS_MAX */
     bool has_more_objects;            /* references exceed POD_OBJECTS_MAX */
+    uint8_t form;                     /* an enum pod_form */
     size_t size;                      /* of the object in JSON */
+    size_t memory;                    /* bytes of root and arena */
 };
 
 int pod_new(struct tt_str json, struct pod **ret_pod, struct tt_err *err) TT_MUST_USE;
+int pod_new_as(struct tt_str json, enum pod_form form, struct pod **ret_pod,
+               struct tt_err *err) TT_MUST_USE;
 struct pod *pod_ref(struct pod *pod);
 void pod_unref(struct pod *pod); /* accepts NULL */
 /* Returns the index of the named container, or container_count if there is none. */

@@ -6,9 +6,10 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/share.h"
+#include "lib/json/compact.h"
 #include "model/schema/format.h"
 
-enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
+enum { KEY_MAX = 600 };
 
 static const struct {
     struct tt_api_resource resource;
@@ -38,8 +39,7 @@ struct entry {
     struct tt_share *share;       /* of its namespace; held while in the map */
     char *namespace;              /* owned; "" for a cluster-scoped kind */
     struct tt_informer *informer; /* owned; watches this one object */
-    struct tt_arena *arena;       /* holds the object; NULL if absent */
-    yyjson_val *object;           /* in the arena; NULL if absent */
+    yyjson_val *object;           /* owned; no metadata; NULL if absent */
     uint64_t round;               /* last round that marked the entry */
     bool is_synced;               /* the initial list has arrived */
 };
@@ -59,9 +59,13 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
 
 static void entry_clear(struct entry *entry)
 {
-    tt_arena_free(entry->arena);
-    entry->arena = NULL;
+    tt_free(entry->object);
     entry->object = NULL;
+}
+
+static enum tt_json_compact_action drop_metadata(const struct tt_json_compact_member *member)
+{
+    return tt_str_eq_c(member->section, "metadata") ? TT_JSON_DROP : TT_JSON_KEEP;
 }
 
 static void entry_changed(void *ctx, enum tt_informer_change change,
@@ -70,11 +74,9 @@ static void entry_changed(void *ctx, enum tt_informer_change change,
     struct entry *entry = ctx;
     entry_clear(entry);
     if (change != TT_INFORMER_DELETED) {
-        yyjson_doc *doc = NULL;
-        entry->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-        if (tt_json_read(entry->arena, object->json, &doc, NULL) == TT_OK) {
-            entry->object = yyjson_doc_get_root(doc);
-        } else {
+        size_t size;
+        if (tt_json_compact_read(object->json, drop_metadata, &entry->object, &size, NULL) !=
+            TT_OK) {
             entry_clear(entry);
         }
     }

@@ -246,7 +246,8 @@ static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
         pod_unref(pod);
         return;
     }
-    set_pod(sp, pod);
+    set_pod(sp, sync_limit_memory(sp, pod, json));
+    sync_reject_reduced(sp);
     sp->is_cached = is_cached;
     sync_requeue(sp, 0);
 }

@@ -1,4 +1,4 @@
-/* Connects the sync loop to node-wide features: log links, extended resources and shutdown. */
+/* Connects the sync loop to node-wide features: log links, resources, memory and shutdown. */
 #include "agent/pod/sync_node.h"
 
 #include <stdio.h>
@@ -288,4 +288,65 @@ bool sync_shut_down(struct sync *sync, struct sync_shutdown stage)
         }
     }
     return true;
+}
+
+/* ---- memory of parsed pods ---- */
+
+/* The limit is fixed rather than a share of a pool, so that no namespace can make another one's pod
+ * fail. Finished pods are counted separately, so that they do not cause new pods to be rejected. */
+enum { ALLOWANCE = 32 << 10, EXCESS_MAX = 64 << 20 };
+
+static size_t excess_of(const struct pod *pod)
+{
+    return pod->memory > ALLOWANCE ? pod->memory - ALLOWANCE : 0;
+}
+
+/* Reports whether `pod` may replace sp->pod. */
+static bool fits(const struct sync_pod *sp, const struct pod *pod)
+{
+    size_t total = excess_of(pod);
+    if (total == 0 || (sp->pod != NULL && sp->pod->is_finished == pod->is_finished &&
+                       total <= excess_of(sp->pod))) {
+        return true;
+    }
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct pod *other = ((const struct sync_pod *)value)->pod;
+        if (value != sp && other != NULL && other->is_finished == pod->is_finished &&
+            strcmp(other->namespace, pod->namespace) == 0) {
+            total += excess_of(other);
+        }
+    }
+    return total <= EXCESS_MAX;
+}
+
+struct pod *sync_limit_memory(struct sync_pod *sp, struct pod *pod, struct tt_str json)
+{
+    if (fits(sp, pod)) {
+        return pod;
+    }
+    /* The limits of a pod that may be running must be enforced until it has stopped. */
+    bool may_run = sp->pod != NULL ? sp->pod->form != POD_SUMMARY
+                                   : tt_json_get_str(pod->status, "podIP").len > 0;
+    struct pod *reduced = NULL;
+    int r =
+        pod_new_as(json, may_run && !pod->is_finished ? POD_TRIMMED : POD_SUMMARY, &reduced, NULL);
+    TT_ASSERT(r == TT_OK); /* it is a subset of `pod` */
+    pod_unref(pod);
+    return reduced;
+}
+
+void sync_reject_reduced(struct sync_pod *sp)
+{
+    if (sp->pod->form == POD_COMPLETE || sp->pod->is_finished || sp->pod->is_deleting ||
+        sp->rejected_reason[0] != '\0') {
+        return;
+    }
+    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
+                   "Pod was rejected: the Pod objects of its namespace on this node exceed %d MiB "
+                   "of the agent's memory",
+                   EXCESS_MAX >> 20);
+    sp->is_admitted = true;
+    sync_reject(sp, "PodTooLarge");
 }

@@ -75,4 +75,10 @@ void sync_heavy_take(struct sync_pod *sp, struct sync_heavy *heavy);
 /* Stops counting a step as heavy. Does nothing if it does not count. */
 void sync_heavy_release(struct sync_heavy *heavy);
 
+/* Returns `pod`, the new version of sp->pod, if it fits in its namespace's memory limit. Otherwise,
+ * releases it and returns a reduced form, parsed from `json`. */
+struct pod *sync_limit_memory(struct sync_pod *sp, struct pod *pod, struct tt_str json);
+/* Rejects the pod if it is active and sync_limit_memory has reduced it. */
+void sync_reject_reduced(struct sync_pod *sp);
+
 #endif

@@ -1,0 +1,67 @@
+/* Tests the limit on the memory of a namespace's parsed pods. */
+#include "tests/unit/agent/pod/sync_world.h"
+
+#include "agent/pod/sync_internal.h"
+
+enum { LARGE_PODS = 30, LARGE_ITEMS = 190000, LARGE_TOTAL_MAX = 66 << 20 };
+
+/* Sets a pod with many tolerations or, if `is_growth` is false, many arguments. */
+static const struct sync_pod *set_wide_pod(struct test *test, const char *ns, int number,
+                                           bool is_growth, const char *phase)
+{
+    TT_AUTO_FREE char *items = tt_xasprintf("%*s", (is_growth ? 6 : 3) * LARGE_ITEMS - 1, "");
+    for (size_t i = 0; items[i] != '\0'; i++) {
+        items[i] = (is_growth ? "{}," : "\"\",")[i % 3];
+    }
+    TT_AUTO_FREE char *uid = tt_xasprintf("%s%d", ns, number);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"%s\",\"uid\":\"%s\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\",\"args\":[%s]}],"
+        "\"tolerations\":[%s]},\"status\":{\"phase\":\"%s\"}}",
+        number, ns, uid, is_growth ? "" : items, is_growth ? items : "", phase);
+    sync_pod_changed(test->sync, tt_str_c(json));
+    return tt_map_get(test->sync->pods, tt_str_c(uid));
+}
+
+/* Adds large pods beyond the limit, and returns the last one. */
+static const struct sync_pod *add_wide_pods(struct test *test, int first, const char *phase)
+{
+    const struct sync_pod *sp = NULL;
+    size_t total = 0;
+    for (int i = 0; i < LARGE_PODS; i++) {
+        sp = set_wide_pod(test, "d", first + i, false, phase);
+        total += sp->pod->memory;
+        assert_true(i > 0 || sp->rejected_reason[0] == '\0');
+    }
+    assert_in_range(total, 1, LARGE_TOTAL_MAX);
+    return sp;
+}
+
+static void step_wide(struct test *test)
+{
+    const struct sync_pod *sp = add_wide_pods(test, 100, "Succeeded");
+    assert_string_equal(sp->rejected_reason, "");
+    assert_int_equal(pod_find(sp->pod, TT_STR("c")), 0);
+    assert_string_equal(add_wide_pods(test, 200, "Pending")->rejected_reason, "PodTooLarge");
+    assert_string_equal(set_wide_pod(test, "shop", 0, false, "Pending")->rejected_reason, "");
+    set_pod(test, "d0", "");
+    sp = tt_map_get(test->sync->pods, TT_STR("d0"));
+    assert_string_equal(sp->rejected_reason, "");
+    assert_ptr_equal(set_wide_pod(test, "d", 0, true, "Running"), sp);
+    assert_string_equal(sp->rejected_reason, "PodTooLarge");
+    assert_in_range(sp->pod->memory, 1, 4096);
+    assert_non_null(yyjson_obj_get(sp->pod->containers[0].spec, "args"));
+    sync_world_end(test);
+}
+
+static void parsed_pods_are_limited_by_size(void **state)
+{
+    (void)state;
+    sync_world_run(step_wide);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(parsed_pods_are_limited_by_size)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
