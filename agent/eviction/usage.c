@@ -155,7 +155,8 @@ static void measure_files(struct pod_usage *usage, const char *root, struct usag
     }
     if (volumes_pod_path(root, pod->uid, dir, NULL) == TT_OK) {
         (void)snprintf(path, sizeof path, "%s/parts", dir); /* has files that containers write */
-        (void)add_tree(usage, path, walk);
+        /* A summary does not list its volumes, so the pod's whole directory is measured. */
+        (void)add_tree(usage, pod->form == POD_SUMMARY ? dir : path, walk);
     }
     if (volumes_log_path(root, pod->namespace, pod->name, pod->uid, dir, NULL) != TT_OK) {
         return;

@@ -172,6 +172,9 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct env_context context = sync_env_context(sp);
     uint64_t now_ms = sync_mono_ms(sp->sync);
     tt_err_init(&err);
+    if (sp->pod->form != POD_COMPLETE) {
+        return; /* the downward API files would lose the labels and annotations */
+    }
     /* An object can change faster than its files are written, so the updates must not queue up. */
     if (sp->is_unmounted || sp->is_refreshing || count_refreshes(sp) >= REFRESHES_MAX) {
         return;

@@ -16,6 +16,7 @@
 #include "agent/eviction/eviction.h"
 #include "agent/eviction/local_volumes.h"
 #include "agent/eviction/usage.h"
+#include "agent/volumes/volumes.h"
 #include "base/file.h"
 
 #define MI (INT64_C(1) << 20)
@@ -169,6 +170,30 @@ static void volumes_are_the_cause_only_if_they_contribute_more_than_pods(void **
     pod.pod->is_finished = true;
     assert_non_null(local_volumes_find_cause(&volumes, &pod, 1, space, GI, 99 * GI).namespace);
     usage_fini(&pod);
+}
+
+static void volumes_of_a_pod_summary_are_measured(void **state)
+{
+    (void)state;
+    char root[] = "/tmp/tutti-usage-XXXXXX", dir[VOLUMES_PATH_SIZE];
+    const atomic_bool cancel = false;
+    struct pod_usage usage = {0};
+    assert_non_null(mkdtemp(root));
+    const struct tt_str json = TT_STR(
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\"}],\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]}}");
+    assert_int_equal(pod_new_as(json, POD_SUMMARY, &usage.pod, NULL), TT_OK);
+    assert_int_equal(volumes_path(root, usage.pod, TT_STR("v"), dir, NULL), TT_OK);
+    TT_AUTO_FREE char *data = tt_xasprintf("%s/data", dir);
+    assert_int_equal(tt_dir_create(data, 0700, NULL), TT_OK);
+    usage_measure(
+        &usage, 1,
+        &(struct usage_scan){.root = root, .image_fs = "", .cancel = &cancel, .entries_max = 100});
+    assert_int_equal(volumes_remove(root, "u", NULL), TT_OK);
+    TT_AUTO_FREE char *pods = tt_xasprintf("%s/pods", root);
+    assert_true(rmdir(pods) == 0 && rmdir(root) == 0);
+    assert_true(usage.files.inodes > 0);
+    usage_fini(&usage);
 }
 
 static void deleted_files_do_not_count_toward_limits(void **state)
@@ -362,6 +387,7 @@ int main(void)
         cmocka_unit_test(images_count_as_available_until_other_files_grow),
         cmocka_unit_test(the_excess_of_pods_is_summed_by_namespace),
         cmocka_unit_test(volumes_are_the_cause_only_if_they_contribute_more_than_pods),
+        cmocka_unit_test(volumes_of_a_pod_summary_are_measured),
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),
         cmocka_unit_test(deleted_files_count_once_while_open_or_mapped),
         cmocka_unit_test(runtime_directories_count_as_layers),

@@ -51,6 +51,8 @@ static void step_wide(struct test *test)
     assert_string_equal(sp->rejected_reason, "PodTooLarge");
     assert_in_range(sp->pod->memory, 1, 4096);
     assert_non_null(yyjson_obj_get(sp->pod->containers[0].spec, "args"));
+    sync_refresh_volumes(tt_map_get(test->sync->pods, TT_STR("d0")));
+    assert_false(sp->is_refreshing);
     sync_world_end(test);
 }
 
