@@ -110,8 +110,8 @@ class ViewLimits(unittest.TestCase):
                 "mocks": [{**wide(120000), "state": "A", "output": "1"}]}  # fmt: skip
         self.assertIn("2000 steps", self.cheap("POST", "/tutti/v1/workflows/test", body).text)
 
-    def test_steps_that_the_evaluation_budget_does_not_cover(self):
-        retry = [{"ErrorEquals": list(wide(120000))},
+    def test_endless_retries_with_the_most_error_names(self):
+        retry = [{"ErrorEquals": [name.rjust(900, "x") for name in wide(999)]},
                  {"ErrorEquals": ["Again"], "MaxAttempts": 99999, "BackoffRate": 1}]  # fmt: skip
         states = {"A": {"Type": "Task", "Resource": "work", "End": True, "Retry": retry}}
         body = {"definition": compact({"StartAt": "A", "States": states}),
