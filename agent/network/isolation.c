@@ -242,7 +242,7 @@ static void write_pod(struct section *section, const char *table, uint32_t pod, 
     tt_ipv4_format(pod, address);
     for (size_t side = 0; side < SIDES; side++) {
         const char *map = sides[side].chain;
-        yyjson_val *indexes = yyjson_obj_get(entry, sides[side].list);
+        yyjson_val *indexes = entry != NULL ? yyjson_obj_get(entry, sides[side].list) : NULL;
         if (entry != NULL && yyjson_arr_size(indexes) == 0) {
             continue; /* no policy selects the pod */
         }

@@ -85,7 +85,7 @@ static void describe(const struct tt_map *namespaces, struct tt_buf *text)
     size_t count = 0;
     for (size_t at = 0; tt_map_next(namespaces, &at, &name, &value);) {
         const struct tenant_namespace *ns = value;
-        if (memchr(ns->is_limited, false, sizeof ns->is_limited) == NULL || ++count > NAMED_MAX) {
+        if (memchr(ns->is_limited, 0, sizeof ns->is_limited) == NULL || ++count > NAMED_MAX) {
             continue;
         }
         tt_buf_c(text, count > 1 ? ", "
