@@ -56,6 +56,7 @@ ACCESSORS = {
     "hook_start(": "preStop",
     "tt_mutation_apply(": "mutations",
     "webhook->root": "webhooks",
+    "options->client": "clientConfig",
     "affinity_allows(": "affinity",
     "filter->namespaces": "webhooks",
     "filter->objects": "matchConstraints",
