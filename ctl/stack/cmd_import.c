@@ -13,6 +13,7 @@
 #include "ctl/common/output.h"
 #include "ctl/common/resources.h"
 #include "ctl/stack/import_arguments.h"
+#include "ctl/stack/import_provider.h"
 #include "ctl/stack/terraform_state.h"
 #include "lib/json/build.h"
 #include "lib/yaml/write.h"
@@ -91,35 +92,6 @@ static const struct ctl_resource *find_kind(const struct import *import, struct 
         }
     }
     return NULL;
-}
-
-/* Returns a Provider that lists the resource's type, and stores the number of candidates in
- * *ret_count. A Provider named after the provider configuration's alias is the only candidate. */
-static struct tt_str find_provider(const struct import *import,
-                                   const struct ctl_tf_resource *resource, size_t *ret_count)
-{
-    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(import->providers.doc), "items");
-    struct tt_str found = TT_STR("");
-    size_t i, n, j, m;
-    yyjson_val *provider, *type;
-    *ret_count = 0;
-    yyjson_arr_foreach(items, i, n, provider)
-    {
-        struct tt_str name = tt_json_get_str(provider, "metadata.name");
-        yyjson_arr_foreach(tt_json_get(provider, "spec.resources"), j, m, type)
-        {
-            if (!tt_str_eq(tt_json_str_of(type), resource->type)) {
-                continue;
-            }
-            if (tt_str_eq(name, resource->alias)) {
-                *ret_count = 1;
-                return name;
-            }
-            found = name;
-            ++*ret_count;
-        }
-    }
-    return found;
 }
 
 /* Loads the schema of the user-settable arguments from the kind's CRD. */
@@ -237,15 +209,15 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
                        struct tt_err *err)
 {
     yyjson_val *schema = NULL;
-    size_t provider_count = 0;
-    struct tt_str provider = find_provider(import, resource, &provider_count);
-    if (provider_count != 1) {
-        return skip_resource(import, resource,
-                             provider_count == 0
-                                 ? "its kind exists, but no Provider lists its type: add the type "
-                                   "to a Provider's spec.resources"
-                                 : "several Providers list its type: name the right one after the "
-                                   "provider alias, or write the resource manually");
+    yyjson_val *providers = yyjson_obj_get(yyjson_doc_get_root(import->providers.doc), "items");
+    struct tt_str provider = ctl_import_select_provider(&import->state, resource, providers);
+    if (provider.len == 0) {
+        TT_AUTO_FREE char *reason = tt_xasprintf(
+            "no Provider matches %.*s: create one named %.*s with the same configuration, list "
+            "%.*s in its spec.resources, and import again",
+            TT_STR_ARG(resource->configuration->address),
+            TT_STR_ARG(resource->configuration->full_name), TT_STR_ARG(resource->type));
+        return skip_resource(import, resource, reason);
     }
     if (has_nested_secrets(resource)) {
         return skip_resource(import, resource,

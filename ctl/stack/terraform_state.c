@@ -88,15 +88,78 @@ static struct tt_str unique_label(struct reader *reader, struct tt_str type, str
     return copy_text(reader, tt_buf_view(&label));
 }
 
-/* ---- resources ---- */
+/* ---- provider configurations ---- */
 
-/* Returns the alias of a provider address: "west" for
- * provider["registry.terraform.io/hashicorp/aws"].west. */
-static struct tt_str alias_of(struct tt_str provider)
+static struct tt_str copy_label(struct reader *reader, struct tt_str text)
 {
-    ptrdiff_t end = tt_str_find_str(provider, TT_STR("\"]."));
-    return end < 0 ? TT_STR("") : tt_str_skip(provider, (size_t)end + 3);
+    TT_AUTO_BUF struct tt_buf label;
+    tt_buf_init(&label, CTL_LABEL_SIZE_MAX + 1);
+    write_label(&label, text);
+    return copy_text(reader, tt_buf_view(&label));
 }
+
+/* Removes the text up to and including the first `separator` from *text, and returns the part
+ * before the separator. Takes all of the text if it has no separator. */
+static struct tt_str take_until(struct tt_str *text, const char *separator)
+{
+    ptrdiff_t at = tt_str_find_str(*text, tt_str_c(separator));
+    struct tt_str head = at < 0 ? *text : tt_str_head(*text, (size_t)at);
+    *text = tt_str_skip(*text, head.len + (at < 0 ? 0 : strlen(separator)));
+    return head;
+}
+
+/* Fills in a configuration from its address, which is [module.NAME.]...provider["SOURCE"][.ALIAS].
+ * Terraform 0.12 writes provider.PLUGIN instead of provider["SOURCE"]. Returns false if memory runs
+ * out. */
+static bool parse_configuration(struct reader *reader, struct ctl_tf_configuration *configuration)
+{
+    struct tt_str rest = configuration->address, plugin = configuration->type_prefix;
+    while (tt_str_starts(rest, TT_STR("module."))) {
+        rest = tt_str_skip(rest, strlen("module."));
+        take_until(&rest, ".");
+    }
+    struct tt_str module =
+        tt_str_head(configuration->address, configuration->address.len - rest.len);
+    if (tt_str_starts(rest, TT_STR("provider["))) {
+        struct tt_str source = take_until(&rest, "]");
+        while (source.len > 0) {
+            plugin = take_until(&source, "/");
+        }
+    } else if (tt_str_starts(rest, TT_STR("provider."))) {
+        take_until(&rest, ".");
+        plugin = take_until(&rest, ".");
+    }
+    TT_AUTO_FREE char *full_name =
+        tt_xasprintf("%.*s%.*s.%.*s", TT_STR_ARG(module), TT_STR_ARG(plugin), TT_STR_ARG(rest));
+    configuration->plugin = copy_label(reader, plugin);
+    configuration->alias = copy_label(reader, rest);
+    configuration->full_name = copy_label(reader, tt_str_c(full_name));
+    configuration->is_in_module = module.len > 0;
+    return configuration->plugin.ptr && configuration->alias.ptr && configuration->full_name.ptr;
+}
+
+/* Returns the configuration of an instance, and adds it to the state if it is new. Returns NULL if
+ * memory runs out. */
+static const struct ctl_tf_configuration *
+read_configuration(struct reader *reader, yyjson_val *resource, yyjson_val *instance)
+{
+    struct ctl_tf_state *state = reader->state;
+    struct tt_str type = tt_json_get_str(resource, "type");
+    /* OpenTofu records the address in each instance if the provider block has for_each. */
+    yyjson_val *owner = yyjson_obj_get(instance, "provider") ? instance : resource;
+    struct tt_str address = tt_json_get_str(owner, "provider");
+    for (size_t i = 0; i < state->configuration_count; i++) {
+        if (tt_str_eq(state->configurations[i].address, address)) {
+            return &state->configurations[i];
+        }
+    }
+    struct ctl_tf_configuration *added = &state->configurations[state->configuration_count++];
+    *added =
+        (struct ctl_tf_configuration){.address = address, .type_prefix = take_until(&type, "_")};
+    return parse_configuration(reader, added) ? added : NULL;
+}
+
+/* ---- resources ---- */
 
 static const char *find_skip_reason(yyjson_val *instance)
 {
@@ -113,7 +176,7 @@ static const char *find_skip_reason(yyjson_val *instance)
 }
 
 static int read_instance(struct reader *reader, yyjson_val *resource, yyjson_val *instance,
-                         struct tt_err *err)
+                         const struct ctl_tf_configuration *configuration, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     struct tt_str type = tt_json_get_str(resource, "type");
@@ -121,7 +184,7 @@ static int read_instance(struct reader *reader, yyjson_val *resource, yyjson_val
     struct tt_str module = tt_json_get_str(resource, "module");
     struct ctl_tf_resource found = {
         .type = type,
-        .alias = alias_of(tt_json_get_str(resource, "provider")),
+        .configuration = configuration,
         .instance = instance,
         .attributes = yyjson_obj_get(instance, "attributes"),
         .sensitive = yyjson_obj_get(instance, "sensitive_attributes"),
@@ -146,32 +209,50 @@ static int read_instance(struct reader *reader, yyjson_val *resource, yyjson_val
     return TT_OK;
 }
 
+static int read_resource(struct reader *reader, yyjson_val *resource, struct tt_err *err)
+{
+    bool is_managed = tt_str_eq_c(tt_json_get_str(resource, "mode"), "managed");
+    size_t i, n;
+    yyjson_val *instance;
+    reader->state->data_count += is_managed ? 0 : 1;
+    yyjson_arr_foreach(yyjson_obj_get(resource, "instances"), i, n, instance)
+    {
+        const struct ctl_tf_configuration *configuration =
+            read_configuration(reader, resource, instance);
+        if (!configuration) {
+            return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
+        }
+        int r = is_managed ? read_instance(reader, resource, instance, configuration, err) : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
 static int read_resources(struct reader *reader, yyjson_val *resources, struct tt_err *err)
 {
-    size_t i, n, j, m, count = 0;
-    int r = TT_OK;
-    yyjson_val *resource, *instance;
+    size_t i, n, count = 0;
+    yyjson_val *resource;
     yyjson_arr_foreach(resources, i, n, resource)
     {
         count += yyjson_arr_size(yyjson_obj_get(resource, "instances"));
     }
     reader->state->resources =
         tt_arena_alloc(reader->arena, (count + 1) * sizeof *reader->state->resources);
-    if (!reader->state->resources) {
+    reader->state->configurations =
+        tt_arena_alloc(reader->arena, (count + 1) * sizeof *reader->state->configurations);
+    if (!reader->state->resources || !reader->state->configurations) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
     yyjson_arr_foreach(resources, i, n, resource)
     {
-        if (!tt_str_eq_c(tt_json_get_str(resource, "mode"), "managed")) {
-            reader->state->data_count++;
-            continue;
-        }
-        yyjson_arr_foreach(yyjson_obj_get(resource, "instances"), j, m, instance)
-        {
-            r = r ? r : read_instance(reader, resource, instance, err);
+        int r = read_resource(reader, resource, err);
+        if (r != TT_OK) {
+            return r;
         }
     }
-    return r;
+    return TT_OK;
 }
 
 int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *ret_state,

@@ -14,21 +14,34 @@
 
 enum { CTL_LABEL_SIZE_MAX = 63 };
 
+/* A provider configuration. `plugin`, `alias` and `full_name` are converted to object names, so the
+ * alias us_east_1 becomes us-east-1. */
+struct ctl_tf_configuration {
+    struct tt_str address;     /* such as module.shop.provider["HOST/hashicorp/aws"].west */
+    struct tt_str plugin;      /* such as aws */
+    struct tt_str alias;       /* such as west; "" if it has none */
+    struct tt_str full_name;   /* module, plugin and alias, such as module-shop-aws-west */
+    struct tt_str type_prefix; /* first word of its resource types */
+    bool is_in_module;         /* declared in a child module */
+};
 struct ctl_tf_resource {
     struct tt_str address;      /* such as module.shop.aws_instance.web["a"] */
     struct tt_str base_address; /* address without the key, as in dependencies */
     struct tt_str label;        /* unique resource name in the Stack */
     struct tt_str type;         /* such as aws_instance */
-    struct tt_str alias;        /* provider alias; "" for the default */
     yyjson_val *instance;       /* the instance's entry in the state */
     yyjson_val *attributes;     /* as reported by the provider */
     yyjson_val *sensitive;      /* paths of the sensitive attributes */
     yyjson_val *depends_on;     /* addresses without keys */
     const char *skip_reason;    /* why it cannot be imported, or NULL */
+    /* one of the state's configurations; never NULL */
+    const struct ctl_tf_configuration *configuration;
 };
 struct ctl_tf_state {
     struct ctl_tf_resource *resources; /* managed resources, in file order */
     size_t count;
+    struct ctl_tf_configuration *configurations; /* those that resources or data sources use */
+    size_t configuration_count;
     size_t data_count; /* data sources, which are not imported */
     size_t output_count;
 };

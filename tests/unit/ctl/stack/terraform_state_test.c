@@ -57,11 +57,11 @@ static void each_instance_has_unique_address_and_label(void **state)
     assert_int_equal(found.output_count, 1);
     assert_text(found.resources[0].address, "aws_instance.web_1");
     assert_text(found.resources[0].label, "web-1");
-    assert_text(found.resources[0].alias, "west");
+    assert_text(found.resources[0].configuration->alias, "west");
     assert_text(found.resources[1].address, "module.shop[\"x\"].aws_eip.web[1]");
     assert_text(found.resources[1].base_address, "module.shop[\"x\"].aws_eip.web");
     assert_text(found.resources[1].label, "aws-eip-web-1"); /* the short label is already in use */
-    assert_text(found.resources[1].alias, "");
+    assert_text(found.resources[1].configuration->alias, "");
     assert_text(found.resources[2].label, "web-b-c");
 }
 
