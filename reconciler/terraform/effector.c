@@ -605,6 +605,7 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     yyjson_mut_val *settings = NULL;
     struct tf_session_config config = {.launch = launch,
+                                       .provider = tt_json_get_str(work->call->request, "by"),
                                        .ns = tt_json_get_str(work->call->request, "namespace")};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);

@@ -385,9 +385,12 @@ static void plugin_opened(void *ctx)
 static void fingerprint_of(const struct tf_session_config *desired, char out[DIGEST_SIZE])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    const struct tt_str parts[] = {tt_str_c(desired->launch.path), desired->launch.sha256,
-                                   tt_str_c(desired->launch.profile), desired->launch.env,
-                                   desired->settings};
+    const struct tt_str parts[] = {tt_str_c(desired->launch.path),
+                                   desired->launch.sha256,
+                                   tt_str_c(desired->launch.profile),
+                                   desired->launch.env,
+                                   desired->settings,
+                                   desired->provider};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */

@@ -1,5 +1,6 @@
-/* Hosts the running providers. There is one process (a session) per executable and configuration.
- * It is shared by its members and stopped when idle.
+/* Hosts the running providers. There is one process (a session) per Provider and configuration.
+ * It is shared by its members and stopped when idle. Providers never share a process, because their
+ * grants can differ, and its users can read its working directory and crash it.
  *
  *   tf_session_join → process, schema, configuration → member.ready, once
  *   independent calls → tf_session_leave
@@ -40,6 +41,7 @@ void tf_host_close(struct tf_host *host);
 
 struct tf_session_config {
     struct tf_launch launch;
+    struct tt_str provider; /* the name of the Provider */
     struct tt_str settings; /* the configuration as JSON, including secrets */
     struct tt_str ns;       /* of the member's resource; empty if it has none */
 };
@@ -50,7 +52,7 @@ struct tf_member {
      * schema may still be available from tf_session_description. */
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
-/* Attaches `member` to the Terraform provider process for this executable and configuration,
+/* Attaches `member` to the Terraform provider process for this Provider and configuration,
  * starting one if necessary. member->ready is called once it is usable or has failed, which is
  * before this function returns if the process is already usable. If this function fails, `ready` is
  * not called and tf_session_leave is not needed. */

@@ -133,6 +133,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     bool may_replace = tt_str_eq_c(tt_view_str(&res.view, "spec.replace"), "WhenNeeded");
     bool ok = tt_json_set_str(doc, request, "type", type) &&
               tt_json_set_str(doc, request, "do", TT_STR("preview")) &&
+              tt_json_set_str(doc, request, "by", resource_provider_name(&res)) &&
               add_state(&res, state, request) &&
               tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
     remove_secret_namespaces(request);

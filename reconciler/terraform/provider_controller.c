@@ -220,8 +220,8 @@ static int begin_run(struct provider_pass *prov, struct tt_err *err)
     bool needs_lock = tf_provider_needs_lock(prov->view.root);
     yyjson_mut_doc *doc = prov->object.doc;
     yyjson_mut_val *request =
-        TT_JSON_BUILD(doc, "{do: %, generation: %, types: %, provider: %}",
-                      TT_IN(needs_lock ? "install" : "describe"),
+        TT_JSON_BUILD(doc, "{do: %, by: %, generation: %, types: %, provider: %}",
+                      TT_IN(needs_lock ? "install" : "describe"), TT_IN(prov->view.ref.name),
                       TT_IN(tt_view_i64(&prov->view, "metadata.generation", 0)),
                       TT_IN(prov->missing), TT_IN(tf_provider_request(doc, prov->view.root)));
     const struct tt_effect effect = {.name = RUN,

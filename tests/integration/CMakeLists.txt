@@ -151,6 +151,7 @@ tt_integration_test(terraform_edits 30)
 tt_integration_test(terraform_edits_long 120 FULL)
 tt_integration_test(terraform_install 30 NEEDS terraform)
 tt_integration_test(terraform_plans 30 NEEDS terraform)
+tt_integration_test(terraform_process 35 NEEDS terraform)
 tt_integration_test(terraform_state 30 ISOLATED NEEDS terraform)
 tt_integration_test(terraform_types 10)
 

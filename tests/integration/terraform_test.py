@@ -612,20 +612,25 @@ class Providers(ProvidersTest):
         program = f"{self.dir}/terraform-provider-copy"
         shutil.copy(f"{self.dir}/terraform-provider-fixture", program)
         write_profile(program, f"write = {self.files}")
-        for name, seconds in ("slow", 7200), ("fast", 1):  # both share a process
-            self.provide("copy", [], name, timeoutSeconds=seconds, secrets=[TOKEN],
-                         configuration={"folder": self.files})  # fmt: skip
-            self.addCleanup(self.cluster.call, "DELETE",
-                            f"/apis/infra.tutti.dev/v1/providers/{name}")  # fmt: skip
+        provider = "/apis/infra.tutti.dev/v1/providers/copy"
+        self.provide("copy", [], secrets=[TOKEN], configuration={"folder": self.files})
+        self.addCleanup(self.cluster.call, "DELETE", provider)
+
+        def set_timeout(seconds):  # applies to later calls, and keeps the process
+            self.cluster.call("PATCH", provider, {"spec": {"timeoutSeconds": seconds}},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+
         self.write("held", "hang")
         for index in range(4):
-            held = self.make("FixtureFile", f"held-{index}", None, provider="slow",
+            set_timeout(7200)
+            held = self.make("FixtureFile", f"held-{index}", None, provider="copy",
                              **{"import": "held"})  # fmt: skip
             self.addCleanup(self.change_metadata, held, finalizers=None)
             self.addCleanup(self.call, "DELETE", held)
             wait_for("it has a finalizer", lambda held=held: "finalizers" in self.call(
                 "GET", held)["metadata"])  # fmt: skip
-            path = self.make("FixtureFile", "short", None, provider="fast", **{"import": "held"})
+            set_timeout(1)
+            path = self.make("FixtureFile", "short", None, provider="copy", **{"import": "held"})
             self.wait_message(path, "in time")
             self.remove(path)
         wait_for("at most three processes remain", lambda: len(processes(program)) <= 3)
@@ -772,23 +777,6 @@ class Providers(ProvidersTest):
         wait_for("it is changed", lambda: self.status(kept)["attributes"]["offset_days"] == 2)
         self.assertEqual(self.status(kept)["attributes"]["id"], before)
         self.remove(kept)
-
-
-class ProcessLimitTest(ProvidersTest):
-    @classmethod
-    def prepare(cls):
-        cls.provide("fixture", [], configuration={"folder": cls.files}, secrets=[TOKEN])
-
-    def test_idle_processes_make_room_for_a_new_configuration(self):
-        path = "/apis/infra.tutti.dev/v1/providers/fixture"
-        for generation in range(2, 36):  # more than the 32 processes of a server
-            spec = {"configuration": {"folder": self.files + "/." * generation}}
-            self.cluster.call("PATCH", path, {"spec": spec},
-                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
-            wait_for("it has been configured", lambda n=generation: self.cluster.call(
-                "GET", path).get("status", {}).get("observedGeneration") == n)  # fmt: skip
-        conditions = self.cluster.call("GET", path)["status"]["conditions"]
-        self.assertIn("Running", [condition["reason"] for condition in conditions])
 
 
 if __name__ == "__main__":
