@@ -233,8 +233,13 @@ add_suites() {
 }
 
 # Updates and installs together, because stale lists can refer to files removed from the mirror.
+# An update takes seconds, so later installations of the same command update only if they fail.
 install_packages() {
-    apt_run update && apt_run install -y --no-install-recommends "$@"
+    local install=(install -y --no-install-recommends "$@")
+    if [ -n "${TT_APT_UPDATED:-}" ] && apt_run "${install[@]}"; then
+        return 0
+    fi
+    apt_run update && export TT_APT_UPDATED=1 && apt_run "${install[@]}"
 }
 
 # need GROUP...: makes sure the packages of these groups are installed.

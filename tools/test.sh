@@ -34,7 +34,8 @@ is_full() {
     [ -n "${TT_FULL:-}" ]
 }
 
-# build_preset PRESET TARGET...: configures the preset and builds the targets.
+# build_preset PRESET TARGET...: builds the targets. Configures the preset first, unless
+# TT_CONFIGURED lists it as already configured in this run.
 build_preset() {
     local preset=$1 start=$SECONDS arguments=()
     shift
@@ -42,7 +43,9 @@ build_preset() {
         need fuzz
         arguments=("-DCMAKE_C_COMPILER=$(clang_tool clang)")
     fi
-    configure "$preset" "${arguments[@]}" || return 1
+    if [[ " ${TT_CONFIGURED:-} " != *" $preset "* ]]; then
+        configure "$preset" "${arguments[@]}" || return 1
+    fi
     build_targets "$preset" "$@" || return 1
     log "build $preset: $((SECONDS - start)) s"
 }
@@ -253,13 +256,14 @@ run_all_stages() {
     local log background status=0
     need lint
     build_preset release integration_programs sim || return 1
+    local -x TT_CONFIGURED=release
     log=$(mktemp)
     setsid "$TT_ROOT/tools/stage.sh" --background lint prebuild >"$log" 2>&1 </dev/null &
     background=$!
     # shellcheck disable=SC2064 # the process group is known now
     trap "kill -TERM -- -$background; exit 130" INT TERM
     run_stages integration delivery || status=1
-    wait "$background" || status=1
+    wait "$background" && TT_CONFIGURED+=" asan" || status=1
     trap - INT TERM
     cat "$log" && rm -f "$log"
     run_stages unit fuzz simulator || status=1
