@@ -38,6 +38,8 @@ if(NOT TT_FUZZ)
   target_include_directories(reconciler_provider_credentials_pq_test SYSTEM PRIVATE ${pq_INCLUDE_DIRS})
 endif()
 target_include_directories(tt_lib_curl SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
+# This file defines a macro that must precede the OpenSSL headers.
+set_source_files_properties(store/audit.c PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 
 tt_program(tuttid     server/main.c     DEPS server ALLOCATOR ${TT_MIMALLOC_LIBRARY})
 tt_program(tutti-node agent/main/main.c DEPS agent/dev agent/site agent)

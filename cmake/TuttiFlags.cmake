@@ -14,6 +14,7 @@ endif()
 set(TT_SANITIZE "" CACHE STRING "address,undefined | thread | empty")
 option(TT_COVERAGE "instrument for coverage" OFF)
 option(TT_FUZZ "build the fuzzers (clang, libFuzzer)" OFF)
+option(TT_PRECOMPILE "precompile the largest third-party headers" OFF)
 
 # Optional tools that shorten rebuilds. Release builds use the default linker.
 find_program(TT_CCACHE ccache)
@@ -59,7 +60,7 @@ else()
     -Wno-cast-qual -Wno-string-conversion)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-  set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
+  set(CMAKE_C_FLAGS_RELEASE "-O2 -g1") # line tables are enough for profiles and backtraces
   # Omit local paths, so that the build is reproducible in any directory.
   # The link step needs the option too: it recompiles (LTO), and its output determines the build ID.
   set(prefix_map -ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)

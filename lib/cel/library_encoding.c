@@ -5,7 +5,7 @@
 #include "lib/cel/library.h"
 
 enum { HASH_COST = 20 }; /* the cost of starting a hash */
-enum hash { MD5, SHA1, SHA256, SHA512, SHA256_BASE64 };
+enum hash { HASH_MD5, HASH_SHA1, HASH_SHA256, HASH_SHA512, HASH_SHA256_BASE64 };
 
 static int encode_base64(struct cel_run *run, struct tt_str bytes, struct tt_cel_value *ret)
 {
@@ -285,11 +285,11 @@ static int fn_base64decode(const struct cel_call *call, struct tt_cel_value *ret
 
 static int fn_hash(const struct cel_call *call, struct tt_cel_value *ret)
 {
-    static const EVP_MD *(*const digests[])(void) = {[MD5] = EVP_md5,
-                                                     [SHA1] = EVP_sha1,
-                                                     [SHA256] = EVP_sha256,
-                                                     [SHA512] = EVP_sha512,
-                                                     [SHA256_BASE64] = EVP_sha256};
+    static const EVP_MD *(*const digests[])(void) = {[HASH_MD5] = EVP_md5,
+                                                     [HASH_SHA1] = EVP_sha1,
+                                                     [HASH_SHA256] = EVP_sha256,
+                                                     [HASH_SHA512] = EVP_sha512,
+                                                     [HASH_SHA256_BASE64] = EVP_sha256};
     struct tt_str text = call->args[0].text;
     unsigned char digest[EVP_MAX_MD_SIZE];
     char hex[2 * EVP_MAX_MD_SIZE + 1];
@@ -301,7 +301,7 @@ static int fn_hash(const struct cel_call *call, struct tt_cel_value *ret)
     if (EVP_Digest(text.ptr, text.len, digest, &size, digests[call->variant](), NULL) != 1) {
         return cel_fail(call->run, "OpenSSL does not provide this hash");
     }
-    return call->variant == SHA256_BASE64
+    return call->variant == HASH_SHA256_BASE64
                ? encode_base64(call->run, tt_str((const char *)digest, size), ret)
                : cel_text_copy(call->run, tt_str(hex, tt_hex_encode(digest, size, hex)), ret);
 }
@@ -312,10 +312,10 @@ const struct cel_library_function cel_encoding_functions[] = {
     {"jsondecode", "string", "s", fn_jsondecode, 0},
     {"base64encode", "string", "s", fn_base64encode, 0},
     {"base64decode", "string", "s", fn_base64decode, 0},
-    {"md5", "string", "s", fn_hash, MD5},
-    {"sha1", "string", "s", fn_hash, SHA1},
-    {"sha256", "string", "s", fn_hash, SHA256},
-    {"sha512", "string", "s", fn_hash, SHA512},
-    {"base64sha256", "string", "s", fn_hash, SHA256_BASE64},
+    {"md5", "string", "s", fn_hash, HASH_MD5},
+    {"sha1", "string", "s", fn_hash, HASH_SHA1},
+    {"sha256", "string", "s", fn_hash, HASH_SHA256},
+    {"sha512", "string", "s", fn_hash, HASH_SHA512},
+    {"base64sha256", "string", "s", fn_hash, HASH_SHA256_BASE64},
     {0},
 };

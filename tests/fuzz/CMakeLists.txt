@@ -12,6 +12,7 @@ foreach(fuzzer ${fuzzers})
   add_executable(${name} ${fuzzer})
   # The libraries are static, so a program contains only what it calls.
   target_link_libraries(${name} PRIVATE tt_flags tt_server tt_agent)
+  tt_precompile(${name})
   if(name MATCHES "^controllers_")
     target_link_libraries(${name} PRIVATE PkgConfig::cmocka) # for the unit tests' world
   endif()
