@@ -144,5 +144,11 @@ int api_check_body(struct api_request *rq, const char *type_name, yyjson_mut_doc
                        "the kind in the data (%.*s) does not match the expected kind (%s)",
                        TT_STR_ARG(tt_str_head(kind, 80)), dot + 1);
     }
+    struct tt_str ns = tt_json_mut_get_str(yyjson_mut_doc_get_root(doc), "metadata.namespace");
+    if (ns.len > 0 && !tt_str_eq(ns, rq->path.ns)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the namespace of the provided object does not match the namespace sent on "
+                       "the request");
+    }
     return TT_OK;
 }

@@ -214,7 +214,7 @@ int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err
 /* Validates `doc`, a parsed body that is not of the route's kind, against the built-in type with
  * the full name `type_name`, such as "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions". Handles
  * unknown fields according to `validation`. Returns TT_EBADREQUEST if the body has a kind that
- * differs from the name's last component. */
+ * differs from the name's last component, or a namespace that differs from the URL's. */
 int api_check_body(struct api_request *rq, const char *type_name, yyjson_mut_doc *doc,
                    enum tt_field_validation validation, struct tt_err *err) TT_MUST_USE;
 /* Authenticates the request and sets rq->subject and rq->uses_rbac: by session on the console

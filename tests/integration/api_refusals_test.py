@@ -83,7 +83,7 @@ class MalformedBodies(ApiTest):
             ("null", "Scale"),
             ({**good, "kind": "Pod"}, "expected kind (Scale)"),
             ({**good, "metadata": {"name": "other"}}, "other"),
-            ({**good, "metadata": {"name": "scaled", "namespace": "other"}}, "other"),
+            ({**good, "metadata": {"name": "scaled", "namespace": "other"}}, "namespace"),
             ({**name, "spec": {"replicas": "1"}}, "spec.replicas"),
             ({**name, "spec": {"replicas": 1 << 31}}, "spec.replicas"),
             ({**name, "spec": []}, "spec"),
@@ -118,6 +118,29 @@ class MalformedBodies(ApiTest):
         self.assertEqual(len(response.json["details"]["causes"]), len(keys))
         self.assertTrue(response.json["message"].endswith("]"))
 
+    def test_binding_of_another_pod_is_rejected(self):
+        pods = "/api/v1/namespaces/default/pods"
+        spec = {"containers": [{"name": "c", "image": "x"}]}
+        response = self.call("POST", pods, {"metadata": {"name": "bound"}, "spec": spec})
+        self.assertEqual(response.code, 201)
+
+        def bind(**metadata):
+            body = {"metadata": metadata, "target": {"name": "n1"}}
+            return self.call("POST", pods + "/bound/binding", body)
+
+        self.rejected(bind(name="other"), 400, "BadRequest")
+        self.rejected(bind(name="bound", namespace="other"), 400, "BadRequest", "namespace")
+        self.assertEqual(bind(name="bound", namespace="default").code, 201)
+
+    def test_token_request_for_another_service_account_is_rejected(self):
+        def request(**metadata):
+            path = "/api/v1/namespaces/default/serviceaccounts/absent/token"
+            return self.call("POST", path, {"metadata": metadata})
+
+        self.rejected(request(name="other"), 422, "Invalid", "metadata.name")
+        self.rejected(request(namespace="other"), 400, "BadRequest", "namespace")
+        self.rejected(request(name="absent", namespace="default"), 404, "NotFound")
+
     def test_eviction_of_another_pod_is_rejected(self):
         pods = "/api/v1/namespaces/default/pods"
         spec = {"containers": [{"name": "c", "image": "x"}]}
@@ -128,6 +151,7 @@ class MalformedBodies(ApiTest):
             [],
             {"kind": "Pod"},
             {"metadata": {"name": "other"}},
+            {"metadata": {"name": "evicted", "namespace": "other"}},
             {"deleteOptions": {"dryRun": "All"}},
         ):
             self.rejected(self.call("POST", path, body), 400, "BadRequest")

@@ -105,7 +105,7 @@ class MatchPolicy(unittest.TestCase):
         rules = [{**rules_for("", "pods/eviction", ["CREATE"])[0], "apiVersions": ["v1"]}]
         self.validate(rules, "!has(object.metadata) || !has(object.metadata.name) ||"
                              " object.metadata.namespace != 'default'")  # fmt: skip
-        for body in ({}, {"metadata": {"name": "kept", "namespace": "other"}}):
+        for body in ({}, {"metadata": {"name": "kept"}}):
             self.assertIn("not allowed", self.call("POST", f"{pods}/kept/eviction", body).text)
 
     def check_events(self, group, field, path, event, member):

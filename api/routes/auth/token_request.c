@@ -286,6 +286,11 @@ static int handle_token_request(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
+    struct tt_str name = tt_json_mut_get_str(yyjson_mut_doc_get_root(doc), "metadata.name");
+    if (name.len > 0 && !tt_str_eq(name, rq->path.name)) {
+        return invalid(err, "metadata.name: Invalid value: must match the service account name if "
+                            "specified");
+    }
     memset(spec, 0, sizeof *spec);
     r = read_spec(yyjson_mut_doc_get_root(doc), spec, err);
     if (r == TT_OK) {

@@ -210,20 +210,16 @@ static int handle_delete(struct api_request *rq, struct tt_err *err)
 static int read_eviction(struct api_request *rq, yyjson_mut_doc *doc,
                          struct tt_delete_options *ret_options, struct tt_err *err)
 {
+    int r = api_check_body(rq, "io.k8s.api.policy.v1.Eviction", doc, TT_FIELDS_IGNORE, err);
+    if (r) {
+        return r;
+    }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     struct tt_str name = tt_json_mut_get_str(root, "metadata.name");
-    struct tt_str kind = tt_json_mut_get_str(root, "kind");
-    if (!yyjson_mut_is_obj(root) || (kind.len > 0 && !tt_str_eq_c(kind, "Eviction")) ||
-        (name.len > 0 && !tt_str_eq(name, rq->path.name))) {
+    if (name.len > 0 && !tt_str_eq(name, rq->path.name)) {
         return TT_FAIL(err, TT_EBADREQUEST, "the body must be an Eviction of the pod in the URL");
     }
-    yyjson_mut_val *options = tt_json_mut_get(root, "deleteOptions");
-    int r = TT_OK;
-    if (options) {
-        yyjson_mut_doc_set_root(doc, options);
-        r = check_options(rq, doc, err);
-    }
-    return r ? r : tt_delete_options_read(options, ret_options, err);
+    return tt_delete_options_read(tt_json_mut_get(root, "deleteOptions"), ret_options, err);
 }
 
 /* Handles POST pods/NAME/eviction: a deletion that a PodDisruptionBudget may reject. */

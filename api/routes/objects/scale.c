@@ -200,11 +200,10 @@ static int check_scale(struct api_request *rq, const struct api_write *op,
                        struct tt_err *err)
 {
     struct tt_str name = tt_json_mut_get_str(root, "metadata.name");
-    struct tt_str ns = tt_json_mut_get_str(root, "metadata.namespace");
-    if (!tt_str_eq(name, rq->path.name) || (ns.len > 0 && !tt_str_eq(ns, rq->path.ns))) {
+    if (!tt_str_eq(name, rq->path.name)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the Scale names %.*s/%.*s, which is not the object on the URL",
-                       TT_STR_ARG(tt_str_head(ns, 80)), TT_STR_ARG(tt_str_head(name, 80)));
+                       "the Scale names %.*s, which is not the object on the URL",
+                       TT_STR_ARG(tt_str_head(name, 80)));
     }
     struct tt_str uid = tt_json_mut_get_str(root, "metadata.uid");
     if (uid.len > 0 && !tt_str_eq(uid, tt_object_uid(old))) {
