@@ -8,6 +8,9 @@
 #include "lib/json/json.h"
 
 enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
+/* Bytes of Tasks that end a step. This is well above what clients can write between two steps, so
+ * that the index catches up. */
+enum { STEP_SIZE = 16 << 20 };
 enum { RESOURCE_SIZE_MAX = 4 * 256 }; /* a poll's activityArn has at most 256 characters */
 #define TASKS "o/workflow.tutti.dev/tasks/"
 
@@ -121,7 +124,10 @@ static void list_step(struct states_work *work, struct tt_version *version,
                     &scan, NULL) != TT_OK) {
         return;
     }
-    for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
+    size_t size = 0;
+    for (size_t i = 0; i < LIST_STEP && size < STEP_SIZE && (item = tt_scan_next(scan)) != NULL;
+         i++) {
+        size += item->value.bytes.len;
         index_task(work, item, false, scratch);
         tt_buf_reset(&work->list_key);
         tt_buf_str(&work->list_key, item->key);
@@ -137,20 +143,22 @@ static bool is_claimed(const struct tt_item *task)
     return tt_json_find_str(task->value.bytes, TT_STR("status"), TT_STR("phase")).len > 0;
 }
 
-/* Applies up to FOLLOW_STEP changes. Returns false if there may be more. */
+/* Applies one step of changes. Returns false if there may be more. */
 static bool follow_step(struct states_work *work, struct tt_version *version,
                         struct tt_history_cursor *cursor, struct tt_arena *scratch)
 {
     struct tt_change change;
-    for (size_t i = 0; i < FOLLOW_STEP; i++) {
+    size_t size = 0;
+    for (size_t i = 0; i < FOLLOW_STEP && size < STEP_SIZE; i++) {
         if (!tt_history_next(version, cursor, &change)) {
             work->revision = tt_version_revision(version);
             return true;
         }
         const struct tt_item *item = change.item != NULL ? change.item : change.prev;
+        bool is_task = tt_str_starts(item->key, TT_STR(TASKS));
+        size += is_task ? item->value.bytes.len : 0;
         /* A Task that was claimed before and after the change is not in the index. */
-        if (tt_str_starts(item->key, TT_STR(TASKS)) &&
-            !(change.prev != NULL && is_claimed(change.prev) && is_claimed(item))) {
+        if (is_task && !(change.prev != NULL && is_claimed(change.prev) && is_claimed(item))) {
             index_task(work, item, change.item == NULL, scratch);
         }
         work->revision = change.revision;

@@ -137,6 +137,30 @@ static void backlog_is_processed_incrementally(void **state)
     assert_found(b, 1);
 }
 
+/* Stores 20 Tasks of 1 MiB for `resource`, and checks that one step does not index them all. */
+static void check_large_tasks(struct bench *b, const char *resource)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"t\"},\"spec\":{\"input\":\"%*s\",\"resource\":\"%s\"}}", 1 << 20,
+        "", resource);
+    for (unsigned i = 0; i < 20; i++) {
+        TT_AUTO_FREE char *key = tt_xasprintf("o/workflow.tutti.dev/tasks/shop/%s-%u", resource, i);
+        (void)store_fixture_put(&b->fixture, key, json);
+    }
+    struct tt_version *version = tt_store_version(b->fixture.store);
+    bool is_caught_up = states_work_sync(b->work, version, b->scratch);
+    tt_version_unref(version);
+    assert_false(is_caught_up);
+    follow(b);
+    assert_false(tt_str_eq(find(b, "shop", resource, 19), find(b, "shop", resource, 20)));
+}
+
+static void large_tasks_are_processed_incrementally(void **state)
+{
+    check_large_tasks(*state, "listed");
+    check_large_tasks(*state, "followed");
+}
+
 static void tasks_are_scoped_by_namespace_and_resource(void **state)
 {
     struct bench *b = *state;
@@ -187,6 +211,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(task_is_reserved_only_once, setup, teardown),
         cmocka_unit_test_setup_teardown(resource_that_no_poll_can_name_is_not_indexed, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(large_tasks_are_processed_incrementally, setup, teardown),
         cmocka_unit_test_setup_teardown(index_matches_full_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(backlog_is_processed_incrementally, setup, teardown),
         cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup,
