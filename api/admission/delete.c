@@ -21,13 +21,19 @@ static int read_preconditions(yyjson_mut_val *root, struct tt_delete_options *op
     return TT_OK;
 }
 
+enum tt_propagation tt_propagation_parse(struct tt_str name)
+{
+    return tt_str_eq_c(name, "Orphan")       ? TT_PROPAGATE_ORPHAN
+           : tt_str_eq_c(name, "Foreground") ? TT_PROPAGATE_FOREGROUND
+           : tt_str_eq_c(name, "Background") ? TT_PROPAGATE_BACKGROUND
+                                             : TT_PROPAGATE_DEFAULT;
+}
+
 static int read_propagation(struct tt_str policy, struct tt_delete_options *options,
                             struct tt_err *err)
 {
-    options->orphan = tt_str_eq_c(policy, "Orphan");
-    options->foreground = tt_str_eq_c(policy, "Foreground");
-    if (policy.len > 0 && !options->orphan && !options->foreground &&
-        !tt_str_eq_c(policy, "Background")) {
+    options->propagation = tt_propagation_parse(policy);
+    if (policy.len > 0 && options->propagation == TT_PROPAGATE_DEFAULT) {
         return TT_FAIL(err, TT_EINVALID,
                        "DeleteOptions.meta.k8s.io \"\" is invalid: propagationPolicy: Unsupported "
                        "value: \"%.*s\": supported values: \"Foreground\", \"Background\", "
@@ -59,7 +65,10 @@ int tt_delete_options_read(yyjson_mut_val *root, struct tt_delete_options *ret_o
                        "DeleteOptions.meta.k8s.io \"\" is invalid: propagationPolicy: Invalid "
                        "value: orphanDependents and propagationPolicy cannot be both set");
     }
-    options.orphan = options.orphan || yyjson_mut_get_bool(orphan);
+    if (yyjson_mut_is_bool(orphan)) {
+        options.propagation =
+            yyjson_mut_get_bool(orphan) ? TT_PROPAGATE_ORPHAN : TT_PROPAGATE_BACKGROUND;
+    }
     yyjson_mut_val *dry_run = tt_json_mut_get(root, "dryRun");
     if (yyjson_mut_arr_size(dry_run) > 0) {
         if (!tt_str_eq_c(tt_json_mut_str_of(yyjson_mut_arr_get_first(dry_run)), "All")) {
@@ -122,6 +131,10 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
                     const struct tt_delete_options *options, enum tt_deletion *ret_outcome,
                     struct tt_err *err)
 {
+    struct tt_delete_options resolved = *options;
+    if (resolved.propagation == TT_PROPAGATE_DEFAULT) {
+        resolved.propagation = tt_object_propagation(object, TT_PROPAGATE_BACKGROUND);
+    }
     int r = check_preconditions(object, mod_revision, options, err);
     if (r == TT_OK) {
         r = check_protected(object, err);
@@ -130,7 +143,7 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
         r = tt_admit_cascade(admission, object, err);
     }
     if (r == TT_OK) {
-        r = admission_chain_delete(admission, object, options, err);
+        r = admission_chain_delete(admission, object, &resolved, err);
     }
     if (r) {
         return r;
@@ -138,9 +151,7 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
     struct tt_deletion_options deletion = {
         .now_ms = admission->now_ms,
         .grace_seconds = options->has_grace ? (int64_t)tt_u64_min(options->grace_s, INT64_MAX) : -1,
-        .propagation = options->orphan       ? TT_PROPAGATE_ORPHAN
-                       : options->foreground ? TT_PROPAGATE_FOREGROUND
-                                             : TT_PROPAGATE_BACKGROUND,
+        .propagation = resolved.propagation,
     };
     return tt_object_prepare_delete(object, &deletion, ret_outcome, err);
 }

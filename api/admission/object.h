@@ -141,10 +141,12 @@ struct tt_delete_options {
     uint64_t revision; /* precondition; 0 if none */
     bool has_revision;
     bool has_grace;
-    uint64_t grace_s;        /* valid if has_grace; a negative value becomes 1 */
-    bool orphan, foreground; /* propagation policy; background if neither */
-    bool dry_run;            /* admit without proposing */
+    uint64_t grace_s;                /* valid if has_grace; a negative value becomes 1 */
+    enum tt_propagation propagation; /* never the default when a plugin receives it */
+    bool dry_run;                    /* admit without proposing */
 };
+/* Returns the policy with this propagationPolicy name, or TT_PROPAGATE_DEFAULT if there is none. */
+enum tt_propagation tt_propagation_parse(struct tt_str name);
 /* Converts a decoded Kubernetes DeleteOptions object to *ret_options. A NULL `root` yields the
  * defaults. Fails for an invalid resourceVersion, propagationPolicy or dryRun, or if both
  * orphanDependents and propagationPolicy are set. */

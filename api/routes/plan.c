@@ -171,7 +171,9 @@ static int admit_delete(void *ctx, struct tt_object *object, const struct tt_ite
     const struct tt_object_ref ref = {kind->group, kind->plural,
                                       kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
                                       tt_object_name(object)};
-    const struct tt_delete_options options = {.dry_run = true};
+    /* Pruning requests this policy. */
+    const struct tt_delete_options options = {.propagation = TT_PROPAGATE_BACKGROUND,
+                                              .dry_run = true};
     enum tt_deletion outcome;
     if (is_depleted(planning)) {
         return TT_FAIL(err, TT_ETOOLARGE,

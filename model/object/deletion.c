@@ -39,9 +39,23 @@ bool tt_object_add_finalizer(struct tt_object *object, struct tt_str finalizer)
     return yyjson_mut_arr_add_strncpy(object->doc, list, finalizer.ptr, finalizer.len);
 }
 
+enum tt_propagation tt_object_propagation(const struct tt_object *object,
+                                          enum tt_propagation fallback)
+{
+    if (tt_object_has_finalizer(object, TT_STR(TT_FINALIZER_ORPHAN))) {
+        return TT_PROPAGATE_ORPHAN;
+    }
+    return tt_object_has_finalizer(object, TT_STR(TT_FINALIZER_FOREGROUND))
+               ? TT_PROPAGATE_FOREGROUND
+               : fallback;
+}
+
 static bool apply_propagation(struct tt_object *object, enum tt_propagation propagation)
 {
     bool removed;
+    if (propagation == TT_PROPAGATE_DEFAULT) {
+        propagation = tt_object_propagation(object, TT_PROPAGATE_BACKGROUND);
+    }
     if (propagation != TT_PROPAGATE_FOREGROUND) {
         tt_object_remove_finalizer(object, TT_STR(TT_FINALIZER_FOREGROUND), &removed);
     }
@@ -53,6 +67,7 @@ static bool apply_propagation(struct tt_object *object, enum tt_propagation prop
         return tt_object_add_finalizer(object, TT_STR(TT_FINALIZER_FOREGROUND));
     case TT_PROPAGATE_ORPHAN:
         return tt_object_add_finalizer(object, TT_STR(TT_FINALIZER_ORPHAN));
+    case TT_PROPAGATE_DEFAULT:
     case TT_PROPAGATE_BACKGROUND:
         return true;
     }

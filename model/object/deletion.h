@@ -20,7 +20,8 @@
 #define TT_FINALIZER_ORPHAN     "orphan"
 
 enum tt_propagation {
-    TT_PROPAGATE_BACKGROUND, /* default; dependents are deleted after the owner */
+    TT_PROPAGATE_DEFAULT,    /* the policy of the object's finalizer, or else background */
+    TT_PROPAGATE_BACKGROUND, /* dependents are deleted after the owner */
     TT_PROPAGATE_FOREGROUND, /* the owner waits for its blocking dependents */
     TT_PROPAGATE_ORPHAN,     /* dependents lose their owner reference */
 };
@@ -34,11 +35,15 @@ enum tt_deletion {
     TT_DELETION_MARK,      /* the object was modified; write it back */
     TT_DELETION_UNCHANGED, /* already marked; nothing to write */
 };
+/* Returns the policy that the object's orphan or foregroundDeletion finalizer selects, or
+ * `fallback` if it has neither. Orphan takes precedence. */
+enum tt_propagation tt_object_propagation(const struct tt_object *object,
+                                          enum tt_propagation fallback);
 /* Decides whether a delete request removes `object`, a copy of the stored one, immediately, marks
  * it as being deleted, or leaves an already marked object unchanged, and stores the decision in
  * *ret_deletion. Marking modifies the object in place: it sets the deletion time and increments the
  * generation, if any, or shortens an existing grace period. Unless the object is already marked,
- * the propagation policy's finalizer (none for background) replaces any foregroundDeletion or
+ * an explicit policy's finalizer (none for background) replaces any foregroundDeletion or
  * orphan finalizer. Returns TT_ECONFLICT if the object is still needed. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;

@@ -522,8 +522,7 @@ static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struc
 {
     enum { PROTECTED_RETRY_MS = 60000 };
     const struct tt_deletion_options options = {.now_ms = pass->now_ms,
-                                                .grace_seconds = grace_seconds,
-                                                .propagation = TT_PROPAGATE_BACKGROUND};
+                                                .grace_seconds = grace_seconds};
     struct tt_object object;
     enum tt_deletion deletion = TT_DELETION_UNCHANGED;
     struct tt_err why;

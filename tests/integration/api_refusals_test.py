@@ -63,6 +63,21 @@ class MalformedBodies(ApiTest):
         unknown = {"kind": "DeleteOptions", "apiVersion": "apps/v1", "notKnownYet": 1}
         self.assertEqual(self.call("DELETE", path, unknown).code, 200)
 
+    def test_existing_finalizer_is_the_default_propagation_policy(self):
+        for finalizer in ("orphan", "foregroundDeletion"):
+            for name, query, options, kept in (
+                ("none", "", None, [finalizer]),
+                ("query", "?propagationPolicy=Background", None, None),
+                ("body", "", {"propagationPolicy": "Background"}, None),
+                ("legacy", "", {"orphanDependents": False}, None),
+            ):
+                name = f"{finalizer.lower()}-{name}"
+                body = {"metadata": {"name": name, "finalizers": [finalizer]}}
+                self.call("POST", CONFIGMAPS, body)
+                response = self.call("DELETE", f"{CONFIGMAPS}/{name}{query}", options)
+                self.assertEqual(response.code, 200, response.text)
+                self.assertEqual(response.json.get("metadata", {}).get("finalizers"), kept, name)
+
     def test_disruption_budget_above_100_percent_is_rejected(self):
         path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets?dryRun=All"
         for field in ("minAvailable", "maxUnavailable"):

@@ -382,6 +382,34 @@ class Stacks(unittest.TestCase):
         self.call("DELETE", f"{STACKS}/steps?propagationPolicy=Orphan")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
+    def test_orphan_finalizer_keeps_dependents(self):
+        def create(name, owner=None, finalizers=()):
+            metadata = {"name": name, "finalizers": list(finalizers)}
+            if owner is not None:
+                reference = {key: owner[key] for key in ("apiVersion", "kind")}
+                reference.update({key: owner["metadata"][key] for key in ("name", "uid")})
+                metadata["ownerReferences"] = [reference]
+            return self.call("POST", MAPS, {"metadata": metadata}, code=201)
+
+        def names():
+            return {item["metadata"]["name"] for item in self.call("GET", MAPS)["items"]}
+
+        managed = config_map("managed", {})
+        managed["object"]["metadata"] = {"finalizers": ["orphan"]}
+        retaining = stack("retaining", config_map("retained", {}))
+        retaining["metadata"]["finalizers"] = ["orphan"]
+        for manifest in (stack("deleting", managed), retaining):
+            self.ctl("apply", "-f", self.write("orphan.json", manifest), "--wait")
+        create("of-managed", self.call("GET", f"{MAPS}/managed"))
+        create("of-collected", create("collected", create("root"), ["orphan"]))
+        for path in (f"{MAPS}/root", f"{STACKS}/deleting", f"{STACKS}/retaining"):
+            self.call("DELETE", path)
+        wait_for("the stacks are gone", lambda: not self.call("GET", STACKS)["items"])
+        wait_for("the owners are gone", lambda: not names() & {"managed", "collected"})
+        for name in ("of-managed", "of-collected", "retained"):
+            self.assertNotIn("ownerReferences", self.call("GET", f"{MAPS}/{name}")["metadata"])
+            self.call("DELETE", f"{MAPS}/{name}")
+
     def steps(self, name):
         status = self.call("GET", f"{STACKS}/{name}")["status"]
         return {r["name"]: (r["step"], r.get("waitsFor")) for r in status.get("resources", [])}

@@ -65,7 +65,7 @@ static int repository_update(struct tt_admission *admission, struct tt_object *o
 static int repository_delete(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_delete_options *options, struct tt_err *err)
 {
-    if (!options->orphan || tt_object_is_deleting(object)) {
+    if (options->propagation != TT_PROPAGATE_ORPHAN || tt_object_is_deleting(object)) {
         return authorize_deletion(admission, object, err);
     }
     return tt_json_set_str(object->doc, object->root, "spec.deletionPolicy", TT_STR("Retain"))

@@ -769,7 +769,7 @@ static int retain(struct tt_object *object, struct tt_err *err)
 static int stack_delete(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_delete_options *options, struct tt_err *err)
 {
-    if (options->orphan && !tt_object_is_deleting(object)) {
+    if (options->propagation == TT_PROPAGATE_ORPHAN && !tt_object_is_deleting(object)) {
         return retain(object, err);
     }
     if (!admission->subject || is_retaining(object)) {

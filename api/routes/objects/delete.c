@@ -27,17 +27,15 @@ static int merge_query(const struct api_request *rq, struct tt_delete_options *o
         options->has_grace = true;
         options->grace_s = query->grace_period_s;
     }
-    if (query->propagation_policy.len > 0 && !options->orphan && !options->foreground) {
-        options->orphan = tt_str_eq_c(query->propagation_policy, "Orphan");
-        options->foreground = tt_str_eq_c(query->propagation_policy, "Foreground");
-        if (!options->orphan && !options->foreground &&
-            !tt_str_eq_c(query->propagation_policy, "Background")) {
+    if (query->propagation_policy.len > 0 && options->propagation == TT_PROPAGATE_DEFAULT) {
+        options->propagation = tt_propagation_parse(query->propagation_policy);
+        if (options->propagation == TT_PROPAGATE_DEFAULT) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "Invalid value: \"%.*s\": unknown propagationPolicy",
                            TT_STR_ARG(query->propagation_policy));
         }
     }
-    options->orphan = options->orphan || query->orphan_dependents;
+    options->propagation = query->orphan_dependents ? TT_PROPAGATE_ORPHAN : options->propagation;
     options->dry_run = options->dry_run || query->dry_run.len > 0;
     return TT_OK;
 }

@@ -88,7 +88,8 @@ bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
 /* Only objects that have a controller own dependents that must be deleted first. */
 static enum tt_propagation propagation_of(const struct tt_object *object)
 {
-    return object->kind->has_generation ? TT_PROPAGATE_FOREGROUND : TT_PROPAGATE_BACKGROUND;
+    return tt_object_propagation(object, object->kind->has_generation ? TT_PROPAGATE_FOREGROUND
+                                                                      : TT_PROPAGATE_BACKGROUND);
 }
 
 /* Annotates a nested Stack that is about to be deleted with whether this is a rollback, and with

@@ -389,7 +389,8 @@ static void delete_options_are_parsed_and_validated(void **state)
                                   "\"resourceVersion\":\"7\"}}",
                                   &options),
                      TT_OK);
-    assert_true(options.foreground && !options.orphan && options.dry_run && options.has_grace);
+    assert_int_equal(options.propagation, TT_PROPAGATE_FOREGROUND);
+    assert_true(options.dry_run && options.has_grace);
     assert_int_equal(options.grace_s, 5);
     assert_true(options.has_revision && options.revision == 7);
     assert_true(tt_str_eq_c(options.uid, "u"));
