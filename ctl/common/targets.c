@@ -2,6 +2,7 @@
 #include "ctl/common/targets.h"
 
 #include "lib/http/uri.h"
+#include "model/object/selector.h"
 
 static int add(const struct ctl_resources *resources, struct ctl_targets *targets,
                const struct ctl_resource *resource, struct tt_str name, struct tt_err *err)
@@ -140,8 +141,9 @@ void ctl_collection_path(const struct ctl_session *session, const struct ctl_sel
                       TT_STR(""), path);
     tt_buf_char(path, '?');
     if (target->name.len > 0) {
+        TT_AUTO_FREE char *name = tt_field_selector_escape(target->name);
         tt_buf_c(path, "fieldSelector=metadata.name%3D");
-        tt_uri_encode(path, target->name);
+        tt_uri_encode(path, tt_str_c(name));
         tt_buf_char(path, '&');
         return;
     }

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/object/selector.h"
 #include "model/schema/quantity.h"
 
 enum { LINE_SIZE_MAX = 8 << 20, RETRY_MS = 500 };
@@ -167,8 +168,9 @@ static int follow_once(struct ctl_session *session, const struct ctl_target *tar
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_resource_path(target->resource, follower->follow->ns, TT_STR(""), &path);
+    TT_AUTO_FREE char *name = tt_field_selector_escape(target->name);
     tt_buf_c(&path, "?fieldSelector=metadata.name%3D");
-    tt_uri_encode(&path, target->name);
+    tt_uri_encode(&path, tt_str_c(name));
     tt_buf_char(&path, '&');
     int r = ctl_get(session, tt_buf_view(&path), &response, err);
     if (r != TT_OK) {

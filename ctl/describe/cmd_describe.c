@@ -8,6 +8,7 @@
 #include "ctl/describe/describe.h"
 #include "ctl/describe/events.h"
 #include "lib/json/json.h"
+#include "model/object/selector.h"
 
 enum { TEXT_SIZE_MAX = 64 << 20 };
 
@@ -40,6 +41,14 @@ static int inspect_open(struct inspect *inspect, const struct ctl_args *args, st
                              err);
 }
 
+/* Appends the field selector for the Events of an object. */
+static void select_events(struct tt_buf *fields, struct tt_str kind, struct tt_str name)
+{
+    TT_AUTO_FREE char *escaped = tt_field_selector_escape(name);
+    tt_buf_printf(fields, "involvedObject.kind=%.*s,involvedObject.name=%s", TT_STR_ARG(kind),
+                  escaped);
+}
+
 /* ---- describe ---- */
 
 static int add_events(struct inspect *inspect, const struct ctl_description *d, struct tt_err *err)
@@ -48,9 +57,8 @@ static int add_events(struct inspect *inspect, const struct ctl_description *d, 
     TT_AUTO_BUF struct tt_buf rows;
     tt_buf_init(&fields, 4096);
     tt_buf_init(&rows, TEXT_SIZE_MAX);
-    tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s",
-                  TT_STR_ARG(tt_json_get_str(d->object, "kind")),
-                  TT_STR_ARG(tt_json_get_str(d->object, "metadata.name")));
+    select_events(&fields, tt_json_get_str(d->object, "kind"),
+                  tt_json_get_str(d->object, "metadata.name"));
     /* The Events of cluster-scoped objects are in "default"; a tenant could forge others. */
     struct tt_str ns = tt_json_get_str(d->object, "metadata.namespace");
     const struct ctl_event_query query = {.ns = ns.len > 0 ? ns : TT_STR("default"),
@@ -248,8 +256,7 @@ static int run_events(const struct ctl_args *args, struct tt_err *err)
         const struct ctl_target *target = &inspect->targets.items[0];
         bool is_value = format == CTL_FORMAT_JSON || format == CTL_FORMAT_YAML;
         if (inspect->targets.count == 1) {
-            tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s",
-                          TT_STR_ARG(target->resource->kind), TT_STR_ARG(target->name));
+            select_events(&fields, target->resource->kind, target->name);
         }
         const struct ctl_event_query query = {.ns = inspect->selection.all_namespaces
                                                         ? TT_STR("")

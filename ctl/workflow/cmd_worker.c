@@ -25,6 +25,7 @@
 #include "ctl/workflow/workflow.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/object/selector.h"
 
 enum {
     BODY_SIZE_MAX = 1 << 20,
@@ -340,8 +341,9 @@ static int run_next_task(struct worker *worker, struct tt_err *err)
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(&worker->call, "tasks", &path);
+    TT_AUTO_FREE char *resource = tt_field_selector_escape(tt_str_c(worker->resource));
     tt_buf_c(&path, "?fieldSelector=spec.resource%3D");
-    tt_uri_encode(&path, tt_str_c(worker->resource));
+    tt_uri_encode(&path, tt_str_c(resource));
     int r = ctl_get(worker->call.session, tt_buf_view(&path), &found, err);
     if (r != TT_OK) {
         return r;

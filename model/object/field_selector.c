@@ -53,6 +53,20 @@ static int unescape(struct tt_arena *arena, struct tt_str text, struct tt_str *r
     return TT_OK;
 }
 
+char *tt_field_selector_escape(struct tt_str value)
+{
+    char *out = tt_xmalloc(2 * value.len + 1);
+    size_t len = 0;
+    for (size_t i = 0; i < value.len; i++) {
+        if (tt_str_find(TT_STR("\\,="), value.ptr[i]) >= 0) {
+            out[len++] = '\\';
+        }
+        out[len++] = value.ptr[i];
+    }
+    out[len] = '\0';
+    return out;
+}
+
 static int parse_term(struct tt_arena *arena, struct tt_str text, struct field_term *term,
                       struct tt_err *err)
 {

@@ -49,6 +49,8 @@ bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_v
 int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
                             const struct tt_field_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
+/* Returns `value` escaped for use in a field selector. The caller frees the result. */
+char *tt_field_selector_escape(struct tt_str value) TT_MUST_USE;
 /* Returns TT_EBADREQUEST if the selector uses a path that the kind does not support. */
 int tt_field_selector_check(const struct tt_field_selector *selector, const struct tt_kind *kind,
                             struct tt_err *err) TT_MUST_USE;

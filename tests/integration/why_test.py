@@ -369,6 +369,19 @@ class Why(unittest.TestCase):
         return (f"expected exit code {case.code} and /{case.cause}/, got {done.returncode}:\n"
                 f"{done.stdout}{done.stderr}")  # fmt: skip
 
+    def test_names_can_contain_selector_syntax(self):
+        name = 'a,b=c\\"d'
+        self.create(Case("RoleBinding", name, None, role_binding("Role", "absent")))
+        involved = {"kind": "RoleBinding", "namespace": "default", "name": name}
+        event = {"involvedObject": involved, "type": "Warning", "message": "the warning"}
+        self.create(Case("Event", "e", None, event))
+        self.create(Case("Activity", "titled", None, spec(title=name)))
+        for command in ("why", "describe", "events"):
+            done = self.ctl.run(command, f"rolebinding/{name}")
+            self.assertIn("the warning", done.stdout, done.stderr)
+        self.ctl.ok("why", "activity/titled")
+        self.ctl.ok("wait", f"rolebinding/{name}", "--for=jsonpath={.roleRef.name}=absent")
+
     def test_every_kind(self):
         broken = {case.kind for case in CASES if case.cause and case.code == NOT_READY}
         self.assertFalse(

@@ -4,6 +4,7 @@
 
 #include "model/kinds/workflow/lookup.h"
 #include "model/object/condition.h"
+#include "model/object/selector.h"
 
 #define API TT_WORKFLOW_GROUP "/v1"
 
@@ -156,8 +157,8 @@ static void find_in_machine(yyjson_val *machine, const struct cause_lookup *look
 static void find_in_activity(yyjson_val *activity, const struct cause_lookup *lookup,
                              struct tt_cause *cause)
 {
-    TT_AUTO_FREE char *selector = tt_xasprintf("spec.resource=" TT_ARN_PREFIX "activity:%.*s",
-                                               TT_STR_ARG(tt_workflow_title(activity)));
+    TT_AUTO_FREE char *title = tt_field_selector_escape(tt_workflow_title(activity));
+    TT_AUTO_FREE char *selector = tt_xasprintf("spec.resource=" TT_ARN_PREFIX "activity:%s", title);
     const struct finder_list list = {API, "tasks", "fieldSelector", tt_str_c(selector)};
     yyjson_val *tasks = NULL, *task;
     size_t i, n, count = 0;

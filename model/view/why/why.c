@@ -6,6 +6,7 @@
 #include "model/view/why/why.h"
 
 #include "base/elide.h"
+#include "model/object/selector.h"
 #include "model/patch/three_way.h"
 #include "model/view/event.h"
 #include "model/view/state.h"
@@ -184,6 +185,17 @@ static yyjson_val *last_event(struct chain *chain, struct tt_str ns, const char 
     return lookup_list(chain, &list, &events) ? tt_events_last(events) : NULL;
 }
 
+/* Returns the part of `text` before the first character that JSON escapes. */
+static struct tt_str literal_prefix(struct tt_str text)
+{
+    size_t size = 0;
+    while (size < text.len && text.ptr[size] >= ' ' && text.ptr[size] != '"' &&
+           text.ptr[size] != '\\') {
+        size++;
+    }
+    return tt_str_head(text, size);
+}
+
 /* Adds the newest warning Event of the last object with a problem to the last link, unless the
  * chain already has its message. */
 static void add_warning(struct chain *chain)
@@ -192,10 +204,10 @@ static void add_warning(struct chain *chain)
     if (id->kind.len == 0) {
         return;
     }
-    TT_AUTO_FREE char *fields =
-        tt_xasprintf("involvedObject.kind=%.*s,involvedObject.name=%.*s,type=Warning",
-                     TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
-    yyjson_val *event = last_event(chain, id->ns, fields, id->name);
+    TT_AUTO_FREE char *name = tt_field_selector_escape(id->name);
+    TT_AUTO_FREE char *fields = tt_xasprintf(
+        "involvedObject.kind=%.*s,involvedObject.name=%s,type=Warning", TT_STR_ARG(id->kind), name);
+    yyjson_val *event = last_event(chain, id->ns, fields, literal_prefix(id->name));
     struct tt_str message = tt_str_trim(tt_json_get_str(event, "message"));
     for (size_t i = 0; i < chain->depth && event != NULL; i++) {
         const struct link *link = &chain->links[i];
