@@ -619,6 +619,7 @@ static void on_leadership(struct tt_msg *msg)
     }
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_clear(engine->lanes[i].queue);
+        tt_waitlist_clear(engine->lanes[i].waitlist);
     }
     engine_set_seen(engine, NULL);
     engine->is_listing = false;
@@ -734,7 +735,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
         engine->lanes[i].engine = engine;
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
-        engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX);
+        engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX, config->queue_budget);
     }
     limits.ctx = &engine->lanes[config->controller_count]; /* has no controller */
     engine->lanes[config->controller_count].engine = engine;

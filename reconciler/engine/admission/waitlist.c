@@ -5,7 +5,9 @@
 
 #include "base/mem.h"
 
-enum { KEYS_MAX = 1 << 20 }; /* about one namespace's share of a controller's queue */
+/* Enough to keep the slots busy until the dropped keys are retried. A key is charged to the budget
+ * here and in its controller's queue, so a longer list would displace keys from the queues. */
+enum { KEYS_MAX = 1 << 17 };
 
 struct tt_waitlist {
     struct tt_share_pool *slots; /* owned; by namespace */
@@ -18,7 +20,7 @@ static uint64_t wait_for_slot(void *ctx, struct tt_str key, uint64_t now_ms)
     return tt_share_has_room(ctx, tt_key_queue_namespace(key)) ? 0 : 1;
 }
 
-struct tt_waitlist *tt_waitlist_new(size_t slot_count)
+struct tt_waitlist *tt_waitlist_new(size_t slot_count, struct tt_queue_budget *budget)
 {
     struct tt_waitlist *list = TT_NEW(struct tt_waitlist);
     list->slots = tt_share_pool_new(slot_count);
@@ -26,7 +28,9 @@ struct tt_waitlist *tt_waitlist_new(size_t slot_count)
                                                .backoff_ms_min = 1, /* unused */
                                                .backoff_ms_max = 1,
                                                .wait_ms = wait_for_slot,
-                                               .ctx = list->slots};
+                                               .ctx = list->slots,
+                                               .has_shares = true,
+                                               .budget = budget};
     list->queued = tt_key_queue_new(&limits);
     return list;
 }
@@ -38,6 +42,11 @@ void tt_waitlist_free(struct tt_waitlist *list)
         tt_share_pool_free(list->slots);
         tt_free(list);
     }
+}
+
+void tt_waitlist_clear(struct tt_waitlist *list)
+{
+    tt_key_queue_clear(list->queued);
 }
 
 struct tt_share *tt_waitlist_acquire(struct tt_waitlist *list, struct tt_str key, uint64_t now_ms)

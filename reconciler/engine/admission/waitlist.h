@@ -6,7 +6,8 @@
  *
  * Ownership: keys are copied. Release every slot before freeing the list.
  * Thread: the engine's loop.
- * Errors: a full list drops the key, so the caller must also retry it after a delay. */
+ * Errors: a key beyond its namespace's share or budget is dropped, so the caller must also retry it
+ * after a delay. */
 #ifndef RECONCILER_ENGINE_ADMISSION_WAITLIST_H
 #define RECONCILER_ENGINE_ADMISSION_WAITLIST_H
 
@@ -14,8 +15,11 @@
 #include "reconciler/engine/key_queue.h"
 
 struct tt_waitlist;
-struct tt_waitlist *tt_waitlist_new(size_t slot_count);
+/* Creates a list whose queued keys are charged to `budget`, which must outlive it or be NULL. */
+struct tt_waitlist *tt_waitlist_new(size_t slot_count, struct tt_queue_budget *budget);
 void tt_waitlist_free(struct tt_waitlist *list);
+/* Drops the queued keys. Slots remain taken. */
+void tt_waitlist_clear(struct tt_waitlist *list);
 /* Takes a slot for the key, which the caller returns with tt_share_release. Queues the key and
  * returns NULL if its namespace has no slot. */
 struct tt_share *tt_waitlist_acquire(struct tt_waitlist *list, struct tt_str key,
