@@ -107,25 +107,35 @@ bool tt_pass_audit_save(const struct tt_pass *pass, struct tt_arena *arena,
     return true;
 }
 
+static void add_action(struct tt_pass *pass, const char *verb, struct tt_str key,
+                       struct tt_str user, struct tt_str detail)
+{
+    struct tt_pass_read *action = tt_arena_alloc(pass->arena, sizeof *action);
+    if (action != NULL) { /* a full arena also fails the writes */
+        *action = (struct tt_pass_read){.next = pass->reads,
+                                        .key = keep(pass, key),
+                                        .user = keep(pass, user),
+                                        .verb = verb,
+                                        .detail = detail};
+        pass->reads = action;
+    }
+}
+
 void tt_pass_audit_restore(struct tt_pass *pass, const struct tt_pass_read *reads)
 {
     for (; reads != NULL; reads = reads->next) {
-        add_read(pass, reads->key, reads->user);
+        if (reads->verb != NULL) {
+            add_action(pass, reads->verb, reads->key, reads->user, keep(pass, reads->detail));
+        } else if (reads->key.len > 0) { /* a full arena leaves it empty */
+            add_read(pass, reads->key, reads->user);
+        }
     }
 }
 
 void tt_pass_audit_action(struct tt_pass *pass, const char *verb, struct tt_str key,
                           const char *detail)
 {
-    struct tt_pass_read *action = tt_arena_alloc(pass->arena, sizeof *action);
-    if (action != NULL) { /* a full arena also fails the writes */
-        *action = (struct tt_pass_read){.next = pass->reads,
-                                        .key = keep(pass, key),
-                                        .user = pass_audit_user(pass),
-                                        .verb = verb,
-                                        .detail = tt_str_c(detail)};
-        pass->reads = action;
-    }
+    add_action(pass, verb, key, user_of(pass->deputy), tt_str_c(detail));
 }
 
 static void on_effect_secret(void *ctx, struct tt_str ns, struct tt_str name)

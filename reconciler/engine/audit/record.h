@@ -23,7 +23,7 @@ void tt_pass_audit_secret(struct tt_pass *pass, struct tt_str ns, struct tt_str 
  * Returns false if the arena is full. */
 bool tt_pass_audit_save(const struct tt_pass *pass, struct tt_arena *arena,
                         struct tt_pass_read **ret_reads) TT_MUST_USE;
-/* Notes the reads that tt_pass_audit_save has copied from an earlier pass. Accepts NULL. */
+/* Copies records from tt_pass_audit_save or from an attempt to the pass. Accepts NULL. */
 void tt_pass_audit_restore(struct tt_pass *pass, const struct tt_pass_read *reads);
 /* Adds a record that the pass performs the static `verb` for the object `key`, on behalf of
  * pass->deputy. `detail` is in the pass's arena, or NULL if that is full. */

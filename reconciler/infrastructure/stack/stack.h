@@ -44,18 +44,23 @@ struct stack_state {
     bool is_stale;           /* not up to date: values read from it will change */
     bool is_drifted;         /* drifted, and waiting for a repair slot */
     bool is_repairing;       /* repaired but not ready again yet */
+    bool has_repair_slot;    /* drifted, and its repair was attempted */
+    bool is_deferred;        /* its write waits for a later pass of the admission round */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
+    size_t owned_size;       /* of its stored object, if that was read and is the Stack's */
 };
 struct stack_pass {
-    struct tt_pass *pass; /* borrowed */
-    struct tt_view view;  /* the Stack */
-    struct tt_str key;    /* the engine's queue key */
+    struct tt_pass *pass;   /* borrowed */
+    struct tt_arena *arena; /* the pass's own, also during an attempt (stack_attempt.h) */
+    struct tt_view view;    /* the Stack */
+    struct tt_str key;      /* the engine's queue key */
     struct tt_stack_id id;
     yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
     struct tt_graph graph;       /* of the active spec */
     struct tt_stack_world world; /* its arena holds one resource at a time */
     struct stack_caches *caches; /* borrowed from the controller; stack_memory.h */
+    struct stack_cache *cache;   /* borrowed from `caches`; may be NULL */
     bool *is_cached;             /* cached as ready, by resource index; may be NULL */
     uint64_t *authorized_at;     /* cached RBAC revision that allowed the spec; may be NULL */
     struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
@@ -78,15 +83,15 @@ struct stack_pass {
     size_t settled_count;    /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
     struct stack_replacements *replacements;
-    struct stack_placement *placements; /* among the resources (stack_readiness.h); may be NULL */
-    bool has_read_placements;
-    uint64_t placement_steps;          /* spent on matching them with objects */
-    struct tt_map *retention;          /* owned; tt_retention_index of the Stack; may be NULL */
-    struct tt_map *searches;           /* owned; the results of stack_search */
+    struct tt_map *placements; /* owned; by namespace (stack_readiness.c); NULL: not indexed yet */
+    size_t placement_size;     /* of the parsed Placements */
+    uint64_t placement_steps;  /* spent on matching them with objects */
+    struct tt_map *retention;  /* owned; tt_retention_index of the Stack; may be NULL */
+    struct tt_map *searches;   /* owned; the results of stack_search */
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
     struct tt_inventory_index rows;    /* its own inventory, by object */
-    size_t rejected_size;              /* arena bytes spent on rejected updates of large objects */
-    struct tt_str rejected_ns;         /* the namespace of the last of those objects */
+    size_t writing_size;               /* memory that the attempts with writes have used */
+    size_t message_size;               /* of the messages that stack_keep_message has copied */
     /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */
     bool *has_failed_read;
     bool has_read_root;    /* stack_root_is_planning has cached its result */
@@ -94,7 +99,7 @@ struct stack_pass {
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
-/* Formats a message in the pass's arena, and shortens it to TT_MESSAGE_SIZE, or to an eighth of
+/* Formats a message in pass->arena, and shortens it to TT_MESSAGE_SIZE, or to an eighth of
  * that for a Stack with more than 128 resources. Returns "" if the arena is full. */
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
 /* Returns the resource of an inventory row named "RESOURCE@OBJECT", which tracks a former object,

@@ -74,6 +74,7 @@ bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
     if (!tt_round_defer(&stack->writes, stack->pass)) {
         return false;
     }
+    state->is_deferred = true;
     /* Keep the last verdict, so that the status does not change with every pass. */
     yyjson_val *last = stack_last_status(stack, state->name);
     state->is_rejected =
@@ -648,6 +649,7 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     stack->retention = tt_retention_index(view->root);
     stack->searches = tt_map_new(SEARCHES_MAX, NULL);
     int r = reconcile_view(stack, err);
+    tt_map_free(TT_TAKE(stack->placements));
     tt_map_free(TT_TAKE(stack->searches));
     tt_map_free(TT_TAKE(stack->retention));
     r = *stack->has_failed_read ? TT_TOO_LARGE(err, "the stack") : r;
@@ -677,6 +679,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     }
     tt_arena_hold_secret(scratch);
     int r = stack_parsed_get(&controller->parsed, stack, &ref, err);
+    stack->arena = pass->arena;
     stack->id = (struct tt_stack_id){ref.ns, ref.name};
     stack->rows = (struct tt_inventory_index){
         .stack = stack->id, .arena = pass->arena, .scanned_size = &pass->scanned_size};

@@ -12,6 +12,7 @@
 
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 /* An inventory entry to prune. */
@@ -19,6 +20,7 @@ struct removal {
     struct tt_inventory_entry *entry; /* borrowed */
     uint32_t dependents;      /* among the entries to prune; for a former object, its chains */
     bool is_done;             /* in this pass or earlier */
+    bool is_left;             /* its deletion is still pending */
     bool is_kept;             /* not deleted, and blocks nothing */
     bool is_held;             /* a kept entry depends on it */
     bool is_urgent;           /* it depends on a resource that is being torn down */
@@ -625,6 +627,28 @@ static int process_removal(struct stack_pass *stack, struct removal *removal, bo
                               : prune_entry(stack, removal, ret_left, err);
 }
 
+static int run_removal(struct stack_pass *stack, void *ctx, struct tt_err *err)
+{
+    struct removal *removal = ctx;
+    int r = process_removal(stack, removal, &removal->is_left, err);
+    removal->needed = stack_keep_message(stack, removal->needed);
+    return r;
+}
+
+/* Prunes one entry. An object that exceeds its memory remains, as after a denied deletion. */
+static int attempt_removal(struct stack_pass *stack, struct removal *removal, struct tt_err *err)
+{
+    struct tt_str failure;
+    int r = stack_attempt(stack, run_removal, removal, &failure, err);
+    if (failure.len > 0) {
+        removal->needed = failure;
+        removal->is_left = true;
+        removal->is_kept = false;
+    }
+    removal->is_done = r == TT_OK && !removal->is_left;
+    return r;
+}
+
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
 {
     struct pruning pruning;
@@ -636,16 +660,13 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
     }
     for (size_t i = 0; r == TT_OK && i < pruning.ready_count; i++) {
         struct removal *removal = pruning.ready[i];
-        bool is_left = false;
         if (only_urgent && !removal->is_urgent) {
             continue;
         }
-        r = process_removal(stack, removal, &is_left, err);
-        removal->is_done = r == TT_OK && !is_left;
+        r = attempt_removal(stack, removal, err);
         if (removal->is_done) {
             change_dependents(&pruning, removal, -1);
         }
-        tt_arena_reset(stack->world.arena);
     }
     for (size_t i = 0; r == TT_OK && !only_urgent && i < pruning.count; i++) {
         const struct removal *removal = &pruning.all[i];

@@ -8,8 +8,18 @@
 
 #include "base/map.h"
 #include "base/share.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 
 enum { CHANGES_PER_RESOURCE = 16 }; /* reading this many costs as much as one check */
+enum { LARGE_OBJECT_SIZE = 16 << 10, RECHECKED_SIZE_MAX = 4 << 20 /* in one pass */ };
+
+/* The state of a resource that is not ready. */
+struct cached_state {
+    struct stack_state state;     /* without its strings, which end with the pass */
+    ptrdiff_t blocker, waits_for; /* resource indexes; -1: none */
+    size_t message_size;
+    char message[];
+};
 
 struct stack_caches {
     struct tt_map *by_key;       /* owned; struct stack_cache by the Stack's queue key */
@@ -17,20 +27,35 @@ struct stack_caches {
 };
 
 struct stack_cache {
-    struct tt_share *share; /* one of the slots of its namespace */
-    uint64_t created;       /* create revision; detects a recreated Stack */
-    int64_t generation;     /* of the spec */
-    uint64_t kinds;         /* generation of the kinds */
-    bool is_rollback;       /* passed to nested Stacks; set by a parent too */
-    uint64_t revision;      /* store revision for which it is valid */
-    uint64_t authorized_at; /* revision of the RBAC index that allowed the spec; 0: none */
+    struct tt_share *share;       /* one of the slots of its namespace */
+    uint64_t created;             /* create revision; detects a recreated Stack */
+    int64_t generation;           /* of the spec */
+    uint64_t kinds;               /* generation of the kinds */
+    bool is_rollback;             /* passed to nested Stacks; set by a parent too */
+    uint64_t revision;            /* store revision for which it is valid */
+    uint64_t authorized_at;       /* revision of the RBAC index that allowed the spec; 0: none */
+    struct cached_state **states; /* owned; by resource index; NULL: none yet */
+    uint32_t turn;         /* position in dependency order from which `states` are checked again */
+    uint32_t next_turn;    /* of the next pass */
+    size_t rechecked_size; /* of the objects that this pass has checked again */
     uint32_t count;
     bool is_settled[]; /* by resource index */
 };
 
+static void drop_state(struct stack_cache *cache, uint32_t at)
+{
+    if (cache->states != NULL) {
+        tt_free(TT_TAKE(cache->states[at]));
+    }
+}
+
 static void free_cache(void *value)
 {
     struct stack_cache *cache = value;
+    for (uint32_t i = 0; i < cache->count; i++) {
+        drop_state(cache, i);
+    }
+    tt_free(cache->states);
     tt_share_release(cache->share);
     tt_free(cache);
 }
@@ -121,6 +146,9 @@ static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
             is_touched |= touched[resource->needs[n]];
         }
         cache->is_settled[i] &= !is_touched;
+        if (is_touched) {
+            drop_state(cache, i);
+        }
     }
     return true;
 }
@@ -162,6 +190,102 @@ void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack)
         return;
     }
     cache->revision = tt_version_revision(stack->pass->version);
+    cache->next_turn = 0;
+    cache->rechecked_size = 0;
+    stack->cache = cache;
     stack->is_cached = cache->is_settled;
     stack->authorized_at = &cache->authorized_at;
+}
+
+bool stack_has_stored_needs(const struct stack_pass *stack,
+                            const struct tt_stack_resource *resource)
+{
+    bool is_stored = true;
+    for (uint32_t i = 0; is_stored && i < resource->need_count; i++) {
+        is_stored = stack->world.planned[resource->needs[i]] == NULL &&
+                    !stack->states[resource->needs[i]].is_stale;
+    }
+    return is_stored;
+}
+
+/* Returns the index of the resource `name`, or -1 for "". */
+static ptrdiff_t index_of(const struct stack_pass *stack, struct tt_str name)
+{
+    const struct tt_stack_resource *resource =
+        name.len > 0 ? tt_graph_find(&stack->graph, name) : NULL;
+    return resource != NULL ? resource - stack->graph.resources : -1;
+}
+
+void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable)
+{
+    struct stack_cache *cache = stack->cache;
+    const struct stack_state *state = &stack->states[at];
+    if (cache == NULL) {
+        return;
+    }
+    drop_state(cache, at);
+    if (!is_cacheable || state->step == STACK_READY || state->is_deferred ||
+        state->owned_size < LARGE_OBJECT_SIZE) {
+        return;
+    }
+    if (cache->states == NULL) {
+        cache->states = tt_xcalloc(cache->count, sizeof(struct cached_state *));
+    }
+    struct cached_state *cached = tt_xmalloc(sizeof *cached + state->message.len);
+    *cached = (struct cached_state){.state = {.step = state->step,
+                                              .is_stale = state->is_stale,
+                                              .is_drifted = state->is_drifted,
+                                              .has_repair_slot = state->has_repair_slot,
+                                              .is_rejected = state->is_rejected,
+                                              .has_failed_output = state->has_failed_output,
+                                              .owned_size = state->owned_size},
+                                    .blocker = index_of(stack, state->blocker),
+                                    .waits_for = index_of(stack, state->waits_for),
+                                    .message_size = state->message.len};
+    memcpy(cached->message, state->message.ptr, state->message.len);
+    cache->states[at] = cached;
+}
+
+/* Reports whether this pass checks the cached resource at `position` again. */
+static bool take_turn(struct stack_cache *cache, uint32_t position, size_t size)
+{
+    if (position < cache->turn || cache->next_turn > 0) {
+        return false;
+    }
+    if (cache->rechecked_size >= RECHECKED_SIZE_MAX) {
+        cache->next_turn = position;
+        return false;
+    }
+    cache->rechecked_size += size;
+    return true;
+}
+
+bool stack_load_state(struct stack_pass *stack, uint32_t position)
+{
+    struct stack_cache *cache = stack->cache;
+    uint32_t at = stack->graph.order[position];
+    struct stack_state *state = &stack->states[at];
+    const struct cached_state *cached =
+        cache != NULL && cache->states != NULL ? cache->states[at] : NULL;
+    if (cached == NULL || cached->blocker != index_of(stack, state->blocker) ||
+        take_turn(cache, position, cached->state.owned_size)) {
+        return false;
+    }
+    struct stack_state loaded = cached->state;
+    loaded.name = state->name;
+    loaded.kind = state->kind;
+    loaded.ref = state->ref;
+    loaded.blocker = state->blocker;
+    loaded.waits_for = cached->waits_for >= 0 ? stack->states[cached->waits_for].name : TT_STR("");
+    loaded.message = stack_keep_message(stack, tt_str(cached->message, cached->message_size));
+    *state = loaded;
+    return true;
+}
+
+void stack_advance_rechecks(struct stack_pass *stack)
+{
+    /* A pending pass is repeated, and needs the same webhook calls. */
+    if (stack->cache != NULL && !stack->pass->is_pending) {
+        stack->cache->turn = stack->cache->next_turn;
+    }
 }

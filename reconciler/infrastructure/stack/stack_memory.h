@@ -1,6 +1,10 @@
 /* Caches which resources of a Stack were ready and up to date in its last pass. The next pass
  * checks only those affected by later changes, so its cost is proportional to the changes.
  *
+ * It also holds the states of resources that are not ready and have large objects, because each
+ * poll would compare or admit those again. Such a state can depend on more than the object, for
+ * example on a quota, so the passes take turns to check these resources.
+ *
  * The cache holds observations, never decisions. It may be lost at any time (leader change,
  * restart, compaction); all resources are then checked again.
  *
@@ -23,5 +27,17 @@ void stack_drop_cache(struct stack_caches *caches, struct tt_str key);
  * after reading the Stack's graph. Leaves is_cached NULL if this Stack's generation was rolled back
  * or its namespace has used its share of `caches`. */
 void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack);
+/* Reports whether no dependency is written in this pass or about to be, so that references resolve
+ * to stored values. */
+bool stack_has_stored_needs(const struct stack_pass *stack,
+                            const struct tt_stack_resource *resource);
+/* Removes the cached state of the resource with the index `at`. If `is_cacheable`, caches its
+ * current state instead, unless it is ready or deferred or its object is small. */
+void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable);
+/* Sets the state of the resource at `position` in dependency order from the cache. Returns false if
+ * the resource must be checked: it has no cached state for its blocker, or this is its turn. */
+bool stack_load_state(struct stack_pass *stack, uint32_t position);
+/* Passes the turn to the next resources with cached states. Call it after all were applied. */
+void stack_advance_rechecks(struct stack_pass *stack);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 
 enum { ROW_SIZE_MAX = 1 << 20 };
 
@@ -174,12 +175,16 @@ static bool find_awaiting(const struct stack_pass *stack, const struct tt_object
                           unsigned depth)
 {
     const struct tt_stack_id id = {ref->ns, ref->name};
-    yyjson_val *row = stack_replacements_row(stack, &id);
+    TT_AUTO_BUF struct tt_buf key;
+    const struct tt_item *item = find_row(stack, &id, &key);
     struct tt_inventory inventory = {0};
-    if (row == NULL || depth == STACK_NESTING_MAX ||
+    yyjson_doc *doc = NULL;
+    if (item == NULL || depth == STACK_NESTING_MAX ||
+        tt_json_read(stack->world.arena, item->value.bytes, &doc, NULL) != TT_OK ||
         tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != 0) {
         return false;
     }
+    yyjson_val *row = yyjson_doc_get_root(doc);
     for (size_t i = 0; i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         yyjson_val *decision =
@@ -303,6 +308,30 @@ static struct tt_str describe_deletion(const struct stack_pass *stack,
                         needed.len > 0 ? ": " : "", TT_STR_ARG(needed));
 }
 
+/* One deletion of a teardown. */
+struct teardown {
+    yyjson_val *deletion;
+    struct tt_str progress; /* "" if its object is gone */
+};
+
+static int run_deletion(struct stack_pass *stack, void *ctx, struct tt_err *err)
+{
+    struct teardown *teardown = ctx;
+    struct tt_inventory_entry entry;
+    const struct tt_item *item = NULL;
+    struct tt_str needed = TT_STR("");
+    bool is_deleted = false;
+    int r = find_doomed(stack, teardown->deletion, &entry, &item, err);
+    if (r != TT_OK || item == NULL) {
+        return r;
+    }
+    r = stack_check_capacity(stack, err);
+    r = r ? r : mark_replaced(stack, &entry, err);
+    r = r ? r : stack_delete_object(stack, entry.name, item, &is_deleted, &needed, err);
+    teardown->progress = stack_keep_message(stack, describe_deletion(stack, &entry, needed));
+    return r;
+}
+
 int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_str *ret_progress,
                     struct tt_err *err)
 {
@@ -321,17 +350,19 @@ int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_s
     }
     yyjson_arr_foreach(deletions, i, n, deletion)
     {
-        struct tt_str needed = TT_STR("");
-        bool is_deleted = false;
-        if (r != TT_OK || tt_json_get_i64(deletion, "level", 0) != highest ||
-            (r = find_doomed(stack, deletion, &entry, &item, err)) != TT_OK || item == NULL) {
+        struct teardown one = {.deletion = deletion, .progress = TT_STR("")};
+        struct tt_str failure;
+        if (r != TT_OK || tt_json_get_i64(deletion, "level", 0) != highest) {
             continue;
         }
-        r = stack_check_capacity(stack, err);
-        r = r ? r : mark_replaced(stack, &entry, err);
-        r = r ? r : stack_delete_object(stack, entry.name, item, &is_deleted, &needed, err);
-        if (!has_rejection(*ret_progress)) {
-            *ret_progress = describe_deletion(stack, &entry, needed);
+        r = stack_attempt(stack, run_deletion, &one, &failure, err);
+        if (failure.len > 0) {
+            one.progress = stack_printf(stack, "deleting %.*s for a replacement: %.*s",
+                                        TT_STR_ARG(tt_json_get_str(deletion, "resource")),
+                                        TT_STR_ARG(failure));
+        }
+        if (one.progress.len > 0 && !has_rejection(*ret_progress)) {
+            *ret_progress = one.progress;
         }
     }
     return r == TT_OK && highest >= 0 && ret_progress->len == 0 ? TT_TOO_LARGE(err, "the stack")

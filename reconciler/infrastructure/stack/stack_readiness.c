@@ -2,7 +2,9 @@
  * template, because the Placement may depend on it and not exist yet. Its stored spec decides what
  * it will observe.
  *
- * Failure: once a pass has spent STEPS_MAX on matching, its remaining objects are not ready. */
+ * Failure: the objects of a namespace are not ready if its Placements exceed PARSED_SIZE_MAX or
+ * their matching exceeds STEPS_MAX. The namespaces share these limits, but each can use an equal
+ * part of them in any case, because its tenant can enlarge its Placements. */
 #include "reconciler/infrastructure/stack/stack_readiness.h"
 
 #include "base/intmath.h"
@@ -18,16 +20,17 @@ enum {
     ITEM_STEPS = 4,      /* for each kind, owner or expression */
     LABEL_STEPS_MAX = 8,
 };
+enum { ARENA_CHUNK = 4 << 10, PARSED_SIZE_MAX = TT_PASS_ARENA_MAX };
 
 /* How the Stack's Placements affect one object. */
 struct stack_placed {
-    bool is_unknown; /* the pass has exceeded STEPS_MAX */
+    bool is_unknown; /* its namespace has exceeded a limit */
     bool is_template;
     struct tt_str waits_for; /* the Placement that has not observed the object yet, or "" */
 };
 /* The desired or stored form of a Placement. */
 struct matcher {
-    yyjson_val *root;
+    yyjson_val *root; /* NULL for a stored form that the Stack does not manage yet */
     const struct tt_label_selector *selector; /* NULL: it selects nothing */
     uint64_t selector_steps, label_steps;     /* for an object, and for each of its labels */
     uint64_t match_steps;                     /* more, if the labels match */
@@ -36,8 +39,15 @@ struct matcher {
 struct stack_placement {
     struct matcher desired, live;
     const struct tt_stack_resource *resource;
-    struct tt_view stored; /* root is NULL if the Stack does not manage it yet */
     struct stack_placement *next;
+};
+
+/* The Stack's Placements in one namespace. */
+struct placement_group {
+    struct stack_placement *first; /* in the pass's own arena */
+    struct tt_arena *arena;        /* owned; holds their matchers; NULL: not read */
+    bool is_too_large;
+    uint64_t steps; /* its part of stack->placement_steps */
 };
 
 /* Returns the steps that lookups in the object's outer members take. */
@@ -106,34 +116,98 @@ static bool selects(struct stack_pass *stack, const struct matcher *matcher,
     return tt_placement_may_select(matcher->root, object->root);
 }
 
-static int read_placements(struct stack_pass *stack, struct tt_err *err)
+static void free_group(void *value)
 {
-    stack->has_read_placements = true;
+    struct placement_group *group = value;
+    tt_arena_free(group->arena);
+    tt_free(group);
+}
+
+static int index_placements(struct stack_pass *stack, struct tt_err *err)
+{
+    stack->placements = tt_map_new(stack->graph.resource_count + (size_t)1, free_group);
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         const struct tt_stack_resource *resource = &stack->graph.resources[i];
         if (!tt_str_eq_c(resource->ref.resource, "placements") ||
             !tt_str_eq_c(resource->ref.group, "site.tutti.dev")) {
             continue;
         }
-        struct stack_placement *placement = tt_arena_alloc(stack->pass->arena, sizeof *placement);
+        struct stack_placement *placement = tt_arena_alloc(stack->arena, sizeof *placement);
         if (placement == NULL) {
             return TT_TOO_LARGE(err, "the stack");
         }
-        *placement = (struct stack_placement){.resource = resource, .next = stack->placements};
-        int r = tt_pass_get(stack->pass, &resource->ref, &placement->stored, err);
-        if (r != TT_OK) {
-            return r;
+        struct placement_group *group = tt_map_get(stack->placements, resource->ref.ns);
+        if (group == NULL) {
+            group = TT_NEW(struct placement_group);
+            TT_IGNORE(tt_map_set(stack->placements, resource->ref.ns, group, NULL)); /* all fit */
         }
-        if (!tt_is_marked_by(placement->stored.root, &stack->id)) {
-            placement->stored.root = NULL;
-        }
-        if (!read_matcher(stack->pass->arena, resource->object, &placement->desired) ||
-            !read_matcher(stack->pass->arena, placement->stored.root, &placement->live)) {
-            return TT_TOO_LARGE(err, "the stack");
-        }
-        stack->placements = placement;
+        *placement = (struct stack_placement){.resource = resource, .next = group->first};
+        group->first = placement;
     }
     return TT_OK;
+}
+
+static int read_placement(const struct tt_stack_world *world, struct stack_placement *placement,
+                          struct tt_err *err)
+{
+    const struct tt_item *item = NULL;
+    yyjson_val *stored = NULL;
+    int r = tt_world_get(world, &placement->resource->ref, &item, &stored, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return read_matcher(world->arena, placement->resource->object, &placement->desired) &&
+                   read_matcher(world->arena,
+                                tt_is_marked_by(stored, &world->stack) ? stored : NULL,
+                                &placement->live)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the stack");
+}
+
+/* Parses the group's Placements, or sets group->is_too_large. */
+static int read_group(struct stack_pass *stack, struct placement_group *group, struct tt_err *err)
+{
+    size_t left = PARSED_SIZE_MAX - tt_size_min(stack->placement_size, PARSED_SIZE_MAX);
+    size_t share = PARSED_SIZE_MAX / tt_map_count(stack->placements);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, tt_size_max(left, share));
+    struct tt_stack_world world = stack->world;
+    struct tt_err cause;
+    int r = TT_OK;
+    tt_err_init(&cause);
+    world.arena = arena;
+    for (struct stack_placement *one = group->first; r == TT_OK && one != NULL; one = one->next) {
+        r = read_placement(&world, one, &cause);
+    }
+    group->is_too_large = tt_arena_failure_count(arena) > 0;
+    if (group->is_too_large) {
+        return TT_OK;
+    }
+    if (r != TT_OK) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
+    }
+    stack->placement_size += tt_arena_used(arena);
+    group->arena = TT_TAKE(arena);
+    return TT_OK;
+}
+
+/* Sets *ret_group to the parsed Placements of the namespace, or to NULL if it has none. */
+static int find_group(struct stack_pass *stack, struct tt_str ns,
+                      struct placement_group **ret_group, struct tt_err *err)
+{
+    int r = stack->placements == NULL ? index_placements(stack, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    struct placement_group *group = *ret_group = tt_map_get(stack->placements, ns);
+    return group != NULL && group->arena == NULL && !group->is_too_large
+               ? read_group(stack, group, err)
+               : TT_OK;
+}
+
+static bool exceeds_limit(const struct stack_pass *stack, const struct placement_group *group)
+{
+    return group->is_too_large || (stack->placement_steps > STEPS_MAX &&
+                                   group->steps > STEPS_MAX / tt_map_count(stack->placements));
 }
 
 static bool has_nodes(const struct stack_pass *stack)
@@ -164,10 +238,11 @@ static int find_placed(struct stack_pass *stack, const struct tt_stack_change *c
                        struct stack_placed *ret_placed, struct tt_err *err)
 {
     yyjson_val *object = change->stored;
+    struct placement_group *group = NULL;
     bool is_selected = false;
     *ret_placed = (struct stack_placed){.waits_for = TT_STR("")};
-    int r = stack->has_read_placements ? TT_OK : read_placements(stack, err);
-    if (r != TT_OK || change->item == NULL || stack->placements == NULL) {
+    int r = change->item != NULL ? find_group(stack, change->resource->ref.ns, &group, err) : TT_OK;
+    if (r != TT_OK || group == NULL) {
         return r;
     }
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
@@ -175,19 +250,18 @@ static int find_placed(struct stack_pass *stack, const struct tt_stack_change *c
         object, labels,
         lookup_steps(object) + yyjson_obj_size(labels) +
             ITEM_STEPS * yyjson_arr_size(tt_json_get(object, "metadata.ownerReferences"))};
-    for (const struct stack_placement *one = stack->placements; one != NULL; one = one->next) {
-        if (++stack->placement_steps > STEPS_MAX) {
+    for (const struct stack_placement *one = group->first; one != NULL; one = one->next) {
+        uint64_t before = stack->placement_steps++;
+        if (exceeds_limit(stack, group)) {
             ret_placed->is_unknown = true;
             return TT_OK;
         }
-        if (!tt_str_eq(one->resource->ref.ns, change->resource->ref.ns)) {
-            continue;
-        }
         bool is_live = selects(stack, &one->live, &candidate);
         is_selected = is_selected || is_live || selects(stack, &one->desired, &candidate);
-        if (is_live && !has_observed(stack, one->stored.root, object)) {
+        if (is_live && !has_observed(stack, one->live.root, object)) {
             ret_placed->waits_for = one->resource->ref.name;
         }
+        group->steps += stack->placement_steps - before;
     }
     bool is_suspended = tt_kind_is_stack(change->resource->kind) &&
                         yyjson_is_true(tt_json_get(object, "spec.suspend"));

@@ -7,7 +7,7 @@
  * Any selected object also waits until the Placement's status reflects its generation, so that the
  * Stack does not become ready on the status of the previous one.
  *
- * Ownership: allocates in the pass's arena.
+ * Ownership: the parsed Placements belong to stack->placements.
  * Thread: the engine's.
  * Errors: those of reading an object in the pass. */
 #ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_READINESS_H

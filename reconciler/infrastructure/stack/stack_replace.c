@@ -16,6 +16,7 @@
 
 #include "base/hash.h"
 #include "lib/json/build.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_order.h"
 
@@ -578,6 +579,29 @@ static int plan_all(struct stack_pass *stack, struct tt_err *err)
                                       "the replacements are planned: continuing in the next pass");
 }
 
+static int run_plan(struct stack_pass *stack, void *ctx, struct tt_err *err)
+{
+    struct stack_replacement *items = ctx;
+    int r = plan_all(stack, err);
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        items[i].problem = stack_keep_message(stack, items[i].problem);
+    }
+    return r;
+}
+
+/* Calls plan_all. A plan that exceeds its memory remains incomplete, which blocks only managed
+ * resources and nested Stacks. */
+static int attempt_plan(struct stack_pass *stack, struct tt_err *err)
+{
+    struct stack_replacements *all = stack->replacements;
+    int r = stack_attempt(stack, run_plan, all->items, &all->failure, err);
+    all->is_planning |= all->failure.len > 0;
+    for (uint32_t i = 0; all->failure.len > 0 && i < stack->graph.resource_count; i++) {
+        all->items[i].problem = TT_STR(""); /* a failed read may have caused it */
+    }
+    return r;
+}
+
 /* ---- recorded decisions ---- */
 
 /* Marks the resources on which a managed resource depends that is removed or due for deletion. */
@@ -667,7 +691,7 @@ int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     if (!is_current || has_undecided(stack)) {
-        r = plan_all(stack, err);
+        r = attempt_plan(stack, err);
     }
     return r == TT_OK ? find_dependents(stack, err) : r;
 }

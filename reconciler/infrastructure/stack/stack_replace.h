@@ -25,6 +25,7 @@ struct stack_replacements {
     bool is_tearing_down;             /* some item is_torn_down */
     bool defers_deletions;            /* to the root (stack_nested.h) */
     struct tt_str teardown;           /* the progress of deletions across nested Stacks, or "" */
+    struct tt_str failure;            /* why the plan exceeds its limits, or "" */
     struct stack_replacement items[]; /* by resource index */
 };
 

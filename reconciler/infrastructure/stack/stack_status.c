@@ -3,7 +3,7 @@
  * fits. */
 #include "base/elide.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/infrastructure/stack/stack.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 
 enum { LISTED_MAX = 256, MESSAGE_SIZE_MIN = 512, MESSAGES_SIZE = 128 << 10 };
 
@@ -186,14 +186,20 @@ static struct tt_condition summary(const struct stack_pass *stack)
                                : first->name};
 }
 
-/* Writes the outputs. An invalid output sets `ready` to False, unless it already is. */
+/* Writes the outputs, or removes them if there is a `failure`. That or an invalid output sets
+ * `ready` to False, unless it already is. */
 static int put_outputs(const struct stack_pass *stack, struct tt_object *object,
-                       struct tt_condition *ready, struct tt_err *err)
+                       struct tt_str failure, struct tt_condition *ready, struct tt_err *err)
 {
     yyjson_mut_val *outputs = NULL;
     const char *why = NULL;
     yyjson_val *desired = yyjson_obj_get(stack->spec, "outputs");
-    int r = tt_stack_outputs(&stack->world, desired, object->doc, &outputs, &why, err);
+    int r = TT_OK;
+    if (failure.len > 0) {
+        why = stack_printf(stack, "spec.outputs: %.*s", TT_STR_ARG(failure)).ptr;
+    } else {
+        r = tt_stack_outputs(&stack->world, desired, object->doc, &outputs, &why, err);
+    }
     if (why != NULL && strcmp(ready->status, "True") == 0) {
         *ready = (struct tt_condition){"Ready", "False", STACK_OUTPUT_FAILED,
                                        stack_printf(stack, "%s", why)};
@@ -246,7 +252,8 @@ static const char *idle_reason(const struct stack_pass *stack)
                                         : "Invalid";
 }
 
-int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
+static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_str output_failure,
+                        struct tt_err *err)
 {
     struct tt_object object;
     struct tt_condition ready = {"Ready", "False", idle_reason(stack), idle};
@@ -262,7 +269,7 @@ int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_e
                 ? stack_printf(stack, "%zu left", stack->state_count)
                 : stack_printf(stack, "%zu/%u", stack->ready_count, stack->graph.resource_count);
         ready = summary(stack);
-        r = put_outputs(stack, &object, &ready, err);
+        r = put_outputs(stack, &object, output_failure, &ready, err);
         if (r == TT_OK &&
             (!put_states(stack, &object) || !put_history(stack, &object) ||
              !tt_json_set_str(object.doc, object.root, "status.progress", progress))) {
@@ -278,4 +285,23 @@ int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_e
         return r != TT_OK ? r : TT_TOO_LARGE(err, "the stack status");
     }
     return tt_pass_put_status(stack->pass, &stack->view, &object, err);
+}
+
+static int run_with_outputs(struct stack_pass *stack, void *ctx, struct tt_err *err)
+{
+    (void)ctx;
+    return write_status(stack, TT_STR(""), TT_STR(""), err);
+}
+
+int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
+{
+    struct tt_str failure = TT_STR("");
+    /* The writers of the referenced objects determine the size of the outputs. */
+    if (idle.len == 0 && yyjson_obj_size(yyjson_obj_get(stack->spec, "outputs")) > 0) {
+        int r = stack_attempt_now(stack, run_with_outputs, NULL, &failure, err);
+        if (failure.len == 0) {
+            return r;
+        }
+    }
+    return write_status(stack, idle, failure, err);
 }

@@ -1,21 +1,17 @@
-/* Applies a Stack's resources in dependency order, so each sees the state of its dependencies. A
- * resource is not changed while a direct or indirect dependency is not ready or a value is unknown.
- * An object without a controller is complete as soon as it is written, so its dependents can be
- * written in the same pass.
+/* Applies one resource: computes its change, writes its object and its inventory row, and sets its
+ * state. It runs in an attempt (stack_attempt.h).
  *
- * Drift is repaired last, and only a limited number of resources at a time, so that a widespread
- * external change does not cause an equally widespread repair.
- *
- * Failure: an error becomes the resource's state, and the other resources continue. */
+ * Failure: a rejected write becomes the resource's state. */
+#include "reconciler/infrastructure/stack/stack_up.h"
+
 #include "model/object/ready.h"
 #include "model/object/renames.h"
-#include "model/object/repair.h"
 #include "reconciler/engine/contention.h"
+#include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_readiness.h"
 
 enum { ROW_SIZE_MAX = TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
-enum { LARGE_OBJECT_SIZE = 16 << 10, REJECTED_SIZE_MAX = TT_PASS_ARENA_MAX / 4 };
 
 static struct stack_state *state_of(struct stack_pass *stack,
                                     const struct tt_stack_resource *resource)
@@ -218,6 +214,12 @@ static int sync_row(struct stack_pass *stack, const struct tt_stack_change *chan
                : r;
 }
 
+int stack_sync_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                   struct tt_err *err)
+{
+    return sync_row(stack, &(struct tt_stack_change){.resource = resource}, err);
+}
+
 /* ---- changes ---- */
 
 /* Reports whether the namespace exists and is not being deleted. Only the Stack's own is guaranteed
@@ -241,7 +243,7 @@ static int mark_written(struct stack_pass *stack, const struct tt_stack_resource
     if (resource->kind->has_generation) {
         return TT_OK;
     }
-    int r = tt_renames_read(stack->pass->arena, write->json, &doc, err);
+    int r = tt_renames_read(stack->arena, write->json, &doc, err);
     if (r == TT_OK) {
         stack->world.planned[resource - stack->graph.resources] = yyjson_doc_get_root(doc);
         state->is_complete = true;
@@ -289,22 +291,13 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
 {
     struct tt_view view;
     struct tt_err cause;
-    size_t writes = stack->pass->write_count, used = tt_arena_used(stack->pass->arena);
-    bool is_large = change->item->value.bytes.len > LARGE_OBJECT_SIZE;
-    /* A rejected update uses memory but adds no write, so the next pass would get no further. */
-    if (is_large && stack->rejected_size > REJECTED_SIZE_MAX &&
-        tt_str_eq(state->ref.ns, stack->rejected_ns)) {
-        set_step(state, STACK_WAITING, TT_STR("for the failed updates of large objects"));
-        return sync_row(stack, change, err);
-    }
+    size_t writes = stack->pass->write_count;
     tt_err_init(&cause);
     int r = tt_pass_view(stack->pass, change->item, &view, &cause);
     if (r == TT_OK) {
         r = tt_pass_update_admitted(stack->pass, &view, &change->desired, &cause);
     }
     if (r != TT_OK) {
-        stack->rejected_size += is_large ? tt_arena_used(stack->pass->arena) - used : 0;
-        stack->rejected_ns = is_large ? state->ref.ns : stack->rejected_ns;
         return handle_rejection(stack, change, r, &cause, err);
     }
     set_step(state, STACK_UPDATING, TT_STR(""));
@@ -420,27 +413,6 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
 
 /* ---- one resource ---- */
 
-static bool is_settled(const struct stack_state *state)
-{
-    return state->step == STACK_READY || state->step == STACK_DRIFTED;
-}
-
-/* Returns the name of a dependency that is not ready, preferring a direct one, or "". The order
- * holds through resources that are unchanged, and so ready themselves. */
-static struct tt_str find_blocker(const struct stack_pass *stack,
-                                  const struct tt_stack_resource *resource)
-{
-    struct tt_str indirect = TT_STR("");
-    for (uint32_t i = 0; i < resource->need_count; i++) {
-        const struct stack_state *need = &stack->states[resource->needs[i]];
-        if (!is_settled(need) && !need->is_complete) {
-            return need->name;
-        }
-        indirect = indirect.len > 0 ? indirect : need->blocker;
-    }
-    return indirect;
-}
-
 /* Reports whether the resource must wait for a dependency or a value, and records which. */
 static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *change,
                       struct stack_state *state)
@@ -455,26 +427,6 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
                  stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     }
     return change->unknown_count > 0;
-}
-
-/* Reports whether no dependency is written in this pass or about to be, so that references resolve
- * to stored values. */
-static bool has_stored_needs(const struct stack_pass *stack,
-                             const struct tt_stack_resource *resource)
-{
-    bool is_stored = true;
-    for (uint32_t i = 0; is_stored && i < resource->need_count; i++) {
-        is_stored = stack->world.planned[resource->needs[i]] == NULL &&
-                    !stack->states[resource->needs[i]].is_stale;
-    }
-    return is_stored;
-}
-
-/* Reports whether the resource is cached as ready and neither it nor a dependency has changed. */
-static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_resource *resource)
-{
-    return stack->is_cached != NULL && stack->is_cached[resource - stack->graph.resources] &&
-           has_stored_needs(stack, resource);
 }
 
 /* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do
@@ -550,7 +502,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
             is_ready && !change->is_kept && !is_planning(stack) && !resource->has_external_refs &&
-            has_stored_needs(stack, resource);
+            stack_has_stored_needs(stack, resource);
     }
     return r;
 }
@@ -587,7 +539,11 @@ static bool awaits_plans(const struct stack_pass *stack, const struct tt_stack_c
     const struct tt_kind *kind = change->resource->kind;
     if (stack->replacements->is_planning && change->item != NULL &&
         (tt_kind_is_managed(kind) || tt_kind_is_stack(kind))) {
-        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
+        set_step(state, STACK_WAITING,
+                 stack->replacements->failure.len > 0
+                     ? stack_printf(stack, "for the plan of the replacements: %.*s",
+                                    TT_STR_ARG(stack->replacements->failure))
+                     : TT_STR("for the providers' plans"));
         return true;
     }
     if (deletes_first && stack->replacements->defers_deletions) {
@@ -699,20 +655,15 @@ static int resume_nested(struct stack_pass *stack, const struct tt_stack_change 
                : TT_OK;
 }
 
-/* Applies one resource. Drift is repaired only if `may_repair` is set. */
-static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource,
-                          bool may_repair, struct tt_err *err)
+int stack_apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                         bool may_repair, struct tt_err *err)
 {
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
-    state->blocker = find_blocker(stack, resource);
-    stack_inherit_teardown(stack, resource);
-    if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
-        set_step(state, STACK_READY, TT_STR(""));
-        return TT_OK;
-    }
     bool is_pending = false;
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
+    bool is_owned = change.item != NULL && tt_is_marked_by(change.stored, &stack->id);
+    state->owned_size = is_owned ? change.item->value.bytes.len : 0;
     r = r ? r : stack_follow_decision(stack, &change, err);
     r = r ? r : stack_plan_protected(stack, &change, &is_pending, err);
     if (r != TT_OK || (r = resume_nested(stack, &change, state, err)) != TT_OK) {
@@ -724,74 +675,4 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
         return sync_row(stack, &change, err);
     }
     return apply_change(stack, &change, may_repair, err);
-}
-
-/* ---- all resources ---- */
-
-static bool is_busy(const struct stack_state *state)
-{
-    return state->step == STACK_CREATING || state->step == STACK_UPDATING ||
-           state->step == STACK_REPLACING || state->step == STACK_PROGRESSING;
-}
-
-/* Counts the resources that were repaired earlier and are not ready again yet. */
-static int64_t count_repairing(struct stack_pass *stack)
-{
-    int64_t count = 0;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        struct stack_state *state = &stack->states[i];
-        state->is_repairing =
-            is_busy(state) &&
-            yyjson_is_true(yyjson_obj_get(stack_last_status(stack, state->name), "repairing"));
-        count += state->is_repairing;
-    }
-    return count;
-}
-
-/* Repairs drifted resources, up to spec.driftLimit at a time. */
-static int repair_drift(struct stack_pass *stack, struct tt_err *err)
-{
-    int64_t limit = tt_view_i64(&stack->view, "spec.driftLimit", TT_DRIFT_LIMIT);
-    int64_t busy = count_repairing(stack);
-    int r = TT_OK;
-    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
-        const struct tt_stack_resource *resource = &stack->graph.resources[stack->graph.order[i]];
-        struct stack_state *state = state_of(stack, resource);
-        if (state->is_drifted && busy >= limit) {
-            /* Its row already names its object. */
-            const struct tt_stack_change none = {.resource = resource};
-            r = sync_row(stack, &none, err);
-        } else if (state->is_drifted) {
-            r = apply_resource(stack, resource, true, err);
-            tt_arena_reset(stack->world.arena);
-            state->is_repairing = is_busy(state);
-            busy += state->is_repairing;
-        } else { /* a dependency may have been repaired just now */
-            state->blocker = find_blocker(stack, resource);
-        }
-    }
-    return r;
-}
-
-int stack_apply(struct stack_pass *stack, struct tt_err *err)
-{
-    int r = TT_OK;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        const struct tt_stack_resource *resource = &stack->graph.resources[i];
-        stack->states[i] = (struct stack_state){.name = resource->name,
-                                                .kind = resource->kind->kind,
-                                                .ref = resource->ref,
-                                                .step = STACK_WAITING};
-    }
-    stack->state_count = stack->graph.resource_count;
-    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
-        r = apply_resource(stack, &stack->graph.resources[stack->graph.order[i]], false, err);
-        tt_arena_reset(stack->world.arena);
-    }
-    r = r == TT_OK ? repair_drift(stack, err) : r;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        stack->ready_count += stack->states[i].step == STACK_READY;
-        stack->settled_count += is_settled(&stack->states[i]);
-    }
-    return r;
 }

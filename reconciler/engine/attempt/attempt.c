@@ -1,0 +1,110 @@
+/* These members of a pass can point into its arena, so an attempt must copy or reset each of them:
+ * writes, relied, side_writes, reads, edited_text and reviews->rejection. Events, webhook calls,
+ * peeked views and the protection cache have their own memory. */
+#include "reconciler/engine/attempt/attempt.h"
+
+#include "api/admission/review.h"
+#include "reconciler/engine/audit/record.h"
+
+enum { ARENA_CHUNK = 16 << 10 };
+
+/* The state of a pass before an attempt. */
+struct savepoint {
+    struct tt_arena *arena;
+    struct tt_pass_read *reads;
+    size_t write_count, relied_count, event_count, side_write_count;
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
+};
+
+/* Moves *text to the arena. Returns false if the arena is full. */
+static bool keep(struct tt_arena *arena, struct tt_str *text)
+{
+    const char *copy = text->len > 0 ? tt_arena_strndup(arena, text->ptr, text->len) : "";
+    text->ptr = text->ptr != NULL ? copy : NULL;
+    return copy != NULL;
+}
+
+static void restore_side_writes(struct tt_pass *pass, const struct savepoint *before)
+{
+    pass->side_write_count = before->side_write_count;
+    memcpy(pass->side_writes, before->side_writes, sizeof pass->side_writes);
+}
+
+/* Moves the side writes that admission has added or replaced to pass->arena. */
+static bool keep_side_writes(struct tt_pass *pass, const struct savepoint *before)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < pass->side_write_count; i++) {
+        struct tt_txn_op *op = &pass->side_writes[i];
+        bool is_same = i < before->side_write_count &&
+                       op->value.bytes.ptr == before->side_writes[i].value.bytes.ptr;
+        ok = keep(pass->arena, &op->key) && keep(pass->arena, &op->value.key_id) &&
+             (is_same || keep(pass->arena, &op->value.bytes));
+    }
+    return ok;
+}
+
+/* Moves the attempt's part of the transaction to pass->arena. Returns false if that is full. */
+static bool keep_transaction(struct tt_pass *pass, const struct savepoint *before)
+{
+    bool ok = true;
+    for (size_t i = before->write_count; ok && i < pass->write_count; i++) {
+        struct tt_pass_write *write = &pass->writes[i];
+        ok = keep(pass->arena, &write->key) && keep(pass->arena, &write->json) &&
+             keep(pass->arena, &write->user);
+    }
+    for (size_t i = before->relied_count; ok && i < pass->relied_count; i++) {
+        ok = keep(pass->arena, &pass->relied[i].key);
+    }
+    if (pass->write_count == before->write_count) {
+        restore_side_writes(pass, before); /* they would belong to no write */
+        return ok;
+    }
+    return ok && keep_side_writes(pass, before);
+}
+
+static void roll_back(struct tt_pass *pass, const struct savepoint *before)
+{
+    tt_pass_truncate(pass, before->write_count);
+    pass->relied_count = before->relied_count;
+    pass->event_count = before->event_count;
+    restore_side_writes(pass, before);
+}
+
+int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *err), void *ctx,
+                    struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
+    struct savepoint before = {.arena = pass->arena,
+                               .reads = TT_TAKE(pass->reads),
+                               .write_count = pass->write_count,
+                               .relied_count = pass->relied_count,
+                               .event_count = pass->event_count,
+                               .side_write_count = pass->side_write_count};
+    memcpy(before.side_writes, pass->side_writes, sizeof pass->side_writes);
+    tt_arena_hold_secret(arena);
+    tt_arena_hold_secret(before.arena); /* it receives the writes, which may be Secrets */
+    pass->arena = arena;
+    int r = run(ctx, err);
+    const struct tt_pass_read *reads = pass->reads;
+    pass->arena = before.arena;
+    pass->reads = before.reads;
+    pass->edited = NULL;
+    if (pass->reviews != NULL) {
+        pass->reviews->rejection = TT_STR("");
+    }
+    tt_pass_audit_restore(pass, reads); /* even a failure can depend on a Secret */
+    if (r != TT_ETOOLARGE && tt_arena_failure_count(arena) == 0 &&
+        keep_transaction(pass, &before)) {
+        return r;
+    }
+    roll_back(pass, &before);
+    if (r == TT_ETOOLARGE) {
+        return r;
+    }
+    if (err != NULL) {
+        tt_err_init(err);
+    }
+    return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB",
+                   TT_PASS_ARENA_MAX >> 20);
+}

@@ -1,0 +1,22 @@
+/* Runs a part of a pass with its own memory, so that a pass over many objects does not fail because
+ * of their size or number. Like a savepoint, an attempt that exceeds its limit is rolled back.
+ *
+ * Ownership: everything that an attempt allocates in pass->arena is wiped and freed when it ends.
+ * Thread: the pass's.
+ * Errors: see tt_pass_attempt. */
+#ifndef RECONCILER_ENGINE_ATTEMPT_ATTEMPT_H
+#define RECONCILER_ENGINE_ATTEMPT_ATTEMPT_H
+
+#include "reconciler/engine/pass.h"
+
+/* Calls run(ctx, err) with an empty arena of TT_PASS_ARENA_MAX in pass->arena, and returns its
+ * result. Copies what it has added to the pass (writes, compares and audit records) to the previous
+ * arena. `run` must copy its other results itself, and must not discard earlier writes.
+ *
+ * If an allocation fails or `run` returns TT_ETOOLARGE, discards its writes, compares and Events
+ * and returns TT_ETOOLARGE. The pass can continue, unless its own arena is full, which fails it as
+ * usual (tt_pass_check_memory). Attempts can be nested. */
+int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *err), void *ctx,
+                    struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,189 @@
+/* Applies a Stack's resources in dependency order, so each sees the state of its dependencies. A
+ * resource is not changed while a direct or indirect dependency is not ready or a value is unknown.
+ * An object without a controller is complete as soon as it is written, so its dependents can be
+ * written in the same pass.
+ *
+ * Drift is repaired last, and only a limited number of resources at a time, so that a widespread
+ * external change does not cause an equally widespread repair.
+ *
+ * Failure: an error becomes the resource's state, and the other resources continue. */
+#include "model/object/repair.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
+#include "reconciler/infrastructure/stack/stack_memory.h"
+#include "reconciler/infrastructure/stack/stack_replace.h"
+#include "reconciler/infrastructure/stack/stack_up.h"
+
+static bool is_settled(const struct stack_state *state)
+{
+    return state->step == STACK_READY || state->step == STACK_DRIFTED;
+}
+
+/* Returns the name of a dependency that is not ready, preferring a direct one, or "". The order
+ * holds through resources that are unchanged, and so ready themselves. */
+static struct tt_str find_blocker(const struct stack_pass *stack,
+                                  const struct tt_stack_resource *resource)
+{
+    struct tt_str indirect = TT_STR("");
+    for (uint32_t i = 0; i < resource->need_count; i++) {
+        const struct stack_state *need = &stack->states[resource->needs[i]];
+        if (!is_settled(need) && !need->is_complete) {
+            return need->name;
+        }
+        indirect = indirect.len > 0 ? indirect : need->blocker;
+    }
+    return indirect;
+}
+
+/* Reports whether the resource is cached as ready and neither it nor a dependency has changed. */
+static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_resource *resource)
+{
+    return stack->is_cached != NULL && stack->is_cached[resource - stack->graph.resources] &&
+           stack_has_stored_needs(stack, resource);
+}
+
+/* Reports whether the resource's state may be cached although it is not ready. Applying a resource
+ * that takes part in replacements also affects other resources. */
+static bool is_cacheable(const struct stack_pass *stack, const struct tt_stack_resource *resource)
+{
+    bool is_replaceable = stack->replacements != NULL &&
+                          (stack->replacements->is_planning || tt_kind_is_managed(resource->kind) ||
+                           tt_kind_is_stack(resource->kind));
+    return !is_replaceable && !resource->has_external_refs &&
+           stack_has_stored_needs(stack, resource) && !tt_repair_is_requested(stack->view.root);
+}
+
+/* Applies the resource with the index *ctx. */
+static int run_resource(struct stack_pass *stack, void *ctx, struct tt_err *err)
+{
+    uint32_t at = *(uint32_t *)ctx;
+    struct stack_state *state = &stack->states[at];
+    int r = stack_apply_resource(stack, &stack->graph.resources[at], state->has_repair_slot, err);
+    state->message = stack_keep_message(stack, state->message);
+    return r;
+}
+
+/* Resets the state of a resource whose attempt was rolled back. */
+static void mark_failed(struct stack_pass *stack, uint32_t at, struct tt_str message)
+{
+    struct stack_state *state = &stack->states[at];
+    state->step = STACK_FAILED;
+    state->message = message;
+    state->waits_for = TT_STR("");
+    state->is_stale = true;
+    state->is_complete = state->is_rejected = state->has_failed_output = false;
+    state->is_drifted = state->has_repair_slot;
+    stack->world.planned[at] = NULL;
+    if (stack->is_cached != NULL) {
+        stack->is_cached[at] = false;
+    }
+}
+
+/* Applies the resource with the index `at`, which fails if it exceeds its memory. */
+static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err *err)
+{
+    const struct tt_stack_resource *resource = &stack->graph.resources[at];
+    size_t write_count = stack->pass->write_count;
+    struct tt_str failure;
+    int r = stack_attempt(stack, run_resource, &at, &failure, err);
+    if (failure.len > 0) {
+        mark_failed(stack, at, failure);
+        r = stack_sync_row(stack, resource, err);
+        tt_arena_reset(stack->world.arena);
+    }
+    stack_cache_state(stack, at,
+                      r == TT_OK && stack->pass->write_count == write_count &&
+                          is_cacheable(stack, resource));
+    return r;
+}
+
+/* Applies the resource at `position` in dependency order, unless its cached state is valid. */
+static int apply_resource(struct stack_pass *stack, uint32_t position, struct tt_err *err)
+{
+    uint32_t at = stack->graph.order[position];
+    const struct tt_stack_resource *resource = &stack->graph.resources[at];
+    struct stack_state *state = &stack->states[at];
+    state->blocker = find_blocker(stack, resource);
+    stack_inherit_teardown(stack, resource);
+    if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
+        state->step = STACK_READY;
+        state->message = TT_STR("");
+        return TT_OK;
+    }
+    if (is_cacheable(stack, resource) && stack_load_state(stack, position)) {
+        return TT_OK;
+    }
+    return attempt_resource(stack, at, err);
+}
+
+static bool is_busy(const struct stack_state *state)
+{
+    return state->step == STACK_CREATING || state->step == STACK_UPDATING ||
+           state->step == STACK_REPLACING || state->step == STACK_PROGRESSING;
+}
+
+/* Counts the resources that were repaired earlier and are not ready again yet. */
+static int64_t count_repairing(struct stack_pass *stack)
+{
+    int64_t count = 0;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        struct stack_state *state = &stack->states[i];
+        state->is_repairing =
+            is_busy(state) &&
+            yyjson_is_true(yyjson_obj_get(stack_last_status(stack, state->name), "repairing"));
+        count += state->is_repairing;
+    }
+    return count;
+}
+
+/* Repairs drifted resources, up to spec.driftLimit at a time. */
+static int repair_drift(struct stack_pass *stack, struct tt_err *err)
+{
+    int64_t limit = tt_view_i64(&stack->view, "spec.driftLimit", TT_DRIFT_LIMIT);
+    int64_t busy = count_repairing(stack);
+    int r = TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
+        uint32_t at = stack->graph.order[i];
+        const struct tt_stack_resource *resource = &stack->graph.resources[at];
+        struct stack_state *state = &stack->states[at];
+        bool is_due = state->is_drifted && !state->has_repair_slot; /* cached with its result */
+        if (is_due && busy >= limit) {
+            r = stack_sync_row(stack, resource, err); /* its row already names its object */
+            tt_arena_reset(stack->world.arena);
+            continue;
+        }
+        state->blocker = find_blocker(stack, resource); /* a dependency may have been repaired */
+        if (is_due) {
+            stack_inherit_teardown(stack, resource);
+            state->has_repair_slot = true;
+            r = attempt_resource(stack, at, err);
+            state->is_repairing = is_busy(state);
+            busy += state->is_repairing;
+        }
+    }
+    return r;
+}
+
+int stack_apply(struct stack_pass *stack, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        const struct tt_stack_resource *resource = &stack->graph.resources[i];
+        stack->states[i] = (struct stack_state){.name = resource->name,
+                                                .kind = resource->kind->kind,
+                                                .ref = resource->ref,
+                                                .step = STACK_WAITING};
+    }
+    stack->state_count = stack->graph.resource_count;
+    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
+        r = apply_resource(stack, i, err);
+    }
+    r = r == TT_OK ? repair_drift(stack, err) : r;
+    if (r == TT_OK) {
+        stack_advance_rechecks(stack);
+    }
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        stack->ready_count += stack->states[i].step == STACK_READY;
+        stack->settled_count += is_settled(&stack->states[i]);
+    }
+    return r;
+}

@@ -1,0 +1,298 @@
+/* Tests that tenants who enlarge a Stack's objects in their namespaces affect only those resources.
+ * The JSON in this file uses single quotes. */
+#include "api/admission/review.h"
+#include "model/patch/three_way.h"
+#include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
+
+/* Empty strings take the most memory per stored byte. */
+enum { LARGE_ITEMS = 300000, LARGE_COUNT = 8, SMALL_ITEMS = 4800, SMALL_COUNT = 250 };
+enum { PASSES_MAX = 40 };
+
+static char *double_quoted(char *text)
+{
+    for (char *at = text; (at = strchr(at, '\'')) != NULL;) {
+        *at = '"';
+    }
+    return text;
+}
+
+#define JSON(...) double_quoted(tt_xasprintf(__VA_ARGS__))
+#define DEPLOYMENT                                                                                 \
+    "'apiVersion':'apps/v1','kind':'Deployment','spec':{'selector':{'matchLabels':{'a':'b'}},"     \
+    "'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'c',"               \
+    "'image':'i'}]}}}"
+#define PLACEMENT                                                                                  \
+    "'apiVersion':'site.tutti.dev/v1','kind':'Placement','spec':{'selector':{'matchLabels':{"      \
+    "'a':'b'}},'sites':{}}"
+#define MAP(name) "{'name':'" name "','object':{'apiVersion':'v1','kind':'ConfigMap'}}"
+/* Makes the Stack plan replacements. */
+#define REPLACEABLE                                                                                \
+    "{'name':'x','object':{'apiVersion':'" STACK "','kind':'Stack','spec':{'locals':{'a':1},"      \
+    "'resources':[{'name':'p','when':false,'object':{'apiVersion':'terraform.tutti.dev/v1',"       \
+    "'kind':'Part','spec':{'replace':'WhenNeeded'}}}]}}}"
+
+/* The tenants' objects of a test: r0 and so on, alternately in the namespaces t0 and t1. */
+struct objects {
+    const char *group, *resource, *manifest;
+    int count, items;
+};
+
+static const struct objects large = {"apps", "deployments", DEPLOYMENT, LARGE_COUNT, LARGE_ITEMS};
+
+/* Runs one pass with the stored admission policies. Returns false if it must be continued. */
+static bool run_pass(struct world *world)
+{
+    struct tt_webhooks webhooks = {0};
+    struct tt_reviews reviews = {0};
+    struct tt_err err;
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+    tt_err_init(&err);
+    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), TT_OK);
+    tt_reviews_begin(&reviews, &webhooks);
+    pass->reviews = &reviews;
+    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, &err);
+    if (r != TT_OK && (r != TT_EBUSY || pass->write_count == 0)) {
+        fail_msg("the pass failed: %s", tt_err_cause(&err));
+    }
+    world_commit(world, pass);
+    tt_reviews_fini(&reviews);
+    tt_webhooks_fini(&webhooks);
+    return r == TT_OK;
+}
+
+static void reconcile(struct world *world)
+{
+    for (int i = 0; !run_pass(world); i++) {
+        assert_true(i < PASSES_MAX);
+    }
+}
+
+/* Returns the Stack with the first `count` of the objects, the resources `more` and `outputs`. */
+static char *stack_with(const struct objects *objects, int count, const char *more,
+                        const char *outputs)
+{
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 1 << 20);
+    for (int i = 0; i < count; i++) {
+        tt_buf_printf(&list, "{'name':'r%d','object':{'metadata':{'namespace':'t%d'},%s}},", i,
+                      i % 2, objects->manifest);
+    }
+    return JSON("{'metadata':{'name':'shop'},'spec':{'failurePolicy':'Keep',"
+                "'resources':[%s%s],'outputs':{%s}}}",
+                count > 0 ? list.ptr : "", more, outputs);
+}
+
+/* Stores the spec of the Stack `json`, which it frees, without reconciling it. */
+static void set_spec(struct world *world, char *json)
+{
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_object_ref ref = stack_ref();
+    struct tt_view view;
+    struct tt_object object;
+    yyjson_doc *doc = NULL;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(json), &doc, NULL), TT_OK);
+    yyjson_val *spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
+    assert_true(
+        tt_json_set(object.doc, object.root, "spec", yyjson_val_mut_copy(object.doc, spec)));
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), TT_OK);
+    world_commit(world, pass);
+    tt_free(json);
+}
+
+static struct tt_object_ref ref_of(const struct objects *objects, int i, char name[16])
+{
+    (void)snprintf(name, 16, "r%d", i);
+    return world_ref(objects->group, objects->resource, i % 2 == 0 ? "t0" : "t1", name);
+}
+
+/* Adds a long list to an object. With `is_outdated`, the Stack must also update the object. */
+static void enlarge(struct world *world, const struct objects *objects, int i, bool is_outdated)
+{
+    char name[16];
+    const struct tt_object_ref ref = ref_of(objects, i, name);
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object object;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
+    yyjson_mut_val *list = yyjson_mut_arr(object.doc);
+    for (int n = 0; n < objects->items; n++) {
+        assert_true(yyjson_mut_arr_add_str(object.doc, list, ""));
+    }
+    yyjson_mut_val *container =
+        yyjson_mut_arr_get_first(tt_json_mut_get(object.root, "spec.template.spec.containers"));
+    assert_true(container != NULL ? tt_json_set(object.doc, container, "args", list)
+                                  : tt_json_set(object.doc, object.root, "spec.kinds", list));
+    if (is_outdated) {
+        assert_true(tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
+                                   TT_STR(TT_LAST_APPLIED)));
+    }
+    assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), TT_OK);
+    world_commit(world, pass);
+}
+
+/* Applies a Stack of the objects and the resources `more`, and then enlarges the objects. */
+static void create(struct world *world, const struct objects *objects, const char *more,
+                   bool is_outdated)
+{
+    TT_AUTO_FREE char *stack = stack_with(objects, objects->count, more, "");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"t0\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"t1\"}}");
+    world_create(world, STACK, "Stack", "default", stack);
+    reconcile(world); /* adds the finalizer */
+    reconcile(world);
+    for (int i = 0; i < objects->count; i++) {
+        enlarge(world, objects, i, is_outdated);
+    }
+}
+
+/* Denies the operation on Deployments, with the message `name`. */
+static void deny(struct world *world, const char *operation, const char *name)
+{
+    TT_AUTO_FREE char *policy =
+        JSON("{'metadata':{'name':'%s'},'spec':{'matchConstraints':{'resourceRules':[{"
+             "'apiGroups':['*'],'apiVersions':['*'],'resources':['deployments'],"
+             "'operations':['%s']}]},'validations':[{'expression':'false'}]}}",
+             name, operation);
+    TT_AUTO_FREE char *binding =
+        JSON("{'metadata':{'name':'%s'},'spec':{'policyName':'%s','validationActions':['Deny']}}",
+             name, name);
+    world_create(world, TT_REVIEW_GROUP "/v1", "ValidatingAdmissionPolicy", "", policy);
+    world_create(world, TT_REVIEW_GROUP "/v1", "ValidatingAdmissionPolicyBinding", "", binding);
+}
+
+/* Counts the resources that have the step and whose message contains `text`. */
+static int count_resources(struct world *world, const char *step, const char *text)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref ref = stack_ref();
+    struct tt_view view;
+    yyjson_val *item;
+    size_t i, n;
+    int count = 0;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    yyjson_arr_foreach(tt_json_get(view.root, "status.resources"), i, n, item)
+    {
+        const char *message = yyjson_get_str(yyjson_obj_get(item, "message"));
+        count += tt_str_eq_c(tt_json_get_str(item, "step"), step) &&
+                 strstr(message != NULL ? message : "", text) != NULL;
+    }
+    return count;
+}
+
+static void check_rejected_updates(struct world *world, const struct objects *objects)
+{
+    create(world, objects, MAP("a"), true);
+    deny(world, "UPDATE", "first");
+    set_spec(world, stack_with(objects, objects->count, MAP("a") "," MAP("b"), ""));
+    reconcile(world);
+    assert_true(exists(world, map_ref("b")));
+    assert_int_equal(count_resources(world, "Failed", "'first'"), objects->count);
+}
+
+static void rejected_large_objects_fail_alone_and_are_checked_again_in_turns(void **state)
+{
+    struct world *world = *state;
+    check_rejected_updates(world, &large);
+    world_delete(world, world_ref(TT_REVIEW_GROUP, "validatingadmissionpolicies", "", "first"));
+    deny(world, "UPDATE", "second");
+    reconcile(world);
+    assert_int_equal(count_resources(world, "Failed", ""), LARGE_COUNT);
+    assert_in_range(count_resources(world, "Failed", "'second'"), 1, LARGE_COUNT - 1);
+    for (int i = 0; count_resources(world, "Failed", "'second'") < LARGE_COUNT; i++) {
+        assert_true(i < LARGE_COUNT);
+        reconcile(world);
+    }
+}
+
+static void many_rejected_objects_fail_alone(void **state)
+{
+    check_rejected_updates(
+        *state, &(struct objects){"apps", "deployments", DEPLOYMENT, SMALL_COUNT, SMALL_ITEMS});
+}
+
+static void denied_deletions_of_large_objects_do_not_block_others(void **state)
+{
+    struct world *world = *state;
+    create(world, &large, MAP("z"), false);
+    deny(world, "DELETE", "first");
+    set_spec(world, stack_with(&large, 0, MAP("b"), ""));
+    reconcile(world);
+    reconcile(world);
+    assert_true(exists(world, map_ref("b")));
+    assert_false(exists(world, map_ref("z")));
+    assert_int_equal(count_resources(world, "Deleting", "'first'"), LARGE_COUNT);
+}
+
+static void large_placements_affect_only_their_namespace(void **state)
+{
+    static const struct objects placements = {"site.tutti.dev", "placements", PLACEMENT,
+                                              2 * LARGE_COUNT, LARGE_ITEMS};
+    struct world *world = *state;
+    create(world, &placements, MAP("a"), false);
+    set_spec(world, stack_with(&placements, placements.count, MAP("a") "," MAP("b"), ""));
+    reconcile(world);
+    reconcile(world);
+    assert_non_null(strstr(steps(world), "a:Ready"));
+    assert_non_null(strstr(steps(world), "b:Ready"));
+    assert_int_equal(count_resources(world, "Progressing", "split the stack"), placements.count);
+}
+
+#define READ(i)  "'k" #i "':'${r" #i ".metadata.name}'"
+#define READ_ALL READ(0) "," READ(1) "," READ(2) "," READ(3) "," READ(4) "," READ(5) "," READ(6)
+
+static void resource_that_exceeds_its_memory_fails_alone(void **state)
+{
+    struct world *world = *state;
+    create(world, &large, MAP("a"), false);
+    set_spec(world, stack_with(&large, large.count,
+                               "{'name':'a','deletionPolicy':'Retain','object':{'apiVersion':'v1',"
+                               "'kind':'ConfigMap','data':{" READ_ALL "}}}," MAP("b"),
+                               ""));
+    reconcile(world);
+    assert_true(exists(world, map_ref("b")));
+    assert_int_equal(count_resources(world, "Failed", "memory"), 1);
+    set_spec(world, stack_with(&large, 0, MAP("b"), ""));
+    reconcile(world);
+    reconcile(world);
+    assert_null(strstr(steps(world), "a:"));
+    assert_true(exists(world, map_ref("a"))); /* its row has recorded the policy */
+}
+
+static void outputs_that_exceed_their_memory_fail_alone(void **state)
+{
+    struct world *world = *state;
+    create(world, &large, MAP("a"), false);
+    set_spec(world, stack_with(&large, large.count, MAP("a") "," MAP("b"), READ_ALL));
+    reconcile(world);
+    reconcile(world);
+    assert_non_null(strstr(steps(world), "b:Ready"));
+}
+
+static void plan_that_exceeds_its_memory_does_not_block_other_kinds(void **state)
+{
+    struct world *world = *state;
+    create(world, &large, REPLACEABLE, true);
+    deny(world, "UPDATE", "first");
+    set_spec(world, stack_with(&large, large.count, REPLACEABLE "," MAP("b"), ""));
+    reconcile(world);
+    assert_true(exists(world, map_ref("b")));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(rejected_large_objects_fail_alone_and_are_checked_again_in_turns),
+        TEST(many_rejected_objects_fail_alone),
+        TEST(denied_deletions_of_large_objects_do_not_block_others),
+        TEST(large_placements_affect_only_their_namespace),
+        TEST(resource_that_exceeds_its_memory_fails_alone),
+        TEST(outputs_that_exceed_their_memory_fail_alone),
+        TEST(plan_that_exceeds_its_memory_does_not_block_other_kinds),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
