@@ -7,6 +7,11 @@
 static const char *const CLASSES[TT_COST_CLASS_COUNT] = {"Machine", "Node", "Workload", "Volume",
                                                          "Other"};
 
+const char *tt_cost_class_name(enum tt_cost_class class)
+{
+    return CLASSES[class];
+}
+
 void tt_ledger_amounts_add(struct tt_ledger_amounts *sum, const struct tt_ledger_amounts *amounts,
                            uint64_t count)
 {
@@ -17,6 +22,8 @@ void tt_ledger_amounts_add(struct tt_ledger_amounts *sum, const struct tt_ledger
     sum->cost = tt_money_add(sum->cost, tt_money_scale(amounts->cost, n, 1));
     sum->baseline_cost =
         tt_money_add(sum->baseline_cost, tt_money_scale(amounts->baseline_cost, n, 1));
+    sum->cpu_cost = tt_money_add(sum->cpu_cost, tt_money_scale(amounts->cpu_cost, n, 1));
+    sum->memory_cost = tt_money_add(sum->memory_cost, tt_money_scale(amounts->memory_cost, n, 1));
 }
 
 static int64_t number_at(yyjson_val *span, size_t index)
@@ -39,11 +46,14 @@ void tt_ledger_read(yyjson_val *row, struct tt_ledger_account *ret_account)
             ret_account->target.class = (enum tt_cost_class)i;
         }
     }
-    ret_account->state = (struct tt_ledger_state){.running = tt_json_get_i64(row, "running", 0),
-                                                  .baseline = tt_json_get_i64(row, "baseline", 0),
-                                                  .rate = tt_json_get_i64(row, "rate", 0),
-                                                  .is_priced = tt_json_get(row, "rate") != NULL,
-                                                  .decision = tt_json_get_str(row, "decision")};
+    ret_account->state =
+        (struct tt_ledger_state){.running = tt_json_get_i64(row, "running", 0),
+                                 .baseline = tt_json_get_i64(row, "baseline", 0),
+                                 .rate = tt_json_get_i64(row, "rate", 0),
+                                 .is_priced = tt_json_get(row, "rate") != NULL,
+                                 .decision = tt_json_get_str(row, "decision"),
+                                 .cpu_rate = tt_json_get_i64(row, "cpuRate", 0),
+                                 .memory_rate = tt_json_get_i64(row, "memoryRate", 0)};
     ret_account->ns_uid = tt_json_get_str(row, "namespaceUID");
     ret_account->since_ms = (uint64_t)tt_json_get_i64(row, "since", 0);
     ret_account->span_count = 0;
@@ -54,7 +64,7 @@ void tt_ledger_read(yyjson_val *row, struct tt_ledger_account *ret_account)
             .hour = (uint64_t)number_at(span, 0),
             .hour_count = (uint64_t)number_at(span, 1),
             .each = {number_at(span, 2), number_at(span, 3), number_at(span, 4), number_at(span, 5),
-                     number_at(span, 6)},
+                     number_at(span, 6), number_at(span, 8), number_at(span, 9)},
             .decision = tt_json_str_of(yyjson_arr_get(span, 7))};
     }
 }
@@ -69,8 +79,13 @@ static void write_span(struct tt_json_writer *w, const struct tt_ledger_span *sp
     tt_json_i64(w, NULL, span->each.unpriced_ms);
     tt_json_i64(w, NULL, span->each.cost);
     tt_json_i64(w, NULL, span->each.baseline_cost);
-    if (span->decision.len > 0) {
+    bool is_split = span->each.cpu_cost > 0 || span->each.memory_cost > 0;
+    if (span->decision.len > 0 || is_split) {
         tt_json_str(w, NULL, span->decision);
+    }
+    if (is_split) {
+        tt_json_i64(w, NULL, span->each.cpu_cost);
+        tt_json_i64(w, NULL, span->each.memory_cost);
     }
     tt_json_array_end(w);
 }
@@ -108,6 +123,10 @@ void tt_ledger_write(const struct tt_ledger_account *account, struct tt_buf *row
     if (account->state.is_priced) {
         tt_json_i64(&w, "rate", account->state.rate);
     }
+    if (account->state.cpu_rate > 0 || account->state.memory_rate > 0) {
+        tt_json_i64(&w, "cpuRate", account->state.cpu_rate);
+        tt_json_i64(&w, "memoryRate", account->state.memory_rate);
+    }
     tt_json_str(&w, "decision", account->state.decision);
     tt_json_array(&w, "spans");
     for (size_t i = 0; i < account->span_count; i++) {
@@ -127,6 +146,8 @@ static void book(struct tt_ledger_account *account, uint64_t hour_count, uint64_
     span.each.unpriced_ms = state->is_priced ? 0 : span.each.running_ms;
     span.each.cost = tt_money_scale(state->rate, span.each.running_ms, TT_HOUR_MS);
     span.each.baseline_cost = tt_money_scale(state->rate, span.each.baseline_ms, TT_HOUR_MS);
+    span.each.cpu_cost = tt_money_scale(state->cpu_rate, span.each.running_ms, TT_HOUR_MS);
+    span.each.memory_cost = tt_money_scale(state->memory_rate, span.each.running_ms, TT_HOUR_MS);
     account->since_ms += hour_count * duration_ms;
     if (state->running == 0 && state->baseline == 0) {
         return;

@@ -22,6 +22,7 @@
 #define TT_DAY_MS              (24 * TT_HOUR_MS)
 #define TT_LEDGER_RETENTION_MS (400 * TT_DAY_MS)
 enum { TT_LEDGER_SPANS_MAX = 32 /* in a stored account */ };
+enum { TT_LEDGER_RECENT_HOURS = 3 /* stay in an open account, to be compared with usage */ };
 
 enum tt_cost_class {
     TT_COST_MACHINE,  /* a Server or an instance that is not a node */
@@ -31,6 +32,8 @@ enum tt_cost_class {
     TT_COST_OTHER, /* a provider resource */
     TT_COST_CLASS_COUNT,
 };
+/* Returns the name of a class, such as "Volume". */
+const char *tt_cost_class_name(enum tt_cost_class class);
 
 struct tt_ledger_target {
     struct tt_str ns, kind, name; /* without '/'; `kind` need not be an API kind: "EC2Instance" */
@@ -44,14 +47,16 @@ struct tt_ledger_target {
 struct tt_ledger_state {
     int64_t running;  /* replicas that run; 0 or 1 for a machine */
     int64_t baseline; /* replicas that would run without the decision */
-    int64_t rate;     /* of one replica (price.h) */
+    int64_t rate;     /* of one replica, on average (price.h) */
     bool is_priced;
-    struct tt_str decision; /* such as "Schedule/office-hours"; "": none */
+    struct tt_str decision;        /* such as "Schedule/office-hours"; "": none */
+    int64_t cpu_rate, memory_rate; /* the parts of `rate`, for a workload with pods */
 };
 
 /* The amounts of a period. Times are summed over replicas. */
 struct tt_ledger_amounts {
     int64_t running_ms, baseline_ms, unpriced_ms, cost, baseline_cost;
+    int64_t cpu_cost, memory_cost; /* the parts of `cost` that are requests of pods */
 };
 /* Adds `count` times `amounts` to `sum`. */
 void tt_ledger_amounts_add(struct tt_ledger_amounts *sum, const struct tt_ledger_amounts *amounts,

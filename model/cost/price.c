@@ -381,18 +381,6 @@ bool tt_price_resources(const struct tt_prices *prices, int64_t millicores, int6
     return is_priced;
 }
 
-bool tt_price_pod(const struct tt_prices *prices, yyjson_val *spec, uint64_t at_ms,
-                  int64_t *ret_rate)
-{
-    struct tt_quantity cpu, memory;
-    int64_t millicores, memory_bytes;
-    (void)tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu); /* 0 if absent */
-    (void)tt_pod_amount(spec, "requests", TT_STR("memory"), &memory);
-    *ret_rate = 0;
-    return tt_quantity_milli(&cpu, &millicores) && tt_quantity_value(&memory, &memory_bytes) &&
-           tt_price_resources(prices, millicores, memory_bytes, at_ms, ret_rate);
-}
-
 /* Prices a Node by its instance type or, failing that, by its capacity. */
 static bool price_node(const struct tt_prices *prices, yyjson_val *node, uint64_t at_ms,
                        int64_t *ret_rate)
@@ -485,7 +473,7 @@ static bool price_server(const struct tt_prices *prices, yyjson_val *object, uin
     return tt_price(prices, &query, at_ms, ret_rate);
 }
 
-yyjson_val *tt_price_pod_spec(yyjson_val *workload)
+static yyjson_val *pod_spec_of(yyjson_val *workload)
 {
     yyjson_val *spec = tt_json_get(workload, "spec.template.spec");
     spec = spec != NULL ? spec : tt_json_get(workload, "spec.jobTemplate.spec.template.spec");
@@ -495,7 +483,13 @@ yyjson_val *tt_price_pod_spec(yyjson_val *workload)
 static bool price_workload(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                            int64_t *ret_rate)
 {
-    return tt_price_pod(prices, tt_price_pod_spec(object), at_ms, ret_rate);
+    yyjson_val *spec = pod_spec_of(object);
+    struct tt_quantity cpu, memory;
+    int64_t millicores, memory_bytes;
+    (void)tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu); /* 0 if absent */
+    (void)tt_pod_amount(spec, "requests", TT_STR("memory"), &memory);
+    return tt_quantity_milli(&cpu, &millicores) && tt_quantity_value(&memory, &memory_bytes) &&
+           tt_price_resources(prices, millicores, memory_bytes, at_ms, ret_rate);
 }
 
 enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,

@@ -78,13 +78,6 @@ struct tt_price_query tt_price_query_of_server(yyjson_val *spec);
  * non-zero amount is unpriced, or if both amounts are 0. */
 bool tt_price_resources(const struct tt_prices *prices, int64_t millicores, int64_t memory_bytes,
                         uint64_t at_ms, int64_t *ret_rate);
-/* Returns the pod spec of a Pod, a CronJob or a workload with a pod template. For any other object,
- * returns its `spec`. */
-yyjson_val *tt_price_pod_spec(yyjson_val *workload);
-/* Stores the rate of the requests of one pod with this spec. Returns false as tt_price_resources
- * does, so a pod that requests no CPU or memory is unpriced. */
-bool tt_price_pod(const struct tt_prices *prices, yyjson_val *spec, uint64_t at_ms,
-                  int64_t *ret_rate);
 
 enum tt_priced {
     TT_PRICED,
@@ -93,7 +86,8 @@ enum tt_priced {
 };
 /* Stores the rate of one running replica of `object`, which has apiVersion and kind, or 0 unless
  * the result is TT_PRICED. Billable are Server, ServerPool, Node, Pod, the workloads with a pod
- * template, PersistentVolume, PersistentVolumeClaim and provider kinds. */
+ * template, PersistentVolume, PersistentVolumeClaim and provider kinds. The rate of a workload is
+ * an estimate from its template; the ledger charges the pods that exist. */
 enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                                int64_t *ret_rate);
 

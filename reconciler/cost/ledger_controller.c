@@ -2,6 +2,7 @@
  *
  * A pass derives an object's state from its status and books a transition if it differs from the
  * account. No timer books time, so an outage or a clock step neither loses nor doubles an hour.
+ * A workload's state is that of its pods (ledger_pods.h), whatever its template says.
  * The key SWEEP closes the accounts whose owner has vanished and deletes expired archives.
  * Without a PriceBook, the controller opens no account. */
 #include "reconciler/cost/cost.h"
@@ -15,6 +16,7 @@
 #include "model/kinds/infra/power.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/bounds.h"
+#include "reconciler/cost/ledger_pods.h"
 #include "reconciler/cost/ledger_usage.h"
 #include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/cost/prices.h"
@@ -30,9 +32,8 @@ enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
 enum { STACK_SIZE_MAX = 63 + 1 + 253 /* NAMESPACE/NAME */ };
 enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
 enum {
-    COVER_MS = 300000, /* the longest termination of a controller's pod that is not billed */
-    DOUBT_MS = 10000,  /* between checks of an owner reference that does not cover its object */
-    LAG_MS = 2000,     /* for a controller to count a dependent that has changed */
+    COVER_MS = 300000, /* the longest termination of a deleted workload's pod that is not billed */
+    BATCH_MS = 2000,   /* for the changes of a dependent, which rarely has an account */
 };
 enum { NESTING_MAX = 32 /* of Stacks */ };
 
@@ -40,6 +41,7 @@ struct ledger_controller {
     struct tt_controller controller;
     struct tt_price_cache prices;
     struct tt_map *servers; /* name → owned namespace, to find the Server of a Node */
+    struct ledger_pods *pods;
     struct tt_clock_filter clock;
 };
 
@@ -50,7 +52,9 @@ struct entry {
     struct tt_view view;
     struct tt_ledger_target target;
     struct tt_ledger_state state;
-    int64_t desired; /* what would run without any bound */
+    struct ledger_requests pods; /* of a workload */
+    int64_t created;             /* replicas of a workload, including those that have not started */
+    int64_t desired;             /* what would run without any bound */
     struct tt_scaling_decision decision;
     uint64_t at_ms; /* when `running` last changed, if the object records that; else 0 */
     bool is_billed_elsewhere;
@@ -69,33 +73,18 @@ static struct tt_str stack_of(yyjson_val *object)
     return stack.len <= STACK_SIZE_MAX ? stack : TT_STR("");
 }
 
+static void read_pods(struct entry *entry)
+{
+    entry->pods = ledger_pods_requests(entry->self->pods, &entry->view);
+    entry->state.running = entry->pods.count;
+}
+
 static void read_replicas(struct entry *entry)
 {
-    entry->state.running = tt_view_i64(&entry->view, "status.replicas", 0);
+    read_pods(entry);
+    entry->created = tt_view_i64(&entry->view, "status.replicas", 0);
     entry->desired = tt_view_i64(&entry->view, "spec.replicas", 1);
     entry->decision = tt_scaling_decide(entry->view.root, entry->desired);
-}
-
-static void read_daemon_set(struct entry *entry)
-{
-    entry->state.running = tt_view_i64(&entry->view, "status.currentNumberScheduled", 0);
-}
-
-static void read_job(struct entry *entry)
-{
-    entry->state.running = tt_view_i64(&entry->view, "status.active", 0);
-}
-
-static void read_cron_job(struct entry *entry)
-{
-    entry->state.running =
-        (int64_t)yyjson_arr_size(tt_json_get(entry->view.root, "status.active")) *
-        tt_view_i64(&entry->view, "spec.jobTemplate.spec.parallelism", 1);
-}
-
-static void read_pod(struct entry *entry)
-{
-    entry->state.running = has_value(entry, "status.phase", "Running");
 }
 
 static void read_claim(struct entry *entry)
@@ -182,17 +171,17 @@ static const struct billable {
     void (*read)(struct entry *entry);
     bool may_be_covered;
 } BILLABLE[] = {
-    {"", "pods", TT_COST_WORKLOAD, read_pod, true},
+    {"", "pods", TT_COST_WORKLOAD, read_pods, true},
     {"", "nodes", TT_COST_NODE, read_node, false},
     {"", "persistentvolumeclaims", TT_COST_VOLUME, read_claim, false},
     {"", "persistentvolumes", TT_COST_VOLUME, read_volume, false},
     {"", "replicationcontrollers", TT_COST_WORKLOAD, read_replicas, false},
-    {"apps", "daemonsets", TT_COST_WORKLOAD, read_daemon_set, false},
+    {"apps", "daemonsets", TT_COST_WORKLOAD, read_pods, false},
     {"apps", "deployments", TT_COST_WORKLOAD, read_replicas, false},
     {"apps", "replicasets", TT_COST_WORKLOAD, read_replicas, true},
     {"apps", "statefulsets", TT_COST_WORKLOAD, read_replicas, false},
-    {"batch", "cronjobs", TT_COST_WORKLOAD, read_cron_job, false},
-    {"batch", "jobs", TT_COST_WORKLOAD, read_job, true},
+    {"batch", "cronjobs", TT_COST_WORKLOAD, read_pods, false},
+    {"batch", "jobs", TT_COST_WORKLOAD, read_pods, true},
     {INFRA, "servers", TT_COST_MACHINE, read_server, false},
     {TERRAFORM, NULL, TT_COST_OTHER, read_provider_kind, false},
 };
@@ -209,70 +198,26 @@ static const struct billable *billable_of(const struct tt_object_ref *ref)
     return NULL;
 }
 
-/* The kinds whose accounts cover the objects that they control. */
-static const struct {
-    const char *resource, *kind, *group, *plural; /* of the dependent; of its controller */
-} COVERS[] = {
-    {"pods", "ReplicaSet", "apps", "replicasets"},
-    {"pods", "StatefulSet", "apps", "statefulsets"},
-    {"pods", "DaemonSet", "apps", "daemonsets"},
-    {"pods", "Job", "batch", "jobs"},
-    {"pods", "ReplicationController", "", "replicationcontrollers"},
-    {"replicasets", "Deployment", "apps", "deployments"},
-    {"jobs", "CronJob", "batch", "cronjobs"},
-};
-
-/* Reports whether the owner's status counts the entry's object. */
-static bool is_counted(const struct entry *entry, const struct tt_view *owner)
-{
-    struct entry counted = {.self = entry->self, .pass = entry->pass, .view = *owner};
-    const struct billable *billable = billable_of(&owner->ref);
-    if (billable->read != read_cron_job) {
-        billable->read(&counted);
-        return counted.state.running > 0;
-    }
-    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(owner->root, "status.active"));
-    for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
-        if (tt_str_eq(tt_json_get_str(one, "name"), entry->view.ref.name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Sets is_billed_elsewhere if the account of the object's controller covers it. Any client can
- * write an owner reference, so the controller must exist and count the object. Controllers do not
- * count terminating pods; those that end soon are not worth an account. */
+/* Sets is_billed_elsewhere if the account of the object's controller covers it. The pods of a
+ * deleted workload that end soon are not worth an account. */
 static int find_cover(struct entry *entry, struct tt_err *err)
 {
-    struct tt_object_ref ref = {.ns = entry->view.ref.ns};
-    struct tt_str kind, uid;
-    struct tt_view owner = {.item = NULL};
-    if (entry->state.running == 0 || !tt_view_controller(&entry->view, &kind, &ref.name, &uid)) {
+    struct tt_object_ref ref;
+    struct tt_str uid;
+    struct tt_view owner;
+    if (!ledger_pods_owner(entry->self->pods, &entry->view.ref, &ref, &uid)) {
         return TT_OK;
     }
-    for (size_t i = 0; i < sizeof COVERS / sizeof COVERS[0]; i++) {
-        if (tt_str_eq_c(entry->view.ref.resource, COVERS[i].resource) &&
-            tt_str_eq_c(kind, COVERS[i].kind)) {
-            ref.group = tt_str_c(COVERS[i].group);
-            ref.resource = tt_str_c(COVERS[i].plural);
-        }
-    }
-    if (ref.resource.len == 0 || !tt_object_name_is_possible(ref.name)) {
-        return TT_OK;
-    }
-    uint64_t end_ms = 0, now_ms = entry->pass->now_ms;
+    uint64_t end_ms;
     if (tt_str_eq_c(entry->view.ref.resource, "pods") &&
-        tt_time_parse(tt_view_str(&entry->view, "metadata.deletionTimestamp"), &end_ms)) {
-        entry->is_billed_elsewhere = end_ms <= now_ms + COVER_MS;
+        tt_time_parse(tt_view_str(&entry->view, "metadata.deletionTimestamp"), &end_ms) &&
+        end_ms <= entry->pass->now_ms + COVER_MS) {
+        entry->is_billed_elsewhere = true;
         return TT_OK;
     }
     int r = tt_pass_get(entry->pass, &ref, &owner, err);
-    bool is_covered = r == TT_OK && owner.root != NULL && tt_str_eq(tt_view_uid(&owner), uid) &&
-                      is_counted(entry, &owner);
-    /* The controller's changes do not enqueue the object. */
-    entry->is_billed_elsewhere = is_covered;
-    tt_pass_requeue_after(entry->pass, is_covered ? SWEEP_MS : DOUBT_MS);
+    entry->is_billed_elsewhere =
+        r == TT_OK && owner.root != NULL && tt_str_eq(tt_view_uid(&owner), uid);
     return r;
 }
 
@@ -282,9 +227,7 @@ static void enqueue_after(struct tt_observer *observer, const struct tt_object_r
                           uint64_t delay_ms)
 {
     char key[TT_OBJECT_KEY_SIZE_MAX];
-    snprintf(key, sizeof key, "%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->group),
-             TT_STR_ARG(ref->resource), TT_STR_ARG(ref->name));
-    tt_observe_add(observer, tt_str_c(key), delay_ms);
+    tt_observe_add(observer, ledger_key_format(ref, key), delay_ms);
 }
 
 static void enqueue(struct tt_observer *observer, const struct tt_object_ref *ref)
@@ -380,10 +323,13 @@ static void observe(struct tt_controller *controller, const struct tt_change *ch
     if (billable->read == read_server || billable->read == read_node) {
         observe_machine(self, change, ref, billable->read == read_server, observer);
     }
+    if (billable->class == TT_COST_WORKLOAD) {
+        ledger_pods_observe(self->pods, change, ref, observer);
+    }
     if (tt_ledger_is_enabled(observer->version)) {
-        bool may_lag = billable->may_be_covered && change->item != NULL &&
-                       tt_observe_contains(observer, change->item, "\"controller\":true");
-        enqueue_after(observer, ref, may_lag ? LAG_MS : 0);
+        bool is_dependent = billable->may_be_covered && change->item != NULL &&
+                            tt_observe_contains(observer, change->item, "\"controller\":true");
+        enqueue_after(observer, ref, is_dependent ? BATCH_MS : 0);
     }
 }
 
@@ -424,10 +370,32 @@ static void set_baseline(struct entry *entry, const struct tt_ledger_state *befo
                               ? winner->owner
                               : tt_str_c(tt_arena_printf(entry->pass->arena, "ScalingBound/%.*s",
                                                          TT_STR_ARG(winner->name)));
-    } else if (state->running < entry->desired) {
+    } else if (state->running < entry->desired && entry->created < entry->desired) {
         state->decision = before->decision;
     }
     state->baseline = state->decision.len > 0 ? entry->desired : state->running;
+}
+
+/* Sets the rates in *state. A workload without pods has the rate of its template, which prices only
+ * its baseline. */
+static void set_rate(const struct entry *entry, const struct tt_prices *prices, uint64_t at_ms,
+                     struct tt_ledger_state *state)
+{
+    const struct ledger_requests *pods = &entry->pods;
+    int64_t total, cpu;
+    if (pods->count == 0) {
+        state->is_priced =
+            tt_price_object(prices, entry->view.root, at_ms, &state->rate) == TT_PRICED;
+        return;
+    }
+    state->is_priced =
+        tt_price_resources(prices, pods->millicores, pods->memory_bytes, at_ms, &total);
+    if (state->is_priced) {
+        (void)tt_price_resources(prices, pods->millicores, 0, at_ms, &cpu); /* 0 without CPU */
+        state->rate = tt_money_scale(total, 1, pods->count);
+        state->cpu_rate = tt_money_scale(cpu, 1, pods->count);
+        state->memory_rate = state->rate - state->cpu_rate;
+    }
 }
 
 /* Returns the time of the newest write, which is closer to the change than the pass's own time. */
@@ -451,13 +419,13 @@ static uint64_t transition_time_ms(const struct entry *entry,
     }
     /* A price changes at its startDate if the recorded rate was valid until then. */
     uint64_t start_ms = tt_prices_next_start_ms(prices, account->since_ms);
-    int64_t old_rate;
-    bool has_started =
-        entry->state.rate != account->state.rate && start_ms <= now_ms &&
-        tt_prices_next_start_ms(prices, start_ms) > now_ms &&
-        tt_price_object(prices, entry->view.root, start_ms - 1, &old_rate) == TT_PRICED &&
-        old_rate == account->state.rate;
-    return has_started ? start_ms : at_ms;
+    if (entry->state.rate == account->state.rate || start_ms > now_ms ||
+        tt_prices_next_start_ms(prices, start_ms) <= now_ms) {
+        return at_ms;
+    }
+    struct tt_ledger_state old = {0};
+    set_rate(entry, prices, start_ms - 1, &old);
+    return old.is_priced && old.rate == account->state.rate ? start_ms : at_ms;
 }
 
 static int record(struct entry *entry, struct tt_err *err)
@@ -471,8 +439,7 @@ static int record(struct entry *entry, struct tt_err *err)
         return r;
     }
     const struct tt_prices *prices = tt_price_cache_get(&entry->self->prices, pass->version);
-    state->is_priced =
-        tt_price_object(prices, entry->view.root, pass->now_ms, &state->rate) == TT_PRICED;
+    set_rate(entry, prices, pass->now_ms, state);
     set_baseline(entry, &account.state);
     uint64_t at_ms = transition_time_ms(entry, &account, prices);
     uint64_t start_ms = tt_prices_next_start_ms(prices, pass->now_ms);
@@ -485,7 +452,8 @@ static int record(struct entry *entry, struct tt_err *err)
         return r;
     }
     tt_pass_requeue_after(pass, TT_HOUR_MS - (pass->now_ms - USAGE_DELAY_MS) % TT_HOUR_MS);
-    return ledger_usage_charge(pass, prices, &entry->target, entry->view.root, err);
+    tt_ledger_accrue(&account, pass->now_ms - pass->now_ms % TT_HOUR_MS);
+    return ledger_usage_charge(pass, prices, &entry->target, &account, err);
 }
 
 static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass,
@@ -504,11 +472,13 @@ static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass
         entry.target.owner = entry.view.item->key;
         entry.target.labels = tt_json_get(entry.view.root, "metadata.labels");
         entry.target.stack = stack_of(entry.view.root);
-        billable->read(&entry);
         r = billable->may_be_covered ? find_cover(&entry, err) : TT_OK;
-    }
-    if (r != TT_OK) {
-        return r;
+        if (r != TT_OK) {
+            return r;
+        }
+        if (!entry.is_billed_elsewhere) {
+            billable->read(&entry);
+        }
     }
     if (entry.view.root == NULL || entry.is_billed_elsewhere) {
         return tt_pass_ledger_record(pass, &entry.target, NULL, change_time_ms(pass), err);
@@ -562,16 +532,12 @@ static int reconcile(struct tt_controller *controller, struct tt_pass *pass, str
                      struct tt_err *err)
 {
     struct ledger_controller *self = (struct ledger_controller *)controller;
-    struct tt_object_ref ref = {0};
     struct tt_time_bounds now =
         tt_clock_filter_update(&self->clock, pass->now_ms, pass->monotonic_ms);
     if (tt_str_eq_c(key, SWEEP)) {
         return sweep(pass, now.earliest_ms, err);
     }
-    tt_str_cut(&key, '/', &ref.ns);
-    tt_str_cut(&key, '/', &ref.group);
-    tt_str_cut(&key, '/', &ref.resource);
-    ref.name = key;
+    const struct tt_object_ref ref = ledger_key_parse(key);
     return reconcile_object(self, pass, &ref, err);
 }
 
@@ -580,6 +546,8 @@ static void reset(struct tt_controller *controller)
     struct ledger_controller *self = (struct ledger_controller *)controller;
     tt_map_free(self->servers);
     self->servers = tt_map_new(SERVERS_MAX, tt_free);
+    ledger_pods_free(self->pods);
+    self->pods = ledger_pods_new();
     tt_price_cache_fini(&self->prices);
 }
 
@@ -587,6 +555,7 @@ static void free_controller(struct tt_controller *controller)
 {
     struct ledger_controller *self = (struct ledger_controller *)controller;
     tt_map_free(self->servers);
+    ledger_pods_free(self->pods);
     tt_price_cache_fini(&self->prices);
     tt_free(self);
 }
@@ -606,5 +575,6 @@ struct tt_controller *tt_ledger_controller_new(void)
     struct ledger_controller *self = TT_NEW(struct ledger_controller);
     tt_controller_init(&self->controller, &declaration);
     self->servers = tt_map_new(SERVERS_MAX, tt_free);
+    self->pods = ledger_pods_new();
     return &self->controller;
 }

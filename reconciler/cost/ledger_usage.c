@@ -1,70 +1,71 @@
-/* Compares each container's hourly average usage with its request and books the excess. */
+/* Compares the cost of each hour's usage with the requests that were booked in that hour. The
+ * current requests would not do, because a tenant could raise them just for the comparison. */
 #include "reconciler/cost/ledger_usage.h"
 
-#include "model/schema/quantity.h"
+#include "base/intmath.h"
 #include "reconciler/engine/pass_usage.h"
 
-enum { HOURS = 2 };
+enum { HOURS = TT_LEDGER_RECENT_HOURS - 1 /* the current one has not ended */ };
 
-/* Returns the cost of the part of `used`, in millicores or bytes, that exceeds the request. */
-static int64_t excess_cost(const struct tt_prices *prices, yyjson_val *container, const char *name,
-                           uint64_t used, const struct tt_usage_hour *hour)
+static struct tt_ledger_amounts booked_in(const struct tt_ledger_account *account, uint64_t hour)
 {
-    bool is_cpu = strcmp(name, "cpu") == 0;
-    yyjson_val *request = yyjson_obj_get(tt_json_get(container, "resources.requests"), name);
-    yyjson_val *limit = yyjson_obj_get(tt_json_get(container, "resources.limits"), name);
-    struct tt_quantity quantity;
-    int64_t requested = 0, rate;
-    if (tt_quantity_parse(tt_json_str_of(request != NULL ? request : limit), &quantity) &&
-        !(is_cpu ? tt_quantity_milli : tt_quantity_value)(&quantity, &requested)) {
-        return 0;
-    }
-    int64_t excess = tt_money_add((int64_t)tt_u64_min(used, INT64_MAX), -requested);
-    if (excess <= 0 || !tt_price_resources(prices, is_cpu ? excess : 0, is_cpu ? 0 : excess,
-                                           hour->hour * TT_HOUR_MS, &rate)) {
-        return 0;
-    }
-    return tt_money_scale(rate, (int64_t)tt_u64_min(hour->replica_s, INT64_MAX), 3600);
-}
-
-/* Returns the container or init container called `name`, or NULL if the pod spec has none. */
-static yyjson_val *find_container(yyjson_val *spec, const char *name)
-{
-    static const char *const lists[] = {"containers", "initContainers"};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        yyjson_arr_iter containers = yyjson_arr_iter_with(yyjson_obj_get(spec, lists[i]));
-        for (yyjson_val *container; (container = yyjson_arr_iter_next(&containers)) != NULL;) {
-            if (tt_str_eq_c(tt_json_get_str(container, "name"), name)) {
-                return container;
-            }
+    for (const struct tt_ledger_span *span = account->spans;
+         span < account->spans + account->span_count; span++) {
+        if (hour - span->hour < span->hour_count) {
+            return span->each;
         }
     }
-    return NULL;
+    return (struct tt_ledger_amounts){0};
+}
+
+static int64_t cost_of(const struct tt_prices *prices, uint64_t millicores, uint64_t memory_bytes,
+                       uint64_t hour, int64_t duration_ms)
+{
+    int64_t rate;
+    (void)tt_price_resources(prices, (int64_t)tt_u64_min(millicores, INT64_MAX),
+                             (int64_t)tt_u64_min(memory_bytes, INT64_MAX), hour * TT_HOUR_MS,
+                             &rate); /* 0 without a price */
+    return tt_money_scale(rate, duration_ms, TT_HOUR_MS);
+}
+
+/* Returns the cost of the CPU and of the memory that were used in `hour` beyond the requests. */
+static int64_t excess_cost(const struct tt_prices *prices, const struct tt_ledger_account *account,
+                           const struct tt_usage_hour *summaries, size_t count, uint64_t hour)
+{
+    const struct tt_ledger_amounts booked = booked_in(account, hour);
+    /* A cost that an earlier release booked is not split by resource, and counts for both. */
+    int64_t cpu = tt_money_add(booked.memory_cost, -booked.cost);
+    int64_t memory = tt_money_add(booked.cpu_cost, -booked.cost);
+    for (const struct tt_usage_hour *h = summaries; h < summaries + count; h++) {
+        if (h->hour != hour) {
+            continue;
+        }
+        /* A summary also covers a deleted workload of the same name, whose requests are paid. */
+        int64_t ms = (int64_t)tt_u64_min(tt_u64_min(h->replica_s, UINT32_MAX) * 1000,
+                                         (uint64_t)booked.running_ms);
+        cpu = tt_money_add(cpu, cost_of(prices, h->cpu_average_nanocores / 1000000, 0, hour, ms));
+        memory = tt_money_add(memory, cost_of(prices, 0, h->memory_average_bytes, hour, ms));
+    }
+    return tt_money_add(cpu > 0 ? cpu : 0, memory > 0 ? memory : 0);
 }
 
 int ledger_usage_charge(struct tt_pass *pass, const struct tt_prices *prices,
-                        const struct tt_ledger_target *target, yyjson_val *object,
-                        struct tt_err *err)
+                        const struct tt_ledger_target *target,
+                        const struct tt_ledger_account *account, struct tt_err *err)
 {
     TT_AUTO_FREE struct tt_usage_hour *hours = tt_xmalloc(TT_USAGE_HOURS_MAX * sizeof *hours);
     struct tt_usage_query query = {
         .workload = {.ns = target->ns, .kind = target->kind, .name = target->name},
         .container = TT_STR(TT_USAGE_ALL_CONTAINERS),
         .from_hour = pass->now_ms / TT_HOUR_MS - HOURS};
-    int64_t costs[HOURS] = {0};
+    int64_t costs[HOURS];
     size_t count;
     int r = tt_pass_usage(pass, &query, hours, &count, err);
     if (r != TT_OK) {
         return r;
     }
-    for (const struct tt_usage_hour *h = hours;
-         h < hours + count && h->hour - query.from_hour < HOURS; h++) {
-        yyjson_val *container = find_container(tt_price_pod_spec(object), h->container);
-        int64_t *cost = &costs[h->hour - query.from_hour];
-        *cost = tt_money_add(
-            *cost, excess_cost(prices, container, "cpu", h->cpu_average_nanocores / 1000000, h));
-        *cost = tt_money_add(*cost,
-                             excess_cost(prices, container, "memory", h->memory_average_bytes, h));
+    for (size_t i = 0; i < HOURS; i++) {
+        costs[i] = excess_cost(prices, account, hours, count, query.from_hour + i);
     }
     return costs[0] > 0 || costs[1] > 0
                ? tt_pass_ledger_charge(pass, target, query.from_hour, costs, HOURS, err)

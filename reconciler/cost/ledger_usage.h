@@ -1,5 +1,5 @@
-/* Charges a workload for the CPU and memory that its containers used beyond their requests, so that
- * each costs max(request, usage). Source: the OpenCost specification.
+/* Charges a workload for the CPU and memory that its pods used beyond their requests, so that each
+ * resource costs max(request, usage). Source: the OpenCost specification.
  *
  * Ownership: borrows.
  * Thread: the pass's.
@@ -9,12 +9,11 @@
 
 #include "reconciler/engine/cost/ledger.h"
 
-/* Charges the ledger for each container's average usage beyond its request (its limit if it has no
- * request) in the last two whole hours, skipping hours up to the last one charged. A container
- * that `object` does not declare has no request. Ignores usage without a price. `object` is the
- * workload that `target` describes. */
+/* Charges the ledger for the target's usage in the last two whole hours, less the requests that
+ * `account`, the target's own, has booked in each. Skips hours up to the last one charged, and
+ * ignores usage without a price. `account` must be accrued to the start of the current hour. */
 int ledger_usage_charge(struct tt_pass *pass, const struct tt_prices *prices,
-                        const struct tt_ledger_target *target, yyjson_val *object,
-                        struct tt_err *err) TT_MUST_USE;
+                        const struct tt_ledger_target *target,
+                        const struct tt_ledger_account *account, struct tt_err *err) TT_MUST_USE;
 
 #endif

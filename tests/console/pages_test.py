@@ -82,6 +82,14 @@ class Pages(ConsoleTest):
                   deployment("reports", "batch", 1, "payments"))  # fmt: skip
         cls.add_user("bob", "edit", "shop")
 
+        def is_charged(namespace, cores):
+            cls.cluster.start_pods(namespace)
+            report = cls.cluster.call("GET", f"/tutti/v1/cost?namespace={namespace}")
+            return report["monthlyRate"] == cores * 0.25 * 730
+
+        wait_for("the pods are charged", lambda: all(
+            [is_charged("staging", 4), is_charged("shop", 2), is_charged("batch", 1)]))  # fmt: skip
+
     def spec(self, namespace, name):
         path = f"/apis/{COST}/namespaces/{namespace}/schedules/{name}"
         return self.cluster.call("GET", path)["spec"]

@@ -430,6 +430,14 @@ class Cluster:
         server = self.servers[name] if name else next(s for s in self.running())
         return server.client(user, timeout_s)
 
+    def start_pods(self, namespace):
+        """Reports the pending pods of a namespace as running, in a cluster without nodes."""
+        path = f"/api/v1/namespaces/{namespace}/pods"
+        for pod in self.call("GET", f"{path}?fieldSelector=status.phase%3DPending")["items"]:
+            self.call("PATCH", f"{path}/{pod['metadata']['name']}/status",
+                      {"status": {"phase": "Running"}},
+                      {"Content-Type": "application/merge-patch+json"}, (200, 404))  # fmt: skip
+
     def call(self, method, path, body=None, headers=None, codes=(200,)):
         """Returns the JSON response of any running server, retrying while there is no leader."""
 

@@ -91,7 +91,11 @@ class Cost(unittest.TestCase):
         return self.ctl.json("cost", *args, "-n", self.ns)
 
     def wait_rate(self, hourly):
-        wait_for(f"a rate of {hourly}", lambda: self.report()["monthlyRate"] == hourly * 730)
+        def has_rate():
+            self.cluster.start_pods(self.ns)
+            return self.report()["monthlyRate"] == hourly * 730
+
+        wait_for(f"a rate of {hourly}", has_rate)
 
     def wait_metrics(self, *lines):
         def scrape():
@@ -150,6 +154,14 @@ class Cost(unittest.TestCase):
             done = subprocess.run(command, capture_output=True, text=True, timeout=HANG_S,
                                   cwd=packages)  # fmt: skip
             self.assertIn("Validation succeeded", done.stdout, done.stderr)
+
+    def test_paused_deployment_is_charged_for_its_pods(self):
+        self.apply(deployment("web", 2, cpu="4"))
+        self.wait_rate(4)
+        paused = deployment("web", 3, cpu="1m")
+        paused["spec"]["paused"] = True
+        self.apply(paused)
+        self.wait_rate(6)
 
     def test_recreated_namespace_starts_without_costs(self):
         path = "/api/v1/namespaces"

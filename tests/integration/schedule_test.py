@@ -454,8 +454,11 @@ class Failover(unittest.TestCase):
             cluster.call("POST", path, item, codes=(201, 409))
 
         def wait_rate(hourly):
-            wait_for(f"a rate of {hourly}",
-                     lambda: cluster.call("GET", report)["monthlyRate"] == hourly * 730)
+            def has_rate():
+                cluster.start_pods("default")
+                return cluster.call("GET", report)["monthlyRate"] == hourly * 730
+
+            wait_for(f"a rate of {hourly}", has_rate)
 
         def local(hours):
             return time.strftime("%H:%M", time.gmtime(hour + hours * 3600))

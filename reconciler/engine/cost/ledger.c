@@ -124,8 +124,9 @@ static int update_account(struct tt_pass *pass, struct tt_str id, struct tt_ledg
 {
     tt_ledger_accrue(account, at_ms);
     account->state = *state;
-    /* The last span stays, because its hour may not have ended. */
-    int r = account->span_count > TT_LEDGER_SPANS_MAX - 3 ? archive(pass, account, 1, err) : TT_OK;
+    int r = account->span_count > TT_LEDGER_SPANS_MAX - 3
+                ? archive(pass, account, TT_LEDGER_RECENT_HOURS, err)
+                : TT_OK;
     return r != TT_OK ? r : put_account(pass, id, account, err);
 }
 

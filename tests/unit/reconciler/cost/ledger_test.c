@@ -25,7 +25,8 @@ static int setup(void **state)
         "{\"provider\":\"lab\",\"sku\":\"big\",\"price\":3.6},"
         "{\"provider\":\"lab\",\"sku\":\"big\",\"price\":7.2,\"startDate\":\"2027-02-01\"},"
         "{\"provider\":\"cluster\",\"sku\":\"n\",\"price\":10},"
-        "{\"provider\":\"cluster\",\"sku\":\"cpu\",\"unit\":\"CoreHour\",\"price\":1}]}}");
+        "{\"provider\":\"cluster\",\"sku\":\"cpu\",\"unit\":\"CoreHour\",\"price\":1},"
+        "{\"provider\":\"cluster\",\"sku\":\"memory\",\"unit\":\"GiBHour\",\"price\":1}]}}");
     return 0;
 }
 
@@ -67,17 +68,79 @@ static void create_server(struct world *world, const char *size)
     set_server(world, "{" EXISTS "}");
 }
 
-static void create_deployment(struct world *world, const char *ns, int cores)
+static void copy_uid(struct world *world, struct tt_object_ref ref, char out[64])
 {
-    char json[512];
-    snprintf(json, sizeof json,
-             "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
-             "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
-             "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{"
-             "\"cpu\":\"%d\"}}}]}}}}",
-             cores);
-    world_create(world, "apps/v1", "Deployment", ns, json);
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    snprintf(out, 64, "%.*s", TT_STR_ARG(tt_view_uid(&view)));
+    tt_pass_free(pass);
+}
+
+/* A controller called "web". */
+struct owner {
+    const char *ns, *kind;
+    char uid[64];
+};
+
+/* Returns new metadata for an object, which `owner` controls if it has a kind. */
+static char *metadata_new(const char *name, const struct owner *owner)
+{
+    if (owner->kind == NULL) {
+        return tt_xasprintf("{\"name\":\"%s\"}", name);
+    }
+    return tt_xasprintf("{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+                        "\"kind\":\"%s\",\"name\":\"web\",\"uid\":\"%s\",\"controller\":true}]}",
+                        name, owner->kind, owner->uid);
+}
+
+#define CONTAINERS(cores)                                                                          \
+    "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":"        \
+    "\"" cores "\"}}}]"
+#define RUNNING "{\"phase\":\"Running\"}"
+
+/* Creates a workload of the group "apps" whose template requests 100 cores. */
+static struct owner create_workload(struct world *world, const char *kind, const char *plural,
+                                    const struct owner *owner)
+{
+    struct owner created = {.ns = owner->ns, .kind = kind};
+    TT_AUTO_FREE char *metadata = metadata_new("web", owner);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":%s,\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{" CONTAINERS("100") "}}}}",
+        metadata);
+    world_create(world, "apps/v1", kind, owner->ns, json);
+    copy_uid(world, world_ref("apps", plural, owner->ns, "web"), created.uid);
+    return created;
+}
+
+static void create_pod(struct world *world, const char *name, const struct owner *owner, int cores,
+                       const char *status)
+{
+    TT_AUTO_FREE char *metadata = metadata_new(name, owner);
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":%s,\"spec\":{" CONTAINERS("%d") "}}", metadata, cores);
+    world_create(world, "v1", "Pod", owner->ns, json);
+    set_status(world, world_ref("", "pods", owner->ns, name), status);
+}
+
+/* Creates a Deployment with one running pod, "web", and returns its ReplicaSet. */
+static struct owner create_deployment(struct world *world, const char *ns, int cores)
+{
+    const struct owner deployment =
+        create_workload(world, "Deployment", "deployments", &(struct owner){.ns = ns});
+    const struct owner set = create_workload(world, "ReplicaSet", "replicasets", &deployment);
     set_status(world, world_ref("apps", "deployments", ns, "web"), "{\"replicas\":1}");
+    create_pod(world, "web", &set, cores, RUNNING);
+    world_settle(world);
+    return set;
+}
+
+/* Runs the passes that are due after a minute. */
+static void wait_a_minute(struct world *world)
+{
+    world_run(world);
+    world->now_ms += 60000;
     world_settle(world);
 }
 
@@ -111,6 +174,7 @@ static void expect(struct world *world, struct tt_report_query query, const char
 
 #define SAVINGS                                                                                    \
     ((struct tt_report_query){.ns = TT_STR("dev"), .by = TT_REPORT_BY_TARGET, .is_savings = true})
+#define DEV      ((struct tt_report_query){.ns = TT_STR("dev"), .by = TT_REPORT_BY_TARGET})
 #define SPENDING ((struct tt_report_query){.by = TT_REPORT_BY_NAMESPACE})
 
 /* Three weeks also fill the account, so some of it is archived. */
@@ -219,8 +283,8 @@ static void allocation_adds_up_and_idle_is_never_negative(void **state)
            "\"overhead\":1.000000000,\"excess\":20.000000000");
 }
 
-/* Stores the usage of the Deployment dev/web, and runs it for 4.5 hours. */
-static void run_with_hours(struct world *world, const struct tt_usage_hour *hours, size_t count)
+/* Stores the usage of the Deployment dev/web on Monday. */
+static void put_usage(struct world *world, const struct tt_usage_hour *hours, size_t count)
 {
     const struct tt_workload_ref web = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
     char id[TT_USAGE_ID_SIZE];
@@ -232,6 +296,12 @@ static void run_with_hours(struct world *world, const struct tt_usage_hour *hour
                                      tt_usage_row_id(&web, MONDAY / TT_DAY_MS, id), &row, NULL),
                      0);
     world_commit(world, pass);
+}
+
+/* Stores the usage of the Deployment dev/web, and runs it for 4.5 hours. */
+static void run_with_hours(struct world *world, const struct tt_usage_hour *hours, size_t count)
+{
+    put_usage(world, hours, count);
     for (uint64_t hour = 1; hour <= 4; hour++) {
         world->now_ms = MONDAY + hour * TT_HOUR_MS + TT_HOUR_MS / 2;
         world_settle(world);
@@ -262,16 +332,64 @@ static void usage_of_sidecars_and_undeclared_containers_is_charged(void **state)
         {"", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 23000000000},
         {"adopted", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 20000000000},
         {"sidecar", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 3000000000}};
-    world_create(world, "apps/v1", "Deployment", "dev",
-                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":"
-                 "{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
-                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"initContainers\":[{"
-                 "\"name\":\"sidecar\",\"image\":\"i\",\"restartPolicy\":\"Always\","
-                 "\"resources\":{\"requests\":{\"cpu\":\"1\"}}}]}}}}");
-    set_status(world, world_ref("apps", "deployments", "dev", "web"), "{\"replicas\":1}");
-    world_settle(world);
+    create_deployment(world, "dev", 1);
     run_with_hours(world, hours, 3);
     expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":26.500000000");
+}
+
+static void request_100_cores(struct tt_object *pod)
+{
+    yyjson_mut_val *containers = tt_json_mut_get(pod->root, "spec.containers");
+    assert_true(tt_json_set_str(pod->doc, yyjson_mut_arr_get_first(containers),
+                                "resources.requests.cpu", TT_STR("100")));
+}
+
+static void requests_raised_after_the_hour_do_not_hide_its_usage(void **state)
+{
+    struct world *world = *state;
+    const struct tt_usage_hour hour = {"c", MONDAY / TT_HOUR_MS, 3600, 3600,
+                                       .cpu_average_nanocores = 3000000000};
+    create_deployment(world, "dev", 1);
+    world->now_ms += TT_HOUR_MS;
+    put_usage(world, &hour, 1);
+    world_edit(world, world_ref("", "pods", "dev", "web"), request_100_cores);
+    world_settle(world);
+    expect(world, DEV, "\"cost\":3.000000000");
+}
+
+static void unused_cpu_does_not_pay_for_memory(void **state)
+{
+    const struct tt_usage_hour hour = {"c", MONDAY / TT_HOUR_MS, 3600, 3600,
+                                       .memory_average_bytes = 1 << 30};
+    create_deployment(*state, "dev", 2);
+    run_with_hours(*state, &hour, 1);
+    expect(*state, DEV, "\"cost\":10.000000000");
+}
+
+/* The pod count changes in every hour, so the account is archived meanwhile. */
+static void usage_is_charged_in_hours_that_fill_the_account(void **state)
+{
+    struct world *world = *state;
+    struct tt_usage_hour hours[24];
+    world->now_ms = MONDAY - 12 * TT_HOUR_MS;
+    const struct owner set = create_deployment(world, "dev", 1);
+    for (uint64_t i = 0; i < 36; i++) {
+        if (i % 2 == 0) {
+            create_pod(world, "extra", &set, 0, RUNNING);
+        } else {
+            world_delete(world, world_ref("", "pods", "dev", "extra"));
+        }
+        world_run(world);
+        world->now_ms += TT_HOUR_MS;
+        if (i >= 12) {
+            hours[i - 12] = (struct tt_usage_hour){"c", MONDAY / TT_HOUR_MS + i - 12, 3600, 3600,
+                                                   .cpu_average_nanocores = 2000000000};
+            world_run(world); /* the summary is stored after the hour has been booked */
+            put_usage(world, hours, i - 11);
+        }
+    }
+    world_set_clock(world, 0);
+    expect(world, DEV, "\"cost\":60.000000000");
 }
 
 static void usage_without_requests_is_exported(void **state)
@@ -307,7 +425,8 @@ static void account_of_another_controller_closes_with_its_owner_and_expires(void
                                             .kind = TT_STR("EC2Instance"),
                                             .name = TT_STR("i-1"),
                                             .owner = TT_STR("o/core/configmaps/dev/owner")};
-    const struct tt_ledger_state running = {1, 1, TT_MONEY_ONE, true, TT_STR("")};
+    const struct tt_ledger_state running = {
+        .running = 1, .baseline = 1, .rate = TT_MONEY_ONE, .is_priced = true};
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_ledger_record(pass, &target, &running, world->now_ms, NULL), 0);
     world_commit(world, pass);
@@ -328,50 +447,89 @@ static void account_of_another_controller_closes_with_its_owner_and_expires(void
         tt_version_count_range(version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~")), 0);
 }
 
-static void create_owned_pod(struct world *world, const char *name, const char *kind,
-                             const char *uid)
+static void workload_is_charged_for_its_pods_and_not_its_template(void **state)
 {
-    char json[512];
-    snprintf(json, sizeof json,
-             "{\"metadata\":{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
-             "\"kind\":\"%s\",\"name\":\"web\",\"uid\":\"%s\",\"controller\":true}]},\"spec\":{"
-             "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{"
-             "\"cpu\":\"10\"}}}]}}",
-             name, kind, uid);
-    world_create(world, "v1", "Pod", "dev", json);
-    set_status(world, world_ref("", "pods", "dev", name), "{\"phase\":\"Running\"}");
+    struct world *world = *state;
+    const struct owner set = create_deployment(world, "dev", 1);
+    const struct owner stateful =
+        create_workload(world, "StatefulSet", "statefulsets", &(struct owner){.ns = "dev"});
+    create_pod(world, "large", &set, 500, RUNNING);
+    create_pod(world, "web-0", &stateful, 2, RUNNING);
+    world_settle(world);
+    world->now_ms += TT_HOUR_MS;
+    expect(world, DEV, "\"Deployment/web\",\"namespace\":\"dev\",\"cost\":501.000000000");
+    expect(world, DEV, "\"StatefulSet/web\",\"namespace\":\"dev\",\"cost\":2.000000000");
+    world_delete(world, world_ref("", "pods", "dev", "large"));
+    world_edit(world, world_ref("", "pods", "dev", "web-0"), request_100_cores);
+    world_settle(world);
+    world->now_ms += TT_HOUR_MS;
+    expect(world, DEV, "\"total\":{\"cost\":604.000000000");
 }
 
-static void copy_uid(struct world *world, struct tt_object_ref ref, char out[64])
+static void pod_is_charged_only_while_it_holds_its_requests(void **state)
 {
-    struct tt_pass *pass = world_pass(world);
-    struct tt_view view;
-    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    snprintf(out, 64, "%.*s", TT_STR_ARG(tt_view_uid(&view)));
-    tt_pass_free(pass);
+    struct world *world = *state;
+    const struct owner set = create_deployment(world, "dev", 1), none = {.ns = "dev"};
+    const char *starting = "{\"phase\":\"Pending\",\"startTime\":\"2027-01-04T00:00:00Z\"}";
+    create_pod(world, "unschedulable", &set, 1000, "{\"phase\":\"Pending\"}");
+    create_pod(world, "rejected", &set, 1000, "{\"phase\":\"Failed\"}");
+    create_pod(world, "starting", &set, 4, starting);
+    create_pod(world, "alone", &none, 1, starting);
+    create_pod(world, "shrinking", &set, 1,
+               "{\"phase\":\"Running\",\"containerStatuses\":[{\"name\":\"c\",\"resources\":{"
+               "\"requests\":{\"cpu\":\"4\"}}}]}");
+    wait_a_minute(world);
+    expect(world, DEV, "\"monthlyRate\":7300.0");
+}
+
+static void pod_that_outlives_its_workload_is_charged_itself(void **state)
+{
+    struct world *world = *state;
+    create_deployment(world, "dev", 10);
+    wait_a_minute(world);
+    world_delete(world, world_ref("apps", "replicasets", "dev", "web"));
+    wait_a_minute(world);
+    expect(world, DEV, "\"monthlyRate\":7300.0");
+    world->now_ms += TT_HOUR_MS;
+    expect(world, DEV, "\"Pod/web\"");
+}
+
+static void stopped_workload_saves_the_price_of_its_template(void **state)
+{
+    struct world *world = *state;
+    create_deployment(world, "dev", 1);
+    set_status(world, world_ref("apps", "deployments", "dev", "web"), "{" STOPPED "}");
+    world_delete(world, world_ref("", "pods", "dev", "web"));
+    world_settle(world);
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SAVINGS, "\"cost\":0.000000000,\"baselineCost\":100.000000000");
 }
 
 static void forged_owner_reference_does_not_hide_a_pod(void **state)
 {
     struct world *world = *state;
-    char deployment[64], set[64];
-    create_deployment(world, "dev", 1);
-    world_create(world, "apps/v1", "ReplicaSet", "dev",
-                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
-                 "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
-                 "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}");
-    set_status(world, world_ref("apps", "replicasets", "dev", "web"), "{\"replicas\":1}");
-    copy_uid(world, world_ref("apps", "deployments", "dev", "web"), deployment);
-    copy_uid(world, world_ref("apps", "replicasets", "dev", "web"), set);
-    create_owned_pod(world, "covered", "ReplicaSet", set);
-    create_owned_pod(world, "wrong-uid", "ReplicaSet", deployment);
-    create_owned_pod(world, "wrong-kind", "Deployment", deployment);
-    create_owned_pod(world, "no-owner", "StatefulSet", set);
-    world_observe(world);
-    world->now_ms += 60000;
-    world_settle(world);
+    struct owner forged = create_deployment(world, "dev", 1);
+    forged.kind = "StatefulSet";
+    create_pod(world, "no-owner", &forged, 10, RUNNING);
+    copy_uid(world, world_ref("apps", "deployments", "dev", "web"), forged.uid);
+    forged.kind = "ReplicaSet";
+    create_pod(world, "wrong-uid", &forged, 10, RUNNING);
+    forged.kind = "Deployment";
+    create_pod(world, "wrong-kind", &forged, 10, RUNNING);
+    wait_a_minute(world);
     /* The Deployment and three pods: 31 cores. */
     expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":22630.0");
+}
+
+static void pod_cannot_be_charged_to_another_namespace(void **state)
+{
+    struct world *world = *state;
+    struct owner forged = create_deployment(world, "dev", 1);
+    forged.ns = "other";
+    create_pod(world, "p", &forged, 10, RUNNING);
+    wait_a_minute(world);
+    expect(world, DEV, "\"monthlyRate\":730.0");
+    expect(world, (struct tt_report_query){.ns = TT_STR("other")}, "\"monthlyRate\":7300.0");
 }
 
 static void set_impossible_owner(struct tt_object *pod)
@@ -383,7 +541,7 @@ static void set_impossible_owner(struct tt_object *pod)
 static void impossible_owner_name_does_not_hide_a_pod(void **state)
 {
     struct world *world = *state;
-    create_owned_pod(world, "p", "ReplicaSet", "u");
+    create_pod(world, "p", &(struct owner){"dev", "ReplicaSet", "u"}, 10, RUNNING);
     world_edit(world, world_ref("", "pods", "dev", "p"), set_impossible_owner);
     world_observe(world);
     world->now_ms += 60000;
@@ -405,15 +563,16 @@ static void crafted_owner_of_a_bound_does_not_overflow_an_account(void **state)
     tt_buf_c(&json, "\"}]},\"spec\":{\"targetRef\":{\"kind\":\"Deployment\",\"name\":\"web\"},"
                     "\"source\":\"Override\",\"min\":3}}");
     world_add(world, tt_arbiter_controller_new());
-    create_deployment(world, "dev", 1);
+    const struct owner set = create_deployment(world, "dev", 1);
     world_create(world, "cost.tutti.dev/v1", "ScalingBound", "dev", json.ptr);
     for (int hour = 0; hour < TT_LEDGER_SPANS_MAX; hour++) {
-        set_status(world, world_ref("apps", "deployments", "dev", "web"),
-                   hour % 2 == 0 ? "{\"replicas\":2}" : "{\"replicas\":3}");
+        char name[16];
+        snprintf(name, sizeof name, "p%d", hour);
+        create_pod(world, name, &set, 1, RUNNING);
         world_run(world);
         world->now_ms += TT_HOUR_MS;
     }
-    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":2190.0");
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":24090.0");
 }
 
 #define BOUND_OF_STACK                                                                             \
@@ -425,13 +584,14 @@ static void cycle_of_large_stacks_does_not_hide_a_workload(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref stack = world_ref(INFRA, "stacks", "dev", "s");
-    create_deployment(world, "dev", 1);
+    const struct owner set = create_deployment(world, "dev", 1);
     world_create(world, INFRA "/v1", "Stack", "dev",
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"resources\":[]}}");
     set_status(world, stack, "{" BOUND_OF_STACK "}");
     world_edit(world, stack, large_inflate);
     set_status(world, world_ref("apps", "deployments", "dev", "web"),
                "{\"replicas\":3," BOUND_OF_STACK "}");
+    create_pod(world, "second", &set, 2, RUNNING);
     world_run(world);
     world->now_ms += TT_HOUR_MS;
     expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":2190.0");
@@ -447,8 +607,10 @@ static void recreated_namespace_does_not_see_its_predecessor(void **state)
     world->now_ms += TT_HOUR_MS;
     /* The controller sees only the end result, so the predecessor's account is still open. */
     struct tt_pass *pass = world_pass(world);
-    const struct tt_object_ref refs[] = {ns, world_ref("apps", "deployments", "reused", "web")};
-    for (size_t i = 0; i < 2; i++) {
+    const struct tt_object_ref refs[] = {ns, world_ref("apps", "deployments", "reused", "web"),
+                                         world_ref("apps", "replicasets", "reused", "web"),
+                                         world_ref("", "pods", "reused", "web")};
+    for (size_t i = 0; i < sizeof refs / sizeof refs[0]; i++) {
         struct tt_view view;
         assert_int_equal(tt_pass_get(pass, &refs[i], &view, NULL), 0);
         assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
@@ -474,6 +636,11 @@ int main(void)
         TEST(unpriced_is_not_free),
         TEST(machine_without_a_provision_time_is_billed),
         TEST(failed_creation_is_billed_only_if_a_machine_may_run),
+        TEST(workload_is_charged_for_its_pods_and_not_its_template),
+        TEST(pod_is_charged_only_while_it_holds_its_requests),
+        TEST(pod_that_outlives_its_workload_is_charged_itself),
+        TEST(stopped_workload_saves_the_price_of_its_template),
+        TEST(pod_cannot_be_charged_to_another_namespace),
         TEST(forged_owner_reference_does_not_hide_a_pod),
         TEST(impossible_owner_name_does_not_hide_a_pod),
         TEST(crafted_owner_of_a_bound_does_not_overflow_an_account),
@@ -483,6 +650,9 @@ int main(void)
         TEST(allocation_adds_up_and_idle_is_never_negative),
         TEST(usage_beyond_the_request_is_charged_once),
         TEST(usage_of_sidecars_and_undeclared_containers_is_charged),
+        TEST(requests_raised_after_the_hour_do_not_hide_its_usage),
+        TEST(unused_cpu_does_not_pay_for_memory),
+        TEST(usage_is_charged_in_hours_that_fill_the_account),
         TEST(usage_without_requests_is_exported),
         TEST(server_that_is_a_node_is_billed_once),
         TEST(account_of_another_controller_closes_with_its_owner_and_expires),

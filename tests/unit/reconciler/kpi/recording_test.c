@@ -312,7 +312,11 @@ static void test_savings_come_from_the_ledger(void **state)
                  "\"sku\":\"big\",\"price\":1}]}}");
     declare(world, "Savings", "50%", 1);
     for (int64_t running = 1; running >= 0; running--) {
-        const struct tt_ledger_state now = {running, 1, TT_MONEY_ONE, true, TT_STR("Schedule/a")};
+        const struct tt_ledger_state now = {.running = running,
+                                            .baseline = 1,
+                                            .rate = TT_MONEY_ONE,
+                                            .is_priced = true,
+                                            .decision = TT_STR("Schedule/a")};
         struct tt_pass *pass = world_pass(world);
         assert_int_equal(tt_pass_ledger_record(pass, &target, &now, world->now_ms, NULL), TT_OK);
         world_commit(world, pass);
