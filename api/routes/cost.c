@@ -158,7 +158,7 @@ static int find_namespace(struct api_request *rq, struct tt_version *version,
 }
 
 static int add_accounts(struct tt_report *report, const struct tt_report_query *query,
-                        struct tt_version *version, struct tt_err *err)
+                        void *version, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
@@ -190,20 +190,20 @@ static int respond(struct api_request *rq, struct tt_version *version, struct tt
     }
     TT_AUTO(tt_prices) prices = api_prices_new(version);
     query.prices = prices;
-    TT_AUTO(tt_report) report = tt_report_new(&query);
-    r = add_accounts(report, &query, version, err);
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&out, OUTPUT_SIZE_MAX);
+    struct tt_report_output output = {.text = &out,
+                                      .is_focus = is_focus,
+                                      .account_id = tt_str_c(rq->worker->api->config.cluster_name)};
+    r = tt_report_render(&query, add_accounts, version, &output, err);
     if (r != TT_OK) {
         return r;
     }
-    TT_AUTO_BUF struct tt_buf out;
-    tt_buf_init(&out, OUTPUT_SIZE_MAX);
-    if (is_focus) {
-        tt_report_write_focus(report, tt_str_c(rq->worker->api->config.cluster_name), &out);
-    } else {
-        tt_report_write(report, &out);
-    }
-    if (!tt_buf_ok(&out)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the report is too large: select a shorter period");
+    for (size_t i = 0; i < output.summarized_count; i++) {
+        tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                      "the report is too large, so the namespace %s is summarized: select that "
+                      "namespace or a shorter period to list its targets",
+                      output.summarized[i]);
     }
     api_respond_typed(rq, 200, is_focus ? "text/csv" : "application/json", tt_buf_view(&out));
     return TT_OK;

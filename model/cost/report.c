@@ -16,9 +16,11 @@ enum {
     KEY_SIZE_MAX = 1024,
     POINTS_MAX = 402, /* more than the days of TT_LEDGER_RETENTION_MS */
     HOURLY_POINTS_MAX = 72,
+    ROW_SIZE = 512, /* of a group in the output, roughly, without its texts */
 };
 #define IDLE     "(idle)"
 #define OVERHEAD "(overhead)"
+#define SUMMARY  "(summarized)"
 
 struct group {
     const char *key; /* unique; orders groups by hour or day */
@@ -28,6 +30,12 @@ struct group {
     uint64_t hour; /* by hour or day: the first */
     struct tt_ledger_amounts sum;
     int64_t workload_cost; /* the part of sum.cost that is a share of the nodes */
+};
+
+/* The room that a namespace's groups take. */
+struct share {
+    char ns[TT_REPORT_NAMESPACE_SIZE];
+    size_t size;
 };
 
 struct tt_report {
@@ -41,6 +49,9 @@ struct tt_report {
     int64_t rate;
     uint64_t first_hour;                                /* with data */
     int64_t days[POINTS_MAX], hours[HOURLY_POINTS_MAX]; /* the series, the newest first */
+    struct share current, largest;         /* accounts arrive in the order of namespaces */
+    const struct tt_report_output *output; /* names the namespaces to summarize; NULL: none */
+    bool is_summarizing;                   /* the current namespace */
 };
 
 uint64_t tt_month_start_ms(uint64_t wall_ms)
@@ -98,14 +109,32 @@ void tt_report_range(const struct tt_report_query *query, struct tt_buf *ret_fro
 
 /* ---- Adding accounts ---- */
 
+/* Records the size of the current namespace, and continues with `ns`. */
+static void enter_namespace(struct tt_report *report, struct tt_str ns)
+{
+    /* Nodes have no namespace, and therefore no other report that could list them. */
+    if (report->current.size > report->largest.size && report->current.ns[0] != '\0' &&
+        !report->is_summarizing) {
+        report->largest = report->current;
+    }
+    snprintf(report->current.ns, sizeof report->current.ns, "%.*s", TT_STR_ARG(ns));
+    report->current.size = 0;
+    report->is_summarizing = false;
+    for (size_t i = 0; report->output != NULL && i < report->output->summarized_count; i++) {
+        report->is_summarizing |= tt_str_eq_c(ns, report->output->summarized[i]);
+    }
+}
+
 static const char *keep(struct tt_report *report, struct tt_str text)
 {
+    report->current.size += text.len;
     return text.len > 0 ? tt_arena_strndup(report->arena, text.ptr, text.len) : "";
 }
 
 /* Returns the group with the key report->key, whose name is `name`, or NULL at the size limit. */
 static struct group *group_new(struct tt_report *report, struct tt_str name)
 {
+    report->current.size += ROW_SIZE;
     struct group *group = tt_arena_alloc(report->arena, sizeof *group);
     struct group empty = {.key = keep(report, tt_buf_view(&report->key)),
                           .name = keep(report, name),
@@ -132,7 +161,9 @@ static size_t write_key(struct tt_report *report, const struct tt_ledger_target 
         tt_buf_c(key, OVERHEAD);
         return 0;
     }
-    if (query->by == TT_REPORT_BY_LABEL) {
+    if (report->is_summarizing && query->by != TT_REPORT_BY_NAMESPACE) {
+        value = TT_STR(SUMMARY);
+    } else if (query->by == TT_REPORT_BY_LABEL) {
         value = tt_json_str_of(yyjson_obj_getn(target->labels, query->label.ptr, query->label.len));
     } else if (query->by == TT_REPORT_BY_STACK) {
         value = target->stack;
@@ -167,7 +198,11 @@ static struct group *group_of(struct tt_report *report, const struct tt_ledger_t
     if (report->query->by == TT_REPORT_BY_DAY) {
         TT_AUTO_BUF struct tt_buf tags;
         tt_buf_init(&tags, TT_JSON_SIZE_MAX);
-        tt_json_write(&tags, target->labels);
+        if (target->labels != NULL) {
+            tt_json_write(&tags, target->labels);
+        } else {
+            tt_buf_c(&tags, "{}");
+        }
         group->kind = keep(report, target->kind);
         group->tags = keep(report, tt_buf_view(&tags));
     }
@@ -204,7 +239,12 @@ static bool add_to_group(struct tt_report *report, struct group *group, enum tt_
         group->workload_cost =
             tt_money_add(group->workload_cost, tt_money_scale(span->each.cost, (int64_t)count, 1));
     }
-    if (span->decision.len > 0 && !tt_str_eq_c(span->decision, group->decision)) {
+    if (span->decision.len == 0 || report->query->by < TT_REPORT_BY_TARGET) {
+        return true; /* only the groups of targets show a decision */
+    }
+    if (report->is_summarizing) {
+        group->decision = SUMMARY;
+    } else if (!tt_str_eq_c(span->decision, group->decision)) {
         const char *decision = keep(report, span->decision);
         group->decision = decision != NULL ? decision : "";
         return decision != NULL;
@@ -218,12 +258,13 @@ static bool add_span(struct tt_report *report, const struct tt_ledger_target *ta
     enum tt_report_by by = report->query->by;
     uint64_t from = tt_u64_max(span->hour, report->from_hour);
     uint64_t to = tt_u64_min(span->hour + span->hour_count, report->to_hour);
+    bool is_hourly = by == TT_REPORT_BY_HOUR && !report->is_summarizing;
     for (uint64_t hour = from, count; hour < to; hour += count) {
-        count = by == TT_REPORT_BY_HOUR ? 1 : tt_u64_min(to - hour, 24 - hour % 24);
+        count = is_hourly ? 1 : tt_u64_min(to - hour, 24 - hour % 24);
         if (!report->is_allocating || target->class != TT_COST_WORKLOAD) {
             add_to_totals(report, span, hour, count);
         }
-        uint64_t first = by == TT_REPORT_BY_HOUR ? hour : hour - hour % 24;
+        uint64_t first = is_hourly ? hour : hour - hour % 24;
         if (by >= TT_REPORT_BY_HOUR &&
             !add_to_group(report, group_of(report, target, first), target->class, span, count)) {
             return false;
@@ -272,6 +313,14 @@ int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *er
     if (!report->is_allocating || account.target.class != TT_COST_WORKLOAD) {
         report->rate = tt_money_add(report->rate,
                                     tt_money_scale(account.state.rate, account.state.running, 1));
+    }
+    if (!tt_str_eq_c(account.target.ns, report->current.ns)) {
+        enter_namespace(report, account.target.ns);
+    }
+    if (report->is_summarizing) {
+        account.target.kind = tt_str_c(tt_cost_class_name(account.target.class));
+        account.target.name = TT_STR(SUMMARY);
+        account.target.labels = NULL;
     }
     tt_ledger_accrue(&account, report->query->now_ms);
     for (size_t i = 0; i < account.span_count; i++) {
@@ -561,5 +610,47 @@ void tt_report_write_focus(const struct tt_report *report, struct tt_str account
         snprintf(c.id, sizeof c.id, "%s/%s", group->ns, group->name);
         snprintf(c.price_id, sizeof c.price_id, "%s@%s", group->kind, c.price);
         write_columns(group, &c, false, out);
+    }
+}
+
+/* ---- Rendering ---- */
+
+static int write_output(struct tt_report *report, const struct tt_report_output *output,
+                        struct tt_err *err)
+{
+    tt_buf_reset(output->text);
+    if (output->is_focus) {
+        tt_report_write_focus(report, output->account_id, output->text);
+    } else {
+        tt_report_write(report, output->text);
+    }
+    return tt_buf_ok(output->text)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the report is too large: select a shorter period");
+}
+
+int tt_report_render(const struct tt_report_query *query,
+                     int (*add_accounts)(struct tt_report *report,
+                                         const struct tt_report_query *query, void *ctx,
+                                         struct tt_err *err),
+                     void *ctx, struct tt_report_output *output, struct tt_err *err)
+{
+    for (;;) {
+        TT_AUTO(tt_report) report = tt_report_new(query);
+        report->output = output;
+        int r = add_accounts(report, query, ctx, err);
+        if (r == TT_OK) {
+            r = write_output(report, output, err);
+        }
+        enter_namespace(report, TT_STR(""));
+        if (r != TT_ETOOLARGE || query->ns.len > 0 || report->largest.size == 0 ||
+            output->summarized_count == TT_REPORT_SUMMARIZED_MAX) {
+            return r;
+        }
+        memcpy(output->summarized[output->summarized_count++], report->largest.ns,
+               sizeof report->largest.ns);
+        if (err != NULL) {
+            tt_err_init(err);
+        }
     }
 }

@@ -60,6 +60,24 @@ void tt_report_write(struct tt_report *report, struct tt_buf *out);
 void tt_report_write_focus(const struct tt_report *report, struct tt_str account_id,
                            struct tt_buf *out);
 
+enum { TT_REPORT_SUMMARIZED_MAX = 4, TT_REPORT_NAMESPACE_SIZE = 64 };
+struct tt_report_output {
+    struct tt_buf *text; /* borrowed; its limit is that of the report */
+    bool is_focus;
+    struct tt_str account_id;                                            /* for FOCUS */
+    char summarized[TT_REPORT_SUMMARIZED_MAX][TT_REPORT_NAMESPACE_SIZE]; /* a result */
+    size_t summarized_count;                                             /* initially 0 */
+};
+/* Writes a report to output->text. `add_accounts` passes the rows in tt_report_range to
+ * tt_report_add, in key order. If a report on the whole cluster is too large, builds it again with
+ * the targets of its largest namespace in one group per class and day, so that one tenant cannot
+ * make it fail. Returns TT_ETOOLARGE if TT_REPORT_SUMMARIZED_MAX namespaces are not enough. */
+int tt_report_render(const struct tt_report_query *query,
+                     int (*add_accounts)(struct tt_report *report,
+                                         const struct tt_report_query *query, void *ctx,
+                                         struct tt_err *err),
+                     void *ctx, struct tt_report_output *output, struct tt_err *err) TT_MUST_USE;
+
 /* Returns the start of the calendar month (UTC) that contains `wall_ms`. */
 uint64_t tt_month_start_ms(uint64_t wall_ms);
 uint64_t tt_month_end_ms(uint64_t wall_ms);
