@@ -3,9 +3,10 @@
  * evaluated again in that state. Each report is rebuilt, so it cannot keep the result of an
  * object or a policy that no longer exists.
  *
- * Limits: once the findings exceed FINDINGS_SIZE_MAX, further violations have no message. Once the
- * unusually expensive objects of a namespace have used NAMESPACE_STEPS_MAX, its other objects are
- * left to the next scan, so that one tenant cannot delay the reports of the others.
+ * Limits: once the messages exceed MESSAGES_SIZE_MAX, or those of a namespace a quarter of it,
+ * further violations have no message. Once the unusually expensive objects of a namespace have used
+ * NAMESPACE_STEPS_MAX, its other objects are left to the next scan, so that one tenant cannot delay
+ * the reports of the others.
  *
  * Failure: an object that is not evaluated has the result "error". */
 #include "api/compliance/scan.h"
@@ -31,11 +32,18 @@ enum {
     MESSAGE_SIZE_MAX = 1024,
     OWNER_SIZE_MAX = 256,
     VIOLATIONS_MAX = 256, /* per object */
-    FINDINGS_SIZE_MAX = 128 << 20,
+    MESSAGES_SIZE_MAX = 128 << 20,
+    NAMESPACE_MESSAGES_SIZE_MAX = MESSAGES_SIZE_MAX / 4,
     OBJECT_STEPS_FREE = 5000, /* of expressions; an ordinary object needs fewer */
     NAMESPACE_STEPS_MAX = 10000000,
     BYTES_PER_STEP = 16,
     OBJECTS_PER_YIELD = 32, /* about 0.3 ms */
+};
+
+/* What a namespace has used in this scan. */
+struct spent {
+    uint64_t steps; /* beyond the free ones */
+    size_t messages_size;
 };
 
 struct scan {
@@ -45,13 +53,14 @@ struct scan {
     const struct tt_compliance_report *reusable; /* NULL if the rules have changed */
     struct tt_arena *arena;                      /* for one object */
     size_t capacity;                             /* of report->findings */
-    size_t size;                                 /* of the findings */
+    size_t messages_size;                        /* of the findings */
     const struct tt_kind *kind;                  /* being visited */
     uint32_t first_binding;                      /* the first scanned one that names the kind */
     struct tt_str ns;                            /* of the latest object */
     const struct tt_item *ns_item;               /* NULL if there is none */
     struct tt_str param_name;                    /* being hashed; empty: all objects */
-    struct tt_map *spent;                        /* namespace → steps beyond the free ones */
+    struct tt_map *spent;                        /* namespace → struct spent */
+    struct spent *ns_spent;                      /* of `ns` */
     uint64_t steps;                              /* of the object being evaluated */
     bool is_observed;                            /* the state being evaluated */
     size_t violation_count;
@@ -110,8 +119,9 @@ static void add_finding(struct scan *scan, struct tt_compliance_finding *finding
     }
     atomic_fetch_add(&finding->refs, 1);
     report->findings[report->count++] = finding;
-    scan->size += finding->size;
     for (size_t i = 0; i < finding->count; i++) {
+        scan->messages_size += finding->violations[i].message.len;
+        scan->ns_spent->messages_size += finding->violations[i].message.len;
         report->bindings[finding->violations[i].binding].counts[finding->violations[i].result]++;
     }
 }
@@ -369,7 +379,8 @@ static struct tt_compliance_finding *finding_new(struct scan *scan, struct tt_st
         head.size += texts[i]->len;
     }
     for (size_t i = 0; i < head.count; i++) {
-        if (scan->size > FINDINGS_SIZE_MAX) {
+        if (scan->messages_size > MESSAGES_SIZE_MAX ||
+            scan->ns_spent->messages_size > NAMESPACE_MESSAGES_SIZE_MAX) {
             scan->violations[i].message = TT_STR("");
         }
         head.size += scan->violations[i].message.len;
@@ -478,8 +489,7 @@ static void add_unevaluated(struct scan *scan, const struct tt_item *item, const
 static void evaluate_fairly(struct scan *scan, const struct tt_item *item,
                             const struct tt_object_ref *ref)
 {
-    uint64_t *spent = tt_map_get(scan->spent, ref->ns);
-    if (spent != NULL && *spent > NAMESPACE_STEPS_MAX) {
+    if (scan->ns_spent->steps > NAMESPACE_STEPS_MAX) {
         add_unevaluated(scan, item,
                         "not scanned yet, because other objects in its namespace are expensive to "
                         "check: retry later",
@@ -499,15 +509,9 @@ static void evaluate_fairly(struct scan *scan, const struct tt_item *item,
     if (evaluated != TT_OK) {
         add_unevaluated(scan, item, "not scanned: the object is too large or unreadable", false);
     }
-    if (scan->steps <= OBJECT_STEPS_FREE) {
-        return;
+    if (scan->steps > OBJECT_STEPS_FREE) {
+        scan->ns_spent->steps += scan->steps - OBJECT_STEPS_FREE;
     }
-    if (spent == NULL) {
-        spent = tt_xcalloc(1, sizeof *spent);
-        int r = tt_map_set(scan->spent, ref->ns, spent, NULL);
-        TT_ASSERT(r == TT_OK); /* a store cannot hold that many namespaces */
-    }
-    *spent += scan->steps - OBJECT_STEPS_FREE;
 }
 
 static void find_namespace(struct scan *scan, struct tt_str ns)
@@ -516,6 +520,12 @@ static void find_namespace(struct scan *scan, struct tt_str ns)
     int size = snprintf(key, sizeof key, "o/core/namespaces//%.*s", TT_STR_ARG(ns));
     scan->ns = ns;
     scan->ns_item = tt_version_get(scan->input->version, tt_str(key, (size_t)size));
+    scan->ns_spent = tt_map_get(scan->spent, ns);
+    if (scan->ns_spent == NULL) {
+        scan->ns_spent = tt_xcalloc(1, sizeof *scan->ns_spent);
+        int r = tt_map_set(scan->spent, ns, scan->ns_spent, NULL);
+        TT_ASSERT(r == TT_OK); /* a store cannot hold that many namespaces */
+    }
 }
 
 static struct tt_compliance_finding *find_finding(const struct tt_compliance_report *report,
@@ -598,6 +608,7 @@ int tt_compliance_scan(const struct tt_compliance_input *input,
         scan.reusable = old;
     }
     scan.spent = tt_map_new(UINT32_MAX, tt_free);
+    find_namespace(&scan, TT_STR(""));
     r = visit_kinds(&scan, err);
     tt_map_free(scan.spent);
     if (r == TT_OK) {

@@ -7,6 +7,7 @@
 #include "api/compliance/baseline.h"
 #include "api/compliance/scanner.h"
 #include "api/routes/features.h"
+#include "api/routes/objects/list_token.h"
 #include "api/serve/dialect.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
@@ -19,8 +20,11 @@
 enum {
     OUTPUT_SIZE_MAX = 60 << 20,
     WAIT_MS = 25000,
-    LIMIT_DEFAULT = 1000, /* listed violations */
-    OWNERS_MAX = 10000,   /* further owners are not summarized */
+    LIMIT_DEFAULT = 1000,        /* listed violations */
+    OWNERS_MAX = 10000,          /* further owners are not summarized */
+    NAMESPACE_OWNERS_MAX = 1000, /* that one namespace adds to the summary of the cluster */
+    PAGE_SIZE_MAX = 4 << 20,     /* of findings; JSON escapes can take six times as much */
+    RESULT_SIZE = 1024,          /* of a result in a Report, without the texts of its finding */
 };
 
 struct reader {
@@ -123,7 +127,8 @@ static void write_properties(struct tt_json_writer *w, const struct reader *read
 static int respond_buffer(struct api_request *rq, const struct tt_buf *out, struct tt_err *err)
 {
     if (!tt_buf_ok(out)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the report is too large: select a namespace");
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the report is too large: select a namespace or set a limit");
     }
     api_respond_json(rq, 200, tt_buf_view(out));
     return TT_OK;
@@ -175,16 +180,36 @@ struct totals {
     uint64_t all[TT_COMPLIANCE_RESULTS];
     uint64_t (*bindings)[TT_COMPLIANCE_RESULTS]; /* parallel to the report's */
     struct tt_map *owners;                       /* name → TT_COMPLIANCE_RESULTS counts */
+    struct tt_map *added; /* namespace → number of owners that it has added; NULL: no limit */
     uint64_t count;
 };
 
-static void count_violation(struct totals *totals, struct tt_str owner,
+/* Reserves a place for the finding's owner, so that one namespace cannot take all of them. */
+static bool reserve_owner(struct totals *totals, const struct tt_compliance_finding *finding)
+{
+    if (tt_map_count(totals->owners) == OWNERS_MAX) {
+        return false;
+    }
+    if (totals->added == NULL) {
+        return true;
+    }
+    struct tt_str ns = ref_of(finding).ns;
+    size_t *added = tt_map_get(totals->added, ns);
+    if (added == NULL) {
+        added = tt_xcalloc(1, sizeof *added);
+        int r = tt_map_set(totals->added, ns, added, NULL);
+        TT_ASSERT(r == TT_OK); /* each entry has added an owner */
+    }
+    return ++*added <= NAMESPACE_OWNERS_MAX;
+}
+
+static void count_violation(struct totals *totals, const struct tt_compliance_finding *finding,
                             const struct tt_compliance_violation *violation)
 {
-    uint64_t *counts = tt_map_get(totals->owners, owner);
-    if (counts == NULL && tt_map_count(totals->owners) < OWNERS_MAX) {
+    uint64_t *counts = tt_map_get(totals->owners, finding->owner);
+    if (counts == NULL && reserve_owner(totals, finding)) {
         counts = tt_xcalloc(TT_COMPLIANCE_RESULTS, sizeof *counts);
-        int r = tt_map_set(totals->owners, owner, counts, NULL);
+        int r = tt_map_set(totals->owners, finding->owner, counts, NULL);
         TT_ASSERT(r == TT_OK);
     }
     if (counts != NULL) {
@@ -212,7 +237,7 @@ static void write_violations(struct tt_json_writer *w, struct reader *reader, st
             if (!passes(reader->policy, report->bindings[finding->violations[k].binding].policy)) {
                 continue;
             }
-            count_violation(totals, finding->owner, &finding->violations[k]);
+            count_violation(totals, finding, &finding->violations[k]);
             if (totals->count <= reader->limit) {
                 tt_json_object(w, NULL);
                 write_reference(w, "object", finding);
@@ -277,7 +302,8 @@ static int respond_summary(struct reader *reader, struct tt_err *err)
 {
     struct totals totals = {
         .bindings = tt_xcalloc(reader->report->binding_count + 1, sizeof *totals.bindings),
-        .owners = tt_map_new(OWNERS_MAX, tt_free)};
+        .owners = tt_map_new(OWNERS_MAX, tt_free),
+        .added = reader->ns.len == 0 ? tt_map_new(OWNERS_MAX, tt_free) : NULL};
     TT_AUTO_BUF struct tt_buf out;
     struct tt_json_writer w;
     tt_buf_init(&out, OUTPUT_SIZE_MAX);
@@ -293,6 +319,7 @@ static int respond_summary(struct reader *reader, struct tt_err *err)
     tt_json_object_end(&w);
     tt_free(totals.bindings);
     tt_map_free(totals.owners);
+    tt_map_free(totals.added);
     if (policy_count == 0 && reader->policy.len > 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "no bound ValidatingAdmissionPolicy is named \"%.*s\"",
                        TT_STR_ARG(tt_utf8_head(reader->policy, 253)));
@@ -450,26 +477,75 @@ static int append_report(struct api_request *rq, struct tt_table_row *row, struc
     return r;
 }
 
+/* The findings of one response to a list request. */
+struct page {
+    size_t first, end;   /* indexes in the report */
+    struct tt_str token; /* continues at `end`; empty on the last page */
+};
+
+/* Selects the page that `limit` and `continue` request. Each page is from the newest scan. */
+static int find_page(const struct reader *reader, struct page *ret_page, struct tt_err *err)
+{
+    const struct api_request *rq = reader->rq;
+    const struct tt_compliance_report *report = reader->report;
+    struct api_list_token token = {.key = TT_STR("o/")};
+    int r = rq->query.continue_token.len > 0
+                ? api_list_token_decode(rq->arena, rq->query.continue_token, token.key, &token, err)
+                : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    *ret_page = (struct page){tt_compliance_report_seek(report, token.key), report->count, {0}};
+    uint64_t count = 0, size = 0;
+    for (size_t i = ret_page->first; rq->query.limit > 0 && i < report->count; i++) {
+        const struct tt_compliance_finding *finding = report->findings[i];
+        if (!is_in_scope(rq, finding)) {
+            continue;
+        }
+        if (count++ == rq->query.limit || size > PAGE_SIZE_MAX) {
+            ret_page->end = i;
+            return api_list_token_encode(rq->arena, &(struct api_list_token){.key = finding->key},
+                                         TT_STR("o/"), &ret_page->token, err);
+        }
+        size += finding->size +
+                finding->count * (RESULT_SIZE + finding->owner.len + finding->stack.len);
+    }
+    return TT_OK;
+}
+
+static void begin_list(const struct api_request *rq, struct tt_str token, struct tt_buf *list)
+{
+    if (rq->format == API_FORMAT_TABLE) {
+        const struct tt_table_list_meta meta = {.continue_token = token,
+                                                .is_beta = rq->is_beta_table};
+        tt_table_begin(list, rq->kind, &meta, true);
+        return;
+    }
+    bool is_metadata = rq->format == API_FORMAT_METADATA;
+    struct tt_str kind = is_metadata ? TT_STR("PartialObjectMetadata") : rq->kind->kind;
+    tt_buf_printf(list, "{\"kind\":\"%.*sList\",\"apiVersion\":\"%s\",\"metadata\":{",
+                  TT_STR_ARG(kind), is_metadata ? "meta.k8s.io/v1" : GROUP "/v1alpha1");
+    if (token.len > 0) {
+        tt_buf_printf(list, "\"continue\":\"%.*s\"", TT_STR_ARG(token)); /* base64url */
+    }
+    tt_buf_c(list, "},\"items\":[");
+}
+
 static int respond_list(struct reader *reader, struct tt_err *err)
 {
     struct api_request *rq = reader->rq;
     struct tt_table_row row = {.first = true};
+    struct page page;
+    int r = find_page(reader, &page, err);
+    if (r != TT_OK) {
+        return r;
+    }
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO_BUF struct tt_buf list;
     tt_buf_init(&text, OUTPUT_SIZE_MAX);
     tt_buf_init(&list, OUTPUT_SIZE_MAX);
-    if (rq->format == API_FORMAT_TABLE) {
-        tt_table_begin(&list, rq->kind,
-                       &(const struct tt_table_list_meta){.is_beta = rq->is_beta_table}, true);
-    } else {
-        bool is_metadata = rq->format == API_FORMAT_METADATA;
-        struct tt_str kind = is_metadata ? TT_STR("PartialObjectMetadata") : rq->kind->kind;
-        tt_buf_printf(&list,
-                      "{\"kind\":\"%.*sList\",\"apiVersion\":\"%s\",\"metadata\":{},\"items\":[",
-                      TT_STR_ARG(kind), is_metadata ? "meta.k8s.io/v1" : GROUP "/v1alpha1");
-    }
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && tt_buf_ok(&list) && i < reader->report->count; i++) {
+    begin_list(rq, page.token, &list);
+    for (size_t i = page.first; r == TT_OK && tt_buf_ok(&list) && i < page.end; i++) {
         if (is_in_scope(rq, reader->report->findings[i])) {
             row.splice = write_report(&text, reader, reader->report->findings[i]);
             row.stored = tt_buf_view(&text);

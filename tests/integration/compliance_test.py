@@ -204,6 +204,30 @@ class Compliance(AwsTest):
         self.assertEqual(wait_for("deferred objects", rescan), {"error"})
         wait_for("the remaining objects", lambda: not self.violations())
 
+    def test_one_namespace_does_not_displace_others_from_cluster_reports(self):
+        self.namespace("many")
+        with self.cluster.client() as client:
+            for i in range(1010):
+                labels = {"scanned": "yes", "owner": f"many-{i}"}
+                client.call("POST", self.maps, {"metadata": {"name": f"m{i}", "labels": labels}})
+        self.policy("many", "false")
+
+        def count_owners(query):
+            owners = self.call("GET", f"/tutti/v1/compliance?policy=many&{query}")["owners"]
+            return len(owners)
+
+        self.assertEqual((count_owners(""), count_owners("namespace=many")), (1000, 1010))
+        path, names, token = "/apis/openreports.io/v1alpha1/reports", [], ""
+        while token is not None:
+            page = self.call("GET", f"{path}?limit=400&continue={token}")
+            self.assertLessEqual(len(page["items"]), 400)
+            names += [one["scope"]["name"] for one in page["items"]
+                      if one["metadata"]["namespace"] == "many"]  # fmt: skip
+            token = page["metadata"].get("continue")
+        self.assertEqual(names, sorted(f"m{i}" for i in range(1010)))
+        self.assertEqual(self.cluster.ctl("get", "reports", "-n", "many").count("ConfigMap"), 1010)
+        self.call("GET", f"{path}?limit=1&continue=x", codes=(400,))
+
     def test_an_exception_applies_until_it_expires(self):
         self.namespace("excepted")
         self.config_map("legacy")

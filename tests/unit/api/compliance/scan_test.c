@@ -18,43 +18,65 @@ static bool is_quarantined(const struct tt_compliance_guard *guard, struct tt_st
     return false;
 }
 
-/* Scans one Event with a policy that names `group` and rejects the text "bad" in `field`. Returns
- * the number of violations. */
-static uint64_t count_failures(const char *group, const char *match_policy, const char *field)
+/* Binds a policy for the Events of `group`, with the JSON list items `validations`. */
+static void put_policy(struct store_fixture *fixture, const char *group, const char *match_policy,
+                       const char *validations)
 {
-    struct store_fixture fixture;
-    store_fixture_init(&fixture);
     TT_AUTO_FREE char *policy = tt_xasprintf(
         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"matchPolicy\":\"%s\","
         "\"resourceRules\":[{\"apiGroups\":[\"%s\"],\"apiVersions\":[\"v1\"],\"operations\":["
-        "\"CREATE\"],\"resources\":[\"events\"]}]},"
-        "\"validations\":[{\"expression\":\"object.%s != 'bad'\"}]}}",
-        match_policy, group, field);
-    (void)store_fixture_put(&fixture, POLICIES "ies//p", policy);
-    (void)store_fixture_put(&fixture, POLICIES "ybindings//p",
+        "\"CREATE\"],\"resources\":[\"events\"]}]},\"validations\":[%s]}}",
+        match_policy, group, validations);
+    (void)store_fixture_put(fixture, POLICIES "ies//p", policy);
+    (void)store_fixture_put(fixture, POLICIES "ybindings//p",
                             "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\","
                             "\"validationActions\":[\"Deny\"]}}");
-    (void)store_fixture_put(&fixture, "o/core/events/shop/e",
-                            "{\"apiVersion\":\"v1\",\"kind\":\"Event\",\"metadata\":{\"name\":"
-                            "\"e\",\"namespace\":\"shop\"},\"message\":\"bad\"}");
+}
+
+static void put_event(struct store_fixture *fixture, const char *ns, int number)
+{
+    TT_AUTO_FREE char *key = tt_xasprintf("o/core/events/%s/e%d", ns, number);
+    TT_AUTO_FREE char *event =
+        tt_xasprintf("{\"apiVersion\":\"v1\",\"kind\":\"Event\",\"metadata\":{\"name\":\"e%d\","
+                     "\"namespace\":\"%s\"},\"message\":\"bad\"}",
+                     number, ns);
+    (void)store_fixture_put(fixture, key, event);
+}
+
+/* Scans the fixture's store, frees it, and returns the report. */
+static struct tt_compliance_report *scan(struct store_fixture *fixture)
+{
     TT_AUTO(tt_registry) registry = NULL;
     assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
     TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
     struct tt_webhooks policies = {0};
     const atomic_bool is_cancelled = false;
     const struct tt_compliance_guard guard = {.is_quarantined = is_quarantined};
-    const struct tt_compliance_input input = {.version = tt_store_version(fixture.store),
+    const struct tt_compliance_input input = {.version = tt_store_version(fixture->store),
                                               .kinds = kinds,
                                               .policies = &policies,
                                               .is_cancelled = &is_cancelled,
                                               .guard = &guard};
-    TT_AUTO(tt_compliance_report) report = NULL;
+    struct tt_compliance_report *report = NULL;
     assert_int_equal(tt_compliance_scan(&input, &report, NULL), TT_OK);
-    assert_int_equal(report->binding_count, 1);
-    assert_int_equal(report->bindings[0].counts[TT_COMPLIANCE_FAIL], report->count);
     tt_webhooks_fini(&policies);
     tt_version_unref(input.version);
-    store_fixture_fini(&fixture);
+    store_fixture_fini(fixture);
+    return report;
+}
+
+/* Scans one Event with a policy that names `group` and rejects the text "bad" in `field`. Returns
+ * the number of violations. */
+static uint64_t count_failures(const char *group, const char *match_policy, const char *field)
+{
+    struct store_fixture fixture;
+    store_fixture_init(&fixture);
+    TT_AUTO_FREE char *validation = tt_xasprintf("{\"expression\":\"object.%s != 'bad'\"}", field);
+    put_policy(&fixture, group, match_policy, validation);
+    put_event(&fixture, "shop", 0);
+    TT_AUTO(tt_compliance_report) report = scan(&fixture);
+    assert_int_equal(report->binding_count, 1);
+    assert_int_equal(report->bindings[0].counts[TT_COMPLIANCE_FAIL], report->count);
     return report->count;
 }
 
@@ -66,8 +88,34 @@ static void events_match_a_rule_for_either_group(void **state)
     assert_int_equal(count_failures("events.k8s.io", "Exact", "note"), 0);
 }
 
+/* The violations in "noisy" have 130 MiB of messages. */
+static void one_namespace_does_not_displace_the_messages_of_others(void **state)
+{
+    (void)state;
+    struct store_fixture fixture;
+    store_fixture_init(&fixture);
+    TT_AUTO_BUF struct tt_buf validations;
+    tt_buf_init(&validations, 1 << 20);
+    for (int i = 0; i < 256; i++) {
+        tt_buf_printf(&validations, "%s{\"expression\":\"false\",\"message\":\"%01024d\"}",
+                      i > 0 ? "," : "", i);
+    }
+    put_policy(&fixture, "", "Exact", validations.ptr);
+    for (int i = 0; i < 520; i++) {
+        put_event(&fixture, "noisy", i);
+    }
+    put_event(&fixture, "shop", 0);
+    TT_AUTO(tt_compliance_report) report = scan(&fixture);
+    assert_int_equal(report->count, 521);
+    assert_int_equal(report->findings[519]->violations[0].message.len, 0);
+    assert_int_equal(report->findings[520]->violations[0].message.len, 1024);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(events_match_a_rule_for_either_group)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(events_match_a_rule_for_either_group),
+        cmocka_unit_test(one_namespace_does_not_displace_the_messages_of_others),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
