@@ -63,6 +63,21 @@ class MalformedBodies(ApiTest):
         unknown = {"kind": "DeleteOptions", "apiVersion": "apps/v1", "notKnownYet": 1}
         self.assertEqual(self.call("DELETE", path, unknown).code, 200)
 
+    def test_existing_finalizer_is_the_default_propagation_policy(self):
+        for finalizer in ("orphan", "foregroundDeletion"):
+            for name, query, options, kept in (
+                ("none", "", None, [finalizer]),
+                ("query", "?propagationPolicy=Background", None, None),
+                ("body", "", {"propagationPolicy": "Background"}, None),
+                ("legacy", "", {"orphanDependents": False}, None),
+            ):
+                name = f"{finalizer.lower()}-{name}"
+                body = {"metadata": {"name": name, "finalizers": [finalizer]}}
+                self.call("POST", CONFIGMAPS, body)
+                response = self.call("DELETE", f"{CONFIGMAPS}/{name}{query}", options)
+                self.assertEqual(response.code, 200, response.text)
+                self.assertEqual(response.json.get("metadata", {}).get("finalizers"), kept, name)
+
     def test_disruption_budget_above_100_percent_is_rejected(self):
         path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets?dryRun=All"
         for field in ("minAvailable", "maxUnavailable"):
@@ -83,7 +98,7 @@ class MalformedBodies(ApiTest):
             ("null", "Scale"),
             ({**good, "kind": "Pod"}, "expected kind (Scale)"),
             ({**good, "metadata": {"name": "other"}}, "other"),
-            ({**good, "metadata": {"name": "scaled", "namespace": "other"}}, "other"),
+            ({**good, "metadata": {"name": "scaled", "namespace": "other"}}, "namespace"),
             ({**name, "spec": {"replicas": "1"}}, "spec.replicas"),
             ({**name, "spec": {"replicas": 1 << 31}}, "spec.replicas"),
             ({**name, "spec": []}, "spec"),
@@ -118,6 +133,29 @@ class MalformedBodies(ApiTest):
         self.assertEqual(len(response.json["details"]["causes"]), len(keys))
         self.assertTrue(response.json["message"].endswith("]"))
 
+    def test_binding_of_another_pod_is_rejected(self):
+        pods = "/api/v1/namespaces/default/pods"
+        spec = {"containers": [{"name": "c", "image": "x"}]}
+        response = self.call("POST", pods, {"metadata": {"name": "bound"}, "spec": spec})
+        self.assertEqual(response.code, 201)
+
+        def bind(**metadata):
+            body = {"metadata": metadata, "target": {"name": "n1"}}
+            return self.call("POST", pods + "/bound/binding", body)
+
+        self.rejected(bind(name="other"), 400, "BadRequest")
+        self.rejected(bind(name="bound", namespace="other"), 400, "BadRequest", "namespace")
+        self.assertEqual(bind(name="bound", namespace="default").code, 201)
+
+    def test_token_request_for_another_service_account_is_rejected(self):
+        def request(**metadata):
+            path = "/api/v1/namespaces/default/serviceaccounts/absent/token"
+            return self.call("POST", path, {"metadata": metadata})
+
+        self.rejected(request(name="other"), 422, "Invalid", "metadata.name")
+        self.rejected(request(namespace="other"), 400, "BadRequest", "namespace")
+        self.rejected(request(name="absent", namespace="default"), 404, "NotFound")
+
     def test_eviction_of_another_pod_is_rejected(self):
         pods = "/api/v1/namespaces/default/pods"
         spec = {"containers": [{"name": "c", "image": "x"}]}
@@ -128,6 +166,7 @@ class MalformedBodies(ApiTest):
             [],
             {"kind": "Pod"},
             {"metadata": {"name": "other"}},
+            {"metadata": {"name": "evicted", "namespace": "other"}},
             {"deleteOptions": {"dryRun": "All"}},
         ):
             self.rejected(self.call("POST", path, body), 400, "BadRequest")
