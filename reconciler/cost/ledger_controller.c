@@ -360,7 +360,8 @@ static bool find_source(const struct entry *entry, struct tt_scaling_bound *boun
 }
 
 /* Sets the baseline and the decision. A decision lasts until the target has returned to its own
- * count, so that the baseline has no gap while it starts. */
+ * count, so that the baseline has no gap while it starts. A workload has returned once its pods
+ * exist, because a pod that finds no node is not a saving. */
 static void set_baseline(struct entry *entry, const struct tt_ledger_state *before)
 {
     struct tt_ledger_state *state = &entry->state;

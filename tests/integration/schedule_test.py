@@ -490,7 +490,9 @@ class Failover(unittest.TestCase):
         self.assertEqual([row["start"][11:16] for row in rows], [local(i) for i in range(6)])
         for row, running_s in zip(rows, (3600, 3600, 0, 0, 3600, 1800)):
             self.assertAlmostEqual(row["runningSeconds"], running_s, delta=slack_s, msg=rows)
-        self.assertEqual([row["baselineSeconds"] for row in rows[1:5]], [3600] * 4)
+        self.assertEqual([row["baselineSeconds"] for row in rows[1:4]], [3600] * 3)
+        # The restarted pod has no baseline while it waits for a node.
+        self.assertAlmostEqual(rows[4]["baselineSeconds"], 3600, delta=slack_s)
         bounds = cluster.call("GET", f"/apis/{COST}/namespaces/default/scalingbounds")
         self.assertEqual(len(bounds["items"]), 1)
         cluster.wait_equal()
