@@ -197,11 +197,11 @@ int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
  * other permission, nor deletion protection. Makes the commit conditional on what it read. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* Adds the deletion of an existing object with background propagation and without admission:
- * removes it or marks it for deletion (model/object/deletion.h). A negative grace_seconds selects
- * its default. A protected object is not deleted: the result is TT_OK, with a warning Event and a
- * requeue. An object that cannot be decrypted is removed regardless of finalizers and
- * protection. */
+/* Adds the deletion of an existing object without admission: removes it or marks it for deletion
+ * (model/object/deletion.h). Follows its orphan or foregroundDeletion finalizer, and otherwise uses
+ * background propagation. A negative grace_seconds selects its default. A protected object is not
+ * deleted: the result is TT_OK, with a warning Event and a requeue. An object that cannot be
+ * decrypted is removed regardless of finalizers and protection. */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
 /* Adds the removal of an existing object to the pass, regardless of finalizers and grace period.
