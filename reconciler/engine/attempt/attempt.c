@@ -8,14 +8,6 @@
 
 enum { ARENA_CHUNK = 16 << 10 };
 
-/* The state of a pass before an attempt. */
-struct savepoint {
-    struct tt_arena *arena;
-    struct tt_pass_read *reads;
-    size_t write_count, relied_count, event_count, side_write_count;
-    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
-};
-
 /* Moves *text to the arena. Returns false if the arena is full. */
 static bool keep(struct tt_arena *arena, struct tt_str *text)
 {
@@ -24,14 +16,14 @@ static bool keep(struct tt_arena *arena, struct tt_str *text)
     return copy != NULL;
 }
 
-static void restore_side_writes(struct tt_pass *pass, const struct savepoint *before)
+static void restore_side_writes(struct tt_pass *pass, const struct tt_pass_savepoint *before)
 {
     pass->side_write_count = before->side_write_count;
     memcpy(pass->side_writes, before->side_writes, sizeof pass->side_writes);
 }
 
 /* Moves the side writes that admission has added or replaced to pass->arena. */
-static bool keep_side_writes(struct tt_pass *pass, const struct savepoint *before)
+static bool keep_side_writes(struct tt_pass *pass, const struct tt_pass_savepoint *before)
 {
     bool ok = true;
     for (size_t i = 0; ok && i < pass->side_write_count; i++) {
@@ -45,7 +37,7 @@ static bool keep_side_writes(struct tt_pass *pass, const struct savepoint *befor
 }
 
 /* Moves the attempt's part of the transaction to pass->arena. Returns false if that is full. */
-static bool keep_transaction(struct tt_pass *pass, const struct savepoint *before)
+static bool keep_transaction(struct tt_pass *pass, const struct tt_pass_savepoint *before)
 {
     bool ok = true;
     for (size_t i = before->write_count; ok && i < pass->write_count; i++) {
@@ -63,7 +55,17 @@ static bool keep_transaction(struct tt_pass *pass, const struct savepoint *befor
     return ok && keep_side_writes(pass, before);
 }
 
-static void roll_back(struct tt_pass *pass, const struct savepoint *before)
+struct tt_pass_savepoint tt_pass_save(const struct tt_pass *pass)
+{
+    struct tt_pass_savepoint now = {.write_count = pass->write_count,
+                                    .relied_count = pass->relied_count,
+                                    .event_count = pass->event_count,
+                                    .side_write_count = pass->side_write_count};
+    memcpy(now.side_writes, pass->side_writes, sizeof pass->side_writes);
+    return now;
+}
+
+void tt_pass_roll_back(struct tt_pass *pass, const struct tt_pass_savepoint *before)
 {
     tt_pass_truncate(pass, before->write_count);
     pass->relied_count = before->relied_count;
@@ -75,20 +77,16 @@ int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *e
                     struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
-    struct savepoint before = {.arena = pass->arena,
-                               .reads = TT_TAKE(pass->reads),
-                               .write_count = pass->write_count,
-                               .relied_count = pass->relied_count,
-                               .event_count = pass->event_count,
-                               .side_write_count = pass->side_write_count};
-    memcpy(before.side_writes, pass->side_writes, sizeof pass->side_writes);
+    const struct tt_pass_savepoint before = tt_pass_save(pass);
+    struct tt_arena *outer = pass->arena;
+    struct tt_pass_read *outer_reads = TT_TAKE(pass->reads);
     tt_arena_hold_secret(arena);
-    tt_arena_hold_secret(before.arena); /* it receives the writes, which may be Secrets */
+    tt_arena_hold_secret(outer); /* it receives the writes, which may be Secrets */
     pass->arena = arena;
     int r = run(ctx, err);
     const struct tt_pass_read *reads = pass->reads;
-    pass->arena = before.arena;
-    pass->reads = before.reads;
+    pass->arena = outer;
+    pass->reads = outer_reads;
     pass->edited = NULL;
     if (pass->reviews != NULL) {
         pass->reviews->rejection = TT_STR("");
@@ -98,7 +96,7 @@ int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *e
         keep_transaction(pass, &before)) {
         return r;
     }
-    roll_back(pass, &before);
+    tt_pass_roll_back(pass, &before);
     if (r == TT_ETOOLARGE) {
         return r;
     }

@@ -9,6 +9,16 @@
 
 #include "reconciler/engine/pass.h"
 
+struct tt_pass_savepoint {
+    size_t write_count, relied_count, event_count, side_write_count;
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
+};
+/* Returns the current state of the pass's transaction. It is valid while pass->arena is. */
+struct tt_pass_savepoint tt_pass_save(const struct tt_pass *pass);
+/* Discards the writes, including those of admission, the compares and the Events that were added
+ * since `before`. */
+void tt_pass_roll_back(struct tt_pass *pass, const struct tt_pass_savepoint *before);
+
 /* Calls run(ctx, err) with an empty arena of TT_PASS_ARENA_MAX in pass->arena, and returns its
  * result. Copies what it has added to the pass (writes, compares and audit records) to the previous
  * arena. `run` must copy its other results itself, and must not discard earlier writes.

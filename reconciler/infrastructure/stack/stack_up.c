@@ -6,6 +6,7 @@
 
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -133,10 +134,16 @@ static void serialize_row(const struct stack_pass *stack, const struct tt_stack_
     }
 }
 
+static int check_room(const struct stack_pass *stack, bool is_required, struct tt_err *err)
+{
+    return is_required ? TT_OK : stack_check_capacity(stack, err);
+}
+
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
- * object; TT_INVENTORY_CREATED clears earlier flags. */
-static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
-                     unsigned flags, struct tt_err *err)
+ * object; TT_INVENTORY_CREATED clears earlier flags. With `is_required`, the row must commit with
+ * the object's write, so it uses the room that was checked for both. */
+static int put_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                   unsigned flags, bool is_required, struct tt_err *err)
 {
     struct tt_inventory_entry entry;
     TT_AUTO_BUF struct tt_buf id;
@@ -159,7 +166,7 @@ static int write_row(struct stack_pass *stack, const struct tt_stack_resource *r
     if (entry.item != NULL && tt_str_eq(entry.item->value.bytes, tt_buf_view(&json))) {
         return TT_OK;
     }
-    r = r == TT_OK ? stack_check_capacity(stack, err) : r;
+    r = r == TT_OK ? check_room(stack, is_required, err) : r;
     stack->has_moved |= entry.item != NULL && !is_same;
     if (r == TT_OK && is_abandoned(stack, resource, &entry)) {
         r = set_aside(stack, resource, &entry, err);
@@ -167,6 +174,12 @@ static int write_row(struct stack_pass *stack, const struct tt_stack_resource *r
     return r == TT_OK
                ? tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err)
                : r;
+}
+
+static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                     unsigned flags, struct tt_err *err)
+{
+    return put_row(stack, resource, flags, false, err);
 }
 
 /* Copies the resource's settings to the row of an unlisted resource for the same object. Call it
@@ -280,7 +293,7 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change,
                       TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                       TT_STR_ARG(state->ref.name));
         r = mark_written(stack, change->resource, state, err);
-        r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_CREATED, err) : r;
+        r = r == TT_OK ? put_row(stack, change->resource, TT_INVENTORY_CREATED, true, err) : r;
         return r == TT_OK ? stack_forget_expired(stack, &change->resource->ref, err) : r;
     }
     return handle_rejection(stack, change, r, &cause, err);
@@ -310,9 +323,26 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
                                       : "Updated",
                   "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                   TT_STR_ARG(state->ref.name));
-    return r == TT_OK ? write_row(stack, change->resource,
-                                  change->is_adoption ? TT_INVENTORY_ADOPTED : 0, err)
-                      : r;
+    return r == TT_OK
+               ? put_row(stack, change->resource, change->is_adoption ? TT_INVENTORY_ADOPTED : 0,
+                         change->is_adoption, err)
+               : r;
+}
+
+/* Creates or updates the object. A full pass still commits, so this discards a creation or an
+ * adoption whose rows do not fit: no later pass could tell which of the two it was. */
+static int write_object(struct stack_pass *stack, struct tt_stack_change *change,
+                        struct stack_state *state, struct tt_err *err)
+{
+    const struct tt_pass_savepoint before = tt_pass_save(stack->pass);
+    bool is_creation = change->kind == TT_STACK_CREATE;
+    int r = is_creation ? create(stack, change, state, err) : update(stack, change, state, err);
+    if (r != TT_EBUSY || !(is_creation || change->is_adoption) ||
+        stack->pass->write_count == before.write_count) {
+        return r;
+    }
+    tt_pass_roll_back(stack->pass, &before);
+    return before.write_count > 0 ? r : TT_ETOOLARGE; /* they would not fit in any pass */
 }
 
 static int replace(struct stack_pass *stack, const struct tt_stack_change *change,
@@ -527,9 +557,8 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
                  stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(ns)));
         return TT_OK;
     }
-    return stack_defer_write(stack, state)   ? sync_row(stack, change, err)
-           : change->kind == TT_STACK_CREATE ? create(stack, change, state, err)
-                                             : update(stack, change, state, err);
+    return stack_defer_write(stack, state) ? sync_row(stack, change, err)
+                                           : write_object(stack, change, state, err);
 }
 
 /* Reports whether the change waits for the providers' plans or for the root, and records which. */

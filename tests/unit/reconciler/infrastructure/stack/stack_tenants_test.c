@@ -281,6 +281,54 @@ static void plan_that_exceeds_its_memory_does_not_block_other_kinds(void **state
     assert_true(exists(world, map_ref("b")));
 }
 
+/* Checks after each pass that exactly the objects m0 and so on that are the Stack's have a row. */
+static void check_adoptions(struct world *world, int count, int size)
+{
+    const struct tt_stack_id id = {TT_STR("default"), TT_STR("shop")};
+    TT_AUTO_BUF struct tt_buf list;
+    char name[16];
+    tt_buf_init(&list, 1 << 20);
+    for (int i = 0; i < count; i++) {
+        TT_AUTO_FREE char *map =
+            JSON("{'metadata':{'name':'m%d'},'data':{'a':'%*s'}}", i, size, "");
+        world_create(world, "v1", "ConfigMap", "default", map);
+        tt_buf_printf(&list,
+                      "%s{'name':'m%d','adopt':true,'object':{'apiVersion':'v1',"
+                      "'kind':'ConfigMap'}}",
+                      i > 0 ? "," : "", i);
+    }
+    TT_AUTO_FREE char *stack = stack_with(&large, 0, list.ptr, "");
+    world_create(world, STACK, "Stack", "default", stack);
+    for (int passes = 0, owned_count = 0; owned_count < count; passes++) {
+        assert_true(passes < PASSES_MAX);
+        (void)run_pass(world);
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        owned_count = 0;
+        for (int i = 0; i < count; i++) {
+            (void)snprintf(name, sizeof name, "m%d", i);
+            const struct tt_object_ref ref = map_ref(name);
+            struct tt_inventory_entry row;
+            struct tt_view view;
+            assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+            assert_int_equal(
+                tt_inventory_get(pass->version, pass->arena, &id, ref.name, &row, NULL), TT_OK);
+            bool is_owned = tt_is_marked_by(view.root, &id);
+            assert_int_equal(is_owned, (row.flags & TT_INVENTORY_ADOPTED) != 0);
+            owned_count += is_owned;
+        }
+    }
+}
+
+static void adoption_that_fills_the_pass_commits_with_its_row(void **state)
+{
+    check_adoptions(*state, 3, 400 << 10);
+}
+
+static void adoption_that_fills_the_pass_alone_commits_with_its_row(void **state)
+{
+    check_adoptions(*state, 2, 900 << 10);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -293,6 +341,8 @@ int main(void)
         TEST(resource_that_exceeds_its_memory_fails_alone),
         TEST(outputs_that_exceed_their_memory_fail_alone),
         TEST(plan_that_exceeds_its_memory_does_not_block_other_kinds),
+        TEST(adoption_that_fills_the_pass_commits_with_its_row),
+        TEST(adoption_that_fills_the_pass_alone_commits_with_its_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
