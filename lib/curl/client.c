@@ -697,6 +697,9 @@ static int set_method(struct tt_web_call *call, const struct tt_web_request *req
     if (request->body.len > 0 || !call->is_safe) {
         SET(call, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.len);
         SET(call, CURLOPT_POSTFIELDS, request->body.len > 0 ? request->body.ptr : "");
+        /* A server that ignores the body would parse it as the start of another tenant's request
+         * on this connection (request smuggling). */
+        SET(call, CURLOPT_FORBID_REUSE, 1L);
     }
     (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(method)); /* it fits */
     SET(call, CURLOPT_CUSTOMREQUEST, text);

@@ -57,10 +57,15 @@ static void stop_server(struct world *world)
     assert_int_equal(waitpid(world->server, NULL, 0), world->server);
 }
 
-static int setup(void **state)
+static void open_client(struct world *world)
 {
     const struct tt_web_limits limits = {.calls_max = CALLS_MAX,
                                          .responses_size_max = 5 * BUFFER_MAX / 2};
+    world->client = tt_web_client_new(world->tls.loop, &limits);
+}
+
+static int setup(void **state)
+{
     struct world *world = TT_NEW(struct world);
     char path[FIXTURE_PATH_SIZE];
     (void)signal(SIGPIPE, SIG_IGN); /* the loop runs on this thread */
@@ -68,7 +73,7 @@ static int setup(void **state)
     assert_int_equal(
         tt_file_read(fixture_path(&world->tls, "ca.crt", path), 1 << 16, &world->ca, NULL), 0);
     start_server(world);
-    world->client = tt_web_client_new(world->tls.loop, &limits);
+    open_client(world);
     *state = world;
     return 0;
 }
@@ -230,6 +235,23 @@ static void lost_response_is_retried_with_same_token(void **state)
     assert_int_equal(call(world, request, "/lost"), TT_ETIMEOUT);
     assert_int_equal(call(world, request, "/lost"), TT_OK);
     assert_true(body_contains(world, "\"times\": 2")); /* libcurl did not retry on its own */
+}
+
+/* The body is an incomplete request, which would take over the headers of the next one. */
+static void unread_body_does_not_affect_the_next_request(void **state)
+{
+    struct world *world = *state;
+    static const char *const methods[] = {"GET", "POST"};
+    for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
+        struct tt_web_request request = {.method = tt_str_c(methods[i]),
+                                         .body = TT_STR("PUT /echo HTTP/1.1\r\nX-Smuggled: ")};
+        tt_web_client_close(world->client); /* closes the connections of earlier requests */
+        open_client(world);
+        assert_int_equal(call(world, request, "/unread"), TT_OK);
+        assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
+        assert_false(body_contains(world, "x-smuggled"));
+        assert_true(body_contains(world, "\"method\": \"GET\""));
+    }
 }
 
 static void response_size_is_limited(void **state)
@@ -506,6 +528,7 @@ int main(void)
         cmocka_unit_test(cancel_completes_once_and_client_stays_usable),
         cmocka_unit_test(concurrent_calls_are_limited),
         cmocka_unit_test(response_waits_only_for_its_tenants_share),
+        cmocka_unit_test(unread_body_does_not_affect_the_next_request),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

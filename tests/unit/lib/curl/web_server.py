@@ -90,6 +90,9 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(body)
 
     def serve(self):
+        if self.path == "/unread":  # leaves the body to be parsed as the next request
+            self.respond(200, {})
+            return
         body = self.rfile.read(int(self.headers.get("Content-Length", "0")))
         getattr(self, "on_" + self.path.split("?")[0].split("/")[1])(body)
 
