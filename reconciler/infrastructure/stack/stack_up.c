@@ -160,6 +160,7 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
     if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) {
         r = stack_check_capacity(stack, err);
         r = r == TT_OK ? inherit_object(stack, resource, &before, err) : r;
+        is_required = true; /* the removed row may be the only record of an adoption */
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
     serialize_row(stack, resource, &entry, flags, &id, &json);

@@ -329,6 +329,51 @@ static void adoption_that_fills_the_pass_alone_commits_with_its_row(void **state
     check_adoptions(*state, 2, 900 << 10);
 }
 
+/* Returns a Stack with the resource `first`, and with the resources PREFIX0 and so on, which adopt
+ * the ConfigMaps m0 and so on. */
+static char *adopting_stack(const char *first, const char *prefix)
+{
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 1 << 20);
+    tt_buf_c(&list, first);
+    for (int i = 0; i < TT_PASS_WRITES_MAX; i++) {
+        tt_buf_printf(&list,
+                      ",{'name':'%s%d','adopt':true,'object':{'apiVersion':'v1',"
+                      "'kind':'ConfigMap','metadata':{'name':'m%d'}}}",
+                      prefix, i, i);
+    }
+    return stack_with(&large, 0, list.ptr, "");
+}
+
+static void renames_that_fill_the_pass_keep_the_record_of_adoption(void **state)
+{
+    struct world *world = *state;
+    const struct tt_stack_id id = {TT_STR("default"), TT_STR("shop")};
+    for (int i = 0; i < TT_PASS_WRITES_MAX; i++) {
+        TT_AUTO_FREE char *map = JSON("{'metadata':{'name':'m%d'}}", i);
+        world_create(world, "v1", "ConfigMap", "default", map);
+    }
+    TT_AUTO_FREE char *stack = adopting_stack(MAP("a"), "old");
+    world_create(world, STACK, "Stack", "default", stack);
+    reconcile(world); /* adds the finalizer */
+    reconcile(world);
+    /* A rename takes two writes. The row of `a` takes one, so the limit falls inside a rename. */
+    set_spec(
+        world,
+        adopting_stack(
+            "{'name':'a','protect':true,'object':{'apiVersion':'v1','kind':'ConfigMap'}}", "new"));
+    reconcile(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    for (int i = 0; i < TT_PASS_WRITES_MAX; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("new%d", i);
+        struct tt_inventory_entry row;
+        assert_int_equal(
+            tt_inventory_get(pass->version, pass->arena, &id, tt_str_c(name), &row, NULL), TT_OK);
+        assert_non_null(row.item);
+        assert_true(row.flags & TT_INVENTORY_ADOPTED);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -343,6 +388,7 @@ int main(void)
         TEST(plan_that_exceeds_its_memory_does_not_block_other_kinds),
         TEST(adoption_that_fills_the_pass_commits_with_its_row),
         TEST(adoption_that_fills_the_pass_alone_commits_with_its_row),
+        TEST(renames_that_fill_the_pass_keep_the_record_of_adoption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
