@@ -12,6 +12,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/job_policy.h"
+#include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/pass_expiry.h"
 
 #define COUNTED "tutti.dev/counted"
@@ -615,6 +616,31 @@ static int sync_job(struct job_pass *rec, struct tt_err *err)
     return rec->outcome != NULL || is_suspended ? delete_pods(rec, 0, err) : scale(rec, err);
 }
 
+/* Creates or deletes pods if the scan, whose result is `r`, is complete. Then writes the status. */
+static int sync_and_report(struct job_pass *rec, int r, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    const struct tt_pass_savepoint before = tt_pass_save(pass);
+    struct job_pass scanned = *rec;
+    r = r == TT_OK ? sync_job(rec, err) : r;
+    if (r != TT_OK && r != TT_EBUSY) {
+        return r;
+    }
+    int status = write_status(rec, err);
+    /* The annotations must not commit without the counts, so creations and deletions wait. */
+    if (status == TT_EBUSY && rec->counted > 0 && pass->write_count > before.write_count) {
+        tt_pass_roll_back(pass, &before);
+        tt_err_init(err);
+        status = write_status(&scanned, err);
+        r = status == TT_OK ? TT_FAIL(err, TT_EBUSY, "scaling continues after the commit") : r;
+    }
+    if (status == TT_EBUSY && rec->counted > 0) {
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the status and the counted pods exceed the transaction size limit");
+    }
+    return status != TT_OK ? status : r;
+}
+
 static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
@@ -630,19 +656,7 @@ static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK) {
         r = tt_controller_each_owned(self, pass, &rec.job, claim_pod, &rec, err);
     }
-    if (r == TT_OK) {
-        r = sync_job(&rec, err);
-    }
-    if (r != TT_OK && r != TT_EBUSY) {
-        return r;
-    }
-    int status = write_status(&rec, err);
-    /* The annotations must not commit without the counts. */
-    if (status == TT_EBUSY && rec.counted > 0) {
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "the status and the counted pods exceed the transaction size limit");
-    }
-    return status != TT_OK ? status : r;
+    return r == TT_OK || r == TT_EBUSY ? sync_and_report(&rec, r, err) : r;
 }
 
 static const struct tt_controller declaration = {

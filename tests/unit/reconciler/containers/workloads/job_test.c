@@ -490,6 +490,23 @@ static void job_without_a_finish_time_does_not_expire(void **state)
     assert_true(job_is(world, "Complete", "CompletionsReached"));
 }
 
+static void pod_is_counted_when_its_successor_fills_the_pass(void **state)
+{
+    struct world *world = *state;
+    char text[64];
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"work\"},\"spec\":{\"completions\":2,\"template\":{\"spec\":{"
+        "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\","
+        "\"args\":[\"%*s\"]}]}}}}",
+        650 << 10, "");
+    world_create(world, "batch/v1", "Job", NS, json);
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_string_equal(job_text(world, "status.succeeded", text), "1");
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_string_equal(job_text(world, "status.succeeded", text), "2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -510,6 +527,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_clock_that_ran_ahead_does_not_stop_a_cron_job, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(rejected_job_is_reported_and_created_later, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pod_is_counted_when_its_successor_fills_the_pass, setup,
                                         teardown),
         cmocka_unit_test(index_sets_round_trip),
         cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
