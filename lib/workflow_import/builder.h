@@ -122,8 +122,8 @@ struct import_loop {
     struct import_exit *done, *next;
 };
 /* Begins a sequential loop over the array that the JSONata `items` computes. The caller sets
- * loop->value and loop->index and zeroes the rest. The states that are added before import_loop_end
- * form the body. */
+ * loop->value and, optionally, loop->index to the names of the variables for each item and its
+ * index, and zeroes the rest. The states that are added before import_loop_end form the body. */
 void import_loop_begin(struct import_builder *b, const char *name, const char *items,
                        struct import_loop *loop);
 void import_loop_end(struct import_builder *b, struct import_loop *loop);

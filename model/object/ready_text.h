@@ -8,7 +8,8 @@
 
 #include "model/object/ready.h"
 
-/* Returns the rest of the condition message of `root` that did not fit in `missing`, or "". */
+/* Returns the part that was cut off if `missing`, the text that explains why `root` is not ready,
+ * is a truncated condition message. Otherwise returns "". */
 struct tt_str tt_missing_rest(yyjson_val *root, const char missing[TT_MISSING_SIZE]);
 
 #endif

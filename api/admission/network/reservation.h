@@ -26,8 +26,8 @@ struct tt_write_history {
 int tt_reservation_use(struct tt_admission *admission, struct tt_str ns, bool must_wait,
                        struct tt_err *err) TT_MUST_USE;
 /* Reports whether the write that was just admitted in `ns` keeps losing the allocation to other
- * namespaces. If so, the caller commits the reservation *ret_put alone and unconditionally, and
- * then admits the write again. */
+ * namespaces, and the hash bucket of `ns` has no valid reservation. If so, the caller commits the
+ * reservation *ret_put alone and unconditionally, and then admits the write again. */
 bool tt_reservation_prepare(const struct tt_admission *admission, struct tt_str ns,
                             struct tt_write_history history, struct tt_txn_op *ret_put);
 

@@ -43,9 +43,9 @@ int api_audit_commit(struct api_request *rq, const struct tt_audit_event *event,
 /* Queues a record of `event`, which commits within about a second, or later if there is no leader.
  * Equal events are counted in one record. For denials; the request does not wait. */
 void api_audit_count(struct api_request *rq, const struct tt_audit_event *event);
-/* Queues a record, as api_audit_count does, for the request's failed admission policy validations
- * with the action Audit that no record has yet. Returns whether there were any. `http_status` is
- * that of the response, or 0 for a session. */
+/* Queues records, as api_audit_count does, for the request's failed admission policy validations
+ * whose action is Audit. Skips those already recorded, and returns whether any remained.
+ * `http_status` is that of the response, or 0 for a session. */
 bool api_audit_count_validations(struct api_request *rq, int http_status);
 bool api_audit_is_enabled(struct tt_api_worker *worker);
 
