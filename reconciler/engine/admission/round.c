@@ -103,6 +103,11 @@ bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass)
     return round->is_full;
 }
 
+void tt_round_skip(struct tt_round *round)
+{
+    round->position += !round->is_full;
+}
+
 /* Reports whether the rules of a webhook match, and its selectors too if review->old is set. */
 static bool matches_any(const struct tt_webhooks *webhooks, struct tt_admission *admission,
                         const struct tt_review *review)

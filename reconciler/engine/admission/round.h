@@ -40,6 +40,9 @@ struct tt_round tt_round_begin(struct tt_rounds *rounds, const struct tt_pass *p
 /* Reports whether the next object must wait for another pass. Otherwise the caller must submit it
  * to admission. Every pass must offer its objects in the same order. */
 bool tt_round_defer(struct tt_round *round, const struct tt_pass *pass);
+/* Skips the next object, whose verdict the caller has cached. Call it instead of tt_round_defer, so
+ * that the later objects keep their positions. */
+void tt_round_skip(struct tt_round *round);
 /* Calls tt_pass_review_delete, or returns TT_EPENDING if the object must wait for another pass. */
 int tt_round_review_delete(struct tt_round *round, struct tt_pass *pass, const struct tt_view *view,
                            const struct tt_deputy *deputy, struct tt_err *err) TT_MUST_USE;

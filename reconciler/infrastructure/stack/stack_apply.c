@@ -110,6 +110,9 @@ static int apply_resource(struct stack_pass *stack, uint32_t position, struct tt
         return TT_OK;
     }
     if (is_cacheable(stack, resource) && stack_load_state(stack, position)) {
+        if (state->is_submitted && !state->has_repair_slot) { /* repairs come last in the round */
+            tt_round_skip(&stack->writes);
+        }
         return TT_OK;
     }
     return attempt_resource(stack, at, err);
@@ -158,6 +161,8 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
             r = attempt_resource(stack, at, err);
             state->is_repairing = is_busy(state);
             busy += state->is_repairing;
+        } else if (state->is_submitted && state->has_repair_slot) {
+            tt_round_skip(&stack->writes);
         }
     }
     return r;

@@ -72,6 +72,7 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
 bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
 {
     if (!tt_round_defer(&stack->writes, stack->pass)) {
+        state->is_submitted = true;
         return false;
     }
     state->is_deferred = true;

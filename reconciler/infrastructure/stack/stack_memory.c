@@ -236,6 +236,7 @@ void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable)
                                               .is_stale = state->is_stale,
                                               .is_drifted = state->is_drifted,
                                               .has_repair_slot = state->has_repair_slot,
+                                              .is_submitted = state->is_submitted,
                                               .is_rejected = state->is_rejected,
                                               .has_failed_output = state->has_failed_output,
                                               .owned_size = state->owned_size},

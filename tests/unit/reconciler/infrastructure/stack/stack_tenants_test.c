@@ -39,8 +39,9 @@ struct objects {
 
 static const struct objects large = {"apps", "deployments", DEPLOYMENT, LARGE_COUNT, LARGE_ITEMS};
 
-/* Runs one pass with the stored admission policies. Returns false if it must be continued. */
-static bool run_pass(struct world *world)
+/* Runs one pass with the stored admission policies. Returns false if it must be continued.
+ * The pass is depleted after *cost CEL steps, unless that is 0. Sets *cost to the steps spent. */
+static bool run_limited_pass(struct world *world, uint64_t *cost)
 {
     struct tt_webhooks webhooks = {0};
     struct tt_reviews reviews = {0};
@@ -49,15 +50,24 @@ static bool run_pass(struct world *world)
     tt_err_init(&err);
     assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), TT_OK);
     tt_reviews_begin(&reviews, &webhooks);
+    uint64_t budget = *cost > 0 ? reviews.budget / 2 + *cost - 1 : reviews.budget;
+    reviews.budget = budget;
     pass->reviews = &reviews;
     int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, &err);
     if (r != TT_OK && (r != TT_EBUSY || pass->write_count == 0)) {
         fail_msg("the pass failed: %s", tt_err_cause(&err));
     }
+    *cost = budget - reviews.budget;
     world_commit(world, pass);
     tt_reviews_fini(&reviews);
     tt_webhooks_fini(&webhooks);
     return r == TT_OK;
+}
+
+static bool run_pass(struct world *world)
+{
+    uint64_t cost = 0;
+    return run_limited_pass(world, &cost);
 }
 
 static void reconcile(struct world *world)
@@ -205,6 +215,24 @@ static void rejected_large_objects_fail_alone_and_are_checked_again_in_turns(voi
         assert_true(i < LARGE_COUNT);
         reconcile(world);
     }
+}
+
+static void cached_rejections_do_not_starve_later_resources(void **state)
+{
+    struct world *world = *state;
+    uint64_t total = 0;
+    create(world, &large, MAP("a"), true);
+    deny(world, "UPDATE", "first");
+    assert_true(run_limited_pass(world, &total));
+    assert_true(total > 0);
+    /* The last rejection depletes the pass, which leaves only `z` to the next one. */
+    set_spec(world, stack_with(&large, large.count, MAP("a") "," MAP("z"), ""));
+    for (int i = 0; i < 2; i++) {
+        uint64_t cost = total;
+        assert_false(exists(world, map_ref("z")));
+        (void)run_limited_pass(world, &cost);
+    }
+    assert_true(exists(world, map_ref("z")));
 }
 
 static void many_rejected_objects_fail_alone(void **state)
@@ -380,6 +408,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(rejected_large_objects_fail_alone_and_are_checked_again_in_turns),
+        TEST(cached_rejections_do_not_starve_later_resources),
         TEST(many_rejected_objects_fail_alone),
         TEST(denied_deletions_of_large_objects_do_not_block_others),
         TEST(large_placements_affect_only_their_namespace),
