@@ -46,7 +46,7 @@ struct stack_state {
     bool is_repairing;       /* repaired but not ready again yet */
     bool has_repair_slot;    /* drifted, and its repair was attempted */
     bool is_submitted;       /* its write was submitted to admission */
-    bool is_deferred;        /* its write waits for a later pass of the admission round */
+    bool is_deferred;        /* its write or deletion waits for admission in a later pass */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
     size_t owned_size;       /* of its stored object, if that was read and is the Stack's */

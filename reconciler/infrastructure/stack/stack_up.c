@@ -365,6 +365,7 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
     r = r == TT_OK
             ? stack_delete_object(stack, state->name, change->item, &is_deleted, &needed, err)
             : r;
+    state->is_deferred = needed.len > 0; /* every pass must offer the deletion to its round */
     set_step(state, STACK_REPLACING,
              needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
     if (needed.len == 0) {

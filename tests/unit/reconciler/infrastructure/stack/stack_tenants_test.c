@@ -254,6 +254,27 @@ static void denied_deletions_of_large_objects_do_not_block_others(void **state)
     assert_int_equal(count_resources(world, "Deleting", "'first'"), LARGE_COUNT);
 }
 
+static void denied_replacements_of_large_objects_are_reviewed_in_each_round(void **state)
+{
+    struct world *world = *state;
+    struct objects replaced = large;
+    replaced.manifest =
+        "'apiVersion':'apps/v1','kind':'Deployment','spec':{'selector':{'matchLabels':{'a':'c'}},"
+        "'template':{'metadata':{'labels':{'a':'c'}},'spec':{'containers':[{'name':'c',"
+        "'image':'i'}]}}}";
+    create(world, &large, MAP("a"), false);
+    deny(world, "DELETE", "first");
+    set_spec(world, stack_with(&replaced, replaced.count, MAP("a"), ""));
+    reconcile(world);
+    reconcile(world); /* writes no rows, so it can cache states */
+    assert_int_equal(count_resources(world, "Replacing", "'first'"), LARGE_COUNT);
+    world_delete(world, world_ref(TT_REVIEW_GROUP, "validatingadmissionpolicies", "", "first"));
+    deny(world, "DELETE", "second");
+    reconcile(world);
+    reconcile(world);
+    assert_int_equal(count_resources(world, "Replacing", "'second'"), LARGE_COUNT);
+}
+
 static void large_placements_affect_only_their_namespace(void **state)
 {
     static const struct objects placements = {"site.tutti.dev", "placements", PLACEMENT,
@@ -411,6 +432,7 @@ int main(void)
         TEST(cached_rejections_do_not_starve_later_resources),
         TEST(many_rejected_objects_fail_alone),
         TEST(denied_deletions_of_large_objects_do_not_block_others),
+        TEST(denied_replacements_of_large_objects_are_reviewed_in_each_round),
         TEST(large_placements_affect_only_their_namespace),
         TEST(resource_that_exceeds_its_memory_fails_alone),
         TEST(outputs_that_exceed_their_memory_fail_alone),
