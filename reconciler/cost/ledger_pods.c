@@ -10,6 +10,7 @@
 #include "model/cost/price.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/schema/format.h"
 #include "reconciler/engine/cost/ledger.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
@@ -131,8 +132,9 @@ static bool find_controller(const struct tt_view *view, struct tt_object_ref *re
                             struct tt_str *ret_uid)
 {
     struct tt_str kind, name;
-    if (!tt_view_controller(view, &kind, &name, ret_uid) || !tt_object_name_is_possible(name) ||
-        ret_uid->len > UID_SIZE_MAX || tt_str_find(name, '\0') >= 0) {
+    /* The name becomes part of an account's id, in which ':' is the separator. */
+    if (!tt_view_controller(view, &kind, &name, ret_uid) ||
+        format_dns1123_subdomain(name) != NULL || ret_uid->len > UID_SIZE_MAX) {
         return false;
     }
     for (size_t i = 0; i < sizeof COVERS / sizeof COVERS[0]; i++) {

@@ -549,6 +549,30 @@ static void impossible_owner_name_does_not_hide_a_pod(void **state)
     expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"monthlyRate\":7300.0");
 }
 
+static void set_usage_account_as_owner(struct tt_object *set)
+{
+    yyjson_mut_val *owners = tt_json_mut_get(set->root, "metadata.ownerReferences");
+    assert_true(
+        tt_json_set_str(set->doc, yyjson_mut_arr_get_first(owners), "name", TT_STR("web:usage")));
+}
+
+static void crafted_owner_name_does_not_charge_usage_twice(void **state)
+{
+    struct world *world = *state;
+    const struct tt_usage_hour hour = {"c", MONDAY / TT_HOUR_MS, 3600, 3600,
+                                       .cpu_average_nanocores = 3000000000};
+    create_deployment(world, "dev", 1);
+    put_usage(world, &hour, 1);
+    world->now_ms += TT_HOUR_MS + TT_HOUR_MS / 2;
+    world_settle(world);
+    expect(world, DEV, "\"total\":{\"cost\":3.500000000");
+    world_edit(world, world_ref("apps", "replicasets", "dev", "web"), set_usage_account_as_owner);
+    world_run(world);
+    set_status(world, world_ref("apps", "deployments", "dev", "web"), "{\"replicas\":2}");
+    world_run(world);
+    expect(world, DEV, "\"total\":{\"cost\":3.500000000");
+}
+
 /* Each span of an account repeats the owner, in which a control character takes six bytes. */
 static void crafted_owner_of_a_bound_does_not_overflow_an_account(void **state)
 {
@@ -643,6 +667,7 @@ int main(void)
         TEST(pod_cannot_be_charged_to_another_namespace),
         TEST(forged_owner_reference_does_not_hide_a_pod),
         TEST(impossible_owner_name_does_not_hide_a_pod),
+        TEST(crafted_owner_name_does_not_charge_usage_twice),
         TEST(crafted_owner_of_a_bound_does_not_overflow_an_account),
         TEST(cycle_of_large_stacks_does_not_hide_a_workload),
         TEST(recreated_namespace_does_not_see_its_predecessor),
