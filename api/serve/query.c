@@ -58,7 +58,7 @@ static const struct param params[] = {
     PARAM("force", PARAM_BOOL, force),
     PARAM("reverse", PARAM_BOOL, reverse),
     PARAM_FLAG("sendInitialEvents", PARAM_BOOL, send_initial_events, has_send_initial_events),
-    PARAM("orphanDependents", PARAM_BOOL, orphan_dependents),
+    PARAM_FLAG("orphanDependents", PARAM_BOOL, orphan_dependents, has_orphan_dependents),
 };
 enum { PARAM_COUNT = sizeof params / sizeof params[0] };
 

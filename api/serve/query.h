@@ -40,7 +40,7 @@ struct api_query {
     bool omit_status_changes;                          /* for watches */
     bool newest_first;                                 /* for lists */
     bool has_send_initial_events, send_initial_events; /* for watches */
-    bool orphan_dependents;                            /* for deletes */
+    bool has_orphan_dependents, orphan_dependents;     /* for deletes */
     bool force;                                        /* for server-side apply */
     bool reverse;                                      /* for execution histories */
 };

@@ -70,6 +70,7 @@ class MalformedBodies(ApiTest):
                 ("query", "?propagationPolicy=Background", None, None),
                 ("body", "", {"propagationPolicy": "Background"}, None),
                 ("legacy", "", {"orphanDependents": False}, None),
+                ("legacy-query", "?orphanDependents=false", None, None),
             ):
                 name = f"{finalizer.lower()}-{name}"
                 body = {"metadata": {"name": name, "finalizers": [finalizer]}}

@@ -35,7 +35,11 @@ static int merge_query(const struct api_request *rq, struct tt_delete_options *o
                            TT_STR_ARG(query->propagation_policy));
         }
     }
-    options->propagation = query->orphan_dependents ? TT_PROPAGATE_ORPHAN : options->propagation;
+    if (query->orphan_dependents) {
+        options->propagation = TT_PROPAGATE_ORPHAN;
+    } else if (query->has_orphan_dependents && options->propagation == TT_PROPAGATE_DEFAULT) {
+        options->propagation = TT_PROPAGATE_BACKGROUND;
+    }
     options->dry_run = options->dry_run || query->dry_run.len > 0;
     return TT_OK;
 }
