@@ -1,5 +1,5 @@
-/* Admission plugins: the rules of specific resources that their schemas cannot express. Each file
- * in api/admission/plugins/ defines one plugin, and ADMISSION_PLUGINS lists them all.
+/* Admission plugins: the rules of specific resources that their schemas cannot express. Each plugin
+ * has its own file in api/admission/plugins/AREA/, and ADMISSION_PLUGINS lists them all.
  *
  * Ownership: plugins are constants. Callbacks borrow their arguments and allocate in the arena of
  * the struct tt_admission.

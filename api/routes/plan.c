@@ -15,7 +15,7 @@
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/stack.h"
+#include "api/admission/plugins/infra/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
 #include "api/routes/cost.h"

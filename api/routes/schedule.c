@@ -3,7 +3,7 @@
 
 #include "api/admission/context.h"
 #include "api/admission/cost/schedule_targets.h"
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "api/admission/seal.h"
 #include "api/routes/cost.h"
 #include "api/serve/worker.h"

@@ -6,7 +6,7 @@
  * version. */
 #include <openssl/crypto.h>
 
-#include "api/admission/plugins/access_key.h"
+#include "api/admission/plugins/auth/access_key.h"
 #include "api/auth/signature.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"

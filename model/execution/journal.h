@@ -1,6 +1,6 @@
 /* Records the user-visible progress of an execution: the status of its Execution and the
  * append-only history. Both components that run steps use it: the API server when it stores a new
- * Execution (api/admission/plugins/execution.c), and the controller that continues it.
+ * Execution (api/admission/plugins/workflow/execution.c), and the controller that continues it.
  *
  * Ownership: borrows the object and the outcomes; owns the text of the history row.
  * Thread: the object's.

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "api/admission/plugins/vpa.h"
+#include "api/admission/plugins/autoscaling/vpa.h"
 #include "lib/json/build.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/vpa.h"

@@ -5,7 +5,7 @@
  * Resources that cannot be stopped, such as Services, only pass these constraints on. The bounds
  * are written as the author of the Stack's deciding bound; a resource that this user may not stop
  * keeps running. */
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "model/stack/inventory.h"
 #include "reconciler/cost/arbiter.h"
 #include "reconciler/engine/pass_capacity.h"

@@ -6,7 +6,7 @@
 #include "reconciler/cost/cost.h"
 
 #include "api/admission/cost/schedule_targets.h"
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/cost/report.h"

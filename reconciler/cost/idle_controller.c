@@ -1,6 +1,6 @@
 /* The IdlePolicy controller. See idle.h for its parts and idle_decide.h for the steps. It searches
  * AWS with the effect "scan", and stops or deletes one AWS resource at a time with "change". */
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"

@@ -1,6 +1,6 @@
 /* Turns the objects and AWS resources that an IdlePolicy selects into candidates for findings.
  * Each kind that the candidates depend on is scanned once for all of them. */
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/selector.h"

@@ -6,7 +6,7 @@
  * missing information never stops anything. One whose selectors exceed their limit keeps its
  * existing stops until they are due to end, and adds none. */
 #include "api/admission/cost/schedule_targets.h"
-#include "api/admission/scaling.h"
+#include "api/admission/plugins/cost/scaling.h"
 #include "lib/json/build.h"
 #include "model/cost/schedule.h"
 #include "reconciler/cost/bounds.h"

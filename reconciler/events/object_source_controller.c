@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#include "api/admission/events/object_source.h"
+#include "api/admission/plugins/events/object_source.h"
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "base/map.h"

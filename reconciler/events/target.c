@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "api/admission/events/subscription.h"
+#include "api/admission/plugins/events/subscription.h"
 #include "base/duration.h"
 #include "base/egress.h"
 #include "lib/json/build.h"

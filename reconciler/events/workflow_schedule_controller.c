@@ -5,7 +5,7 @@
  * due, and the condition Ready gives the reason. All times are Unix seconds. */
 #include <inttypes.h>
 
-#include "api/admission/events/workflow_schedule.h"
+#include "api/admission/plugins/events/workflow_schedule.h"
 #include "base/cron.h"
 #include "base/duration.h"
 #include "lib/json/build.h"

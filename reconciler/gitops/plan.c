@@ -8,7 +8,7 @@
  * Failure: one rejected change fails the whole commit, before any Stack is written. */
 #include "model/stack/plan.h"
 
-#include "api/admission/plugins/stack.h"
+#include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/audit/record.h"

@@ -96,7 +96,7 @@ static int selects(struct tt_arena *arena, yyjson_val *selector, yyjson_val *obj
 }
 
 /* The author was authorized for the names in spec.siteNames only
- * (api/admission/plugins/placement.c), so later label changes must not add sites. */
+ * (api/admission/plugins/site/placement.c), so later label changes must not add sites. */
 bool placement_allows_site(yyjson_val *placement, struct tt_str site_name)
 {
     yyjson_val *names = tt_json_get(placement, "spec.siteNames"), *name;

@@ -5,7 +5,7 @@
  * An entry that fails, also because its Topic is missing or full, fails the task. */
 #include "reconciler/workflow/put_events.h"
 
-#include "api/admission/events/put_events.h"
+#include "api/admission/plugins/events/put_events.h"
 #include "lib/json/build.h"
 #include "model/events/put_events.h"
 #include "reconciler/engine/engine.h"

@@ -3,7 +3,7 @@
 
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
-#include "api/admission/plugins/access_key.h"
+#include "api/admission/plugins/auth/access_key.h"
 #include "lib/aws/task.h"
 #include "model/events/put_events.h"
 #include "model/kinds/site/placed.h"

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "api/admission/context.h"
-#include "api/admission/plugins/stack.h"
+#include "api/admission/plugins/infra/stack.h"
 #include "api/routes/objects/write.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"

@@ -1,6 +1,6 @@
 /* The Pod Security Standards of Kubernetes 1.34. `baseline` prevents a pod from taking control of
  * its node, and `restricted` also enforces hardening best practices. A namespace label selects the
- * level (api/admission/plugins/pod_security.c).
+ * level (api/admission/plugins/core/pod_security.c).
  * Source: kubernetes.io, "Pod Security Standards"; messages follow its admission plugin.
  *
  * Ownership: borrows.

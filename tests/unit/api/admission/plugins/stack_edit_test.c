@@ -4,7 +4,7 @@
 #include "tests/support/random.h"
 
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/stack.h"
+#include "api/admission/plugins/infra/stack.h"
 #include "model/stack/plan_output.h"
 #include "tests/support/default_rbac.h"
 
