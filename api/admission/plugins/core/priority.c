@@ -5,8 +5,9 @@
  * it therefore needs a ResourceQuota for that class, as with Kubernetes' limitedResources.
  *
  * Any other class above the default priority needs such a quota, or a writer with the verb `use` on
- * the class. Controllers create pods on their own behalf, so the pod templates of workloads are
- * checked when they are written (ADR 0367). */
+ * the class. The TemplatePriority plugin applies this rule to pod templates (ADR 0367). */
+#include "api/admission/plugins/core/priority.h"
+
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/core/quota_usage.h"
@@ -102,10 +103,8 @@ static int find_quota(struct tt_admission *admission, struct tt_str ns, yyjson_m
     return r;
 }
 
-/* Checks that the writer of `object` may name the class of `pod`, which is the object itself or its
- * pod template. A class that does not exist yet could get any value, so it needs a grant. */
-static int check_use(struct tt_admission *admission, const struct tt_object *object,
-                     yyjson_mut_val *pod, struct tt_err *err)
+int admission_check_priority_use(struct tt_admission *admission, const struct tt_object *object,
+                                 yyjson_mut_val *pod, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR("scheduling.k8s.io"), TT_STR("priorityclasses"),
                                       tt_object_namespace(object),
@@ -143,7 +142,7 @@ static int check_class(struct tt_admission *admission, const struct tt_object *p
     struct tt_str name = tt_json_mut_get_str(pod->root, "spec.priorityClassName");
     struct tt_str ns = tt_object_namespace(pod);
     if (!tt_str_starts(name, TT_STR("system-")) || tt_namespace_is_system(ns)) {
-        return check_use(admission, pod, pod->root, err);
+        return admission_check_priority_use(admission, pod, pod->root, err);
     }
     bool is_covered = false;
     int r = find_quota(admission, ns, pod->root, &is_covered, err);
@@ -193,10 +192,9 @@ static int priority_create(struct tt_admission *admission, struct tt_object *pod
                   : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large to set its priority");
 }
 
-/* Sets *ret_has_left to whether an update takes `pod`, a pod or a pod template, out of every quota
- * that granted its class. A quota can have further scopes, such as NotTerminating. */
-static int leaves_quota(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *pod,
-                        yyjson_mut_val *old, bool *ret_has_left, struct tt_err *err)
+int admission_leaves_priority_quota(struct tt_admission *admission, struct tt_str ns,
+                                    yyjson_mut_val *pod, yyjson_mut_val *old, bool *ret_has_left,
+                                    struct tt_err *err)
 {
     static const char deadline[] = "spec.activeDeadlineSeconds", affinity[] = "spec.affinity";
     bool was_covered = false, is_covered = false;
@@ -219,7 +217,8 @@ static int priority_update(struct tt_admission *admission, struct tt_object *pod
                            const struct tt_object *old, struct tt_err *err)
 {
     bool has_left = false;
-    int r = leaves_quota(admission, tt_object_namespace(pod), pod->root, old->root, &has_left, err);
+    int r = admission_leaves_priority_quota(admission, tt_object_namespace(pod), pod->root,
+                                            old->root, &has_left, err);
     return r == TT_OK && has_left ? check_class(admission, pod, err) : r;
 }
 
@@ -228,39 +227,4 @@ const struct tt_admission_plugin admission_priority_plugin = {
     .resources = {ADMISSION_RESOURCE("", "pods")},
     .on_create = priority_create,
     .on_update = priority_update,
-};
-
-/* Returns the pod template of a workload, or NULL. */
-static yyjson_mut_val *template_of(const struct tt_object *object)
-{
-    return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
-                                             ? "spec.jobTemplate.spec.template"
-                                             : "spec.template");
-}
-
-static int template_create(struct tt_admission *admission, struct tt_object *object,
-                           struct tt_err *err)
-{
-    return check_use(admission, object, template_of(object), err);
-}
-
-static int template_update(struct tt_admission *admission, struct tt_object *object,
-                           const struct tt_object *old, struct tt_err *err)
-{
-    yyjson_mut_val *pod = template_of(object), *was = template_of(old);
-    if (!tt_str_eq(tt_json_mut_get_str(pod, "spec.priorityClassName"),
-                   tt_json_mut_get_str(was, "spec.priorityClassName"))) {
-        return template_create(admission, object, err);
-    }
-    bool has_left = false;
-    int r = leaves_quota(admission, tt_object_namespace(object), pod, was, &has_left, err);
-    return r == TT_OK && has_left ? template_create(admission, object, err) : r;
-}
-
-const struct tt_admission_plugin admission_template_priority_plugin = {
-    .name = "TemplatePriority",
-    .resources = {ADMISSION_RESOURCE("", "replicationcontrollers"), ADMISSION_RESOURCE("apps", "*"),
-                  ADMISSION_RESOURCE("batch", "*")},
-    .on_create = template_create,
-    .on_update = template_update,
 };

@@ -1,0 +1,41 @@
+/* Authorizes the PriorityClass in a workload's pod template. Controllers create pods on their own
+ * behalf, so the template is checked when it is written (ADR 0367). Failure: 403 names the class
+ * that is not granted. */
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/core/priority.h"
+
+/* Returns the pod template of a workload, or NULL. */
+static yyjson_mut_val *template_of(const struct tt_object *object)
+{
+    return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
+                                             ? "spec.jobTemplate.spec.template"
+                                             : "spec.template");
+}
+
+static int template_create(struct tt_admission *admission, struct tt_object *object,
+                           struct tt_err *err)
+{
+    return admission_check_priority_use(admission, object, template_of(object), err);
+}
+
+static int template_update(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    yyjson_mut_val *pod = template_of(object), *was = template_of(old);
+    if (!tt_str_eq(tt_json_mut_get_str(pod, "spec.priorityClassName"),
+                   tt_json_mut_get_str(was, "spec.priorityClassName"))) {
+        return template_create(admission, object, err);
+    }
+    bool has_left = false;
+    int r = admission_leaves_priority_quota(admission, tt_object_namespace(object), pod, was,
+                                            &has_left, err);
+    return r == TT_OK && has_left ? template_create(admission, object, err) : r;
+}
+
+const struct tt_admission_plugin admission_template_priority_plugin = {
+    .name = "TemplatePriority",
+    .resources = {ADMISSION_RESOURCE("", "replicationcontrollers"), ADMISSION_RESOURCE("apps", "*"),
+                  ADMISSION_RESOURCE("batch", "*")},
+    .on_create = template_create,
+    .on_update = template_update,
+};
