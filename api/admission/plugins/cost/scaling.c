@@ -1,9 +1,9 @@
-/* Authorizes writes of ScalingBounds and Schedules and records their authors, and keeps clients
- * from changing status.scaling. Failure: 403 names the missing permission. */
+/* Checks the permissions to stop and start the targets of ScalingBounds and Schedules, for plugins
+ * and controllers. Failure: 403 names the missing permission. */
 #include "api/admission/plugins/cost/scaling.h"
 
+#include "api/admission/context.h"
 #include "api/admission/deputy.h"
-#include "api/admission/plugin.h"
 #include "model/cost/schedule.h"
 
 /* Validation has a lower limit, but follows the permission checks of each target. */
@@ -123,116 +123,3 @@ int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjs
     }
     return TT_OK;
 }
-
-static int authorize_bound(struct tt_admission *admission, const struct tt_object *object,
-                           struct tt_err *err)
-{
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
-    const struct tt_scaling_kind *kind =
-        tt_scaling_kind(tt_json_mut_get_str(spec, "targetRef.kind"));
-    if (tt_str_eq_c(tt_json_mut_get_str(spec, "source"), "Safety") && admission->subject != NULL &&
-        !admission_is_superuser(admission)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "only cluster administrators may use the source Safety; use Override");
-    }
-    const struct tt_instance_ref target = {.kind = tt_json_mut_get_str(spec, "targetRef.kind"),
-                                           .name = tt_json_mut_get_str(spec, "targetRef.name"),
-                                           .secret =
-                                               tt_json_mut_get_str(spec, "targetRef.secretName")};
-    struct tt_str ns = tt_object_namespace(object);
-    return kind != NULL ? tt_authorize_scaling(admission, kind, ns, target.name, err)
-                        : tt_authorize_instance(admission, ns, &target, err);
-}
-
-static int bound_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
-                         struct tt_err *err)
-{
-    yyjson_val *stored = NULL;
-    int r = admission_find(admission, ref, &stored, err);
-    if (r != TT_OK || stored == NULL) {
-        return r;
-    }
-    struct tt_object bound = {.doc = tt_json_new(admission->arena)};
-    bound.root = yyjson_val_mut_copy(bound.doc, stored);
-    return bound.root != NULL ? admission_authorize_deputy(admission, &bound, authorize_bound, err)
-                              : TT_TOO_LARGE(err, "the request");
-}
-
-static int bound_create(struct tt_admission *admission, struct tt_object *bound, struct tt_err *err)
-{
-    return admission_authorize_author(admission, bound, authorize_bound, err);
-}
-
-static int bound_update(struct tt_admission *admission, struct tt_object *bound,
-                        const struct tt_object *old, struct tt_err *err)
-{
-    int r = admission_authorize_deputy(admission, old, authorize_bound, err);
-    return r != TT_OK ? r : bound_create(admission, bound, err);
-}
-
-const struct tt_admission_plugin admission_scaling_bound_plugin = {
-    .name = "ScalingBound",
-    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, TT_SCALING_BOUNDS)},
-    .on_create = bound_create,
-    .on_update = bound_update,
-    .check_unused = bound_removal,
-};
-
-static int authorize_schedule(struct tt_admission *admission, const struct tt_object *object,
-                              struct tt_err *err)
-{
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
-    const struct tt_object_ref reports = {TT_STR(TT_COST_GROUP), TT_STR("costreports"),
-                                          tt_object_namespace(object), TT_STR("")};
-    if (tt_str_eq_c(object->kind->kind, "Budget") && admission->subject != NULL &&
-        !admission_allows_verb(admission, "get", &reports)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "a Budget shows spending, which requires permission to get "
-                       "costreports.cost.tutti.dev in %.*s",
-                       TT_STR_ARG(reports.ns));
-    }
-    yyjson_val *frozen = spec != NULL ? admission_freeze(admission, spec) : NULL;
-    return spec != NULL && frozen == NULL
-               ? TT_TOO_LARGE(err, "the request")
-               : tt_authorize_schedule(admission, tt_object_namespace(object), frozen, err);
-}
-
-static int schedule_create(struct tt_admission *admission, struct tt_object *schedule,
-                           struct tt_err *err)
-{
-    return admission_authorize_author(admission, schedule, authorize_schedule, err);
-}
-
-static int schedule_update(struct tt_admission *admission, struct tt_object *schedule,
-                           const struct tt_object *old, struct tt_err *err)
-{
-    return admission_keeps_author(admission, schedule, old)
-               ? TT_OK
-               : schedule_create(admission, schedule, err);
-}
-
-const struct tt_admission_plugin admission_schedule_plugin = {
-    .name = "Schedule",
-    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, "schedules"),
-                  ADMISSION_RESOURCE(TT_COST_GROUP, "budgets") /* has the same targets */},
-    .on_create = schedule_create,
-    .on_update = schedule_update,
-};
-
-static int keep_scaling(struct tt_admission *admission, struct tt_object *object,
-                        const struct tt_object *old, struct tt_err *err)
-{
-    (void)admission;
-    return admission_keep_field(object, old, "status.scaling", err);
-}
-
-/* Clients cannot write a Stack's status at all. */
-const struct tt_admission_plugin admission_scaling_status_plugin = {
-    .name = "ScalingStatus",
-    .resources = {ADMISSION_RESOURCE("apps", "deployments"),
-                  ADMISSION_RESOURCE("apps", "statefulsets"),
-                  ADMISSION_RESOURCE("batch", "cronjobs"),
-                  ADMISSION_RESOURCE("infra.tutti.dev", "servers"),
-                  ADMISSION_RESOURCE("infra.tutti.dev", "serverpools")},
-    .on_status_update = keep_scaling,
-};
