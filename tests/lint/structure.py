@@ -39,6 +39,8 @@ RETIRED = re.compile(r"\b(wish|mend|heed|doer|headcount|forecast)(s|es|ed|ing)?\
 MARKUP_SINK = re.compile(r"dangerouslySetInnerHTML|\b(inner|outer)HTML|insertAdjacentHTML|\beval\(")
 COLOUR = re.compile(r"#[0-9a-fA-F]{3,8}\b(?![^;}]*\{)|\b(rgb|hsl)a?\(")
 THEME = "console/ui/theme.css"  # frames are separate documents, which do not load it
+PLUGIN = re.compile(r"\bstruct\s+tt_admission_plugin\s+(\w+)\s*=")
+PLUGIN_PATH = re.compile(r"api/admission/plugins/\w+/\w+\.c")
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 
 
@@ -223,6 +225,17 @@ def check_opening(tree, path, text):
         tree.report(path, 1, "header-comment", f"needs a line each for: {', '.join(missing)}")
 
 
+def check_plugins(tree, path, code):
+    """Checks that each admission plugin has its own file in the folder of an area."""
+    if path.startswith("tests/"):
+        return
+    for index, match in enumerate(PLUGIN.finditer(code)):
+        if index > 0 or not PLUGIN_PATH.fullmatch(path):
+            line = code.count("\n", 0, match.start()) + 1
+            text = f"move {match.group(1)} to its own file in api/admission/plugins/AREA/"
+            tree.report(path, line, "plugin-file", text)
+
+
 def check_c(tree, path, text):
     tokens = c_source.tokens_of(text)
     functions, outside = c_source.functions_of(tokens)
@@ -232,7 +245,9 @@ def check_c(tree, path, text):
     check_pointers(tree, path, tokens)
     check_functions(tree, path, functions, callbacks_of(tokens))
     check_globals(tree, path, outside)
-    check_vocabulary(tree, path, c_source.code_of(text))
+    code = c_source.code_of(text)
+    check_plugins(tree, path, code)
+    check_vocabulary(tree, path, code)
 
 
 def check_console(tree, path, text):

@@ -9,6 +9,7 @@ import unittest
 import structure
 
 HEADER = "/* Purpose.\n * Ownership: none.\n * Thread: any.\n * Errors: none. */\n"
+PLUGIN = "const struct tt_admission_plugin %s = {0};\n"
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
@@ -186,6 +187,16 @@ class StructureTest(unittest.TestCase):
         self.expect("base/x.c", "")
         self.write("raft/node/x.c", "")
         self.assertIn("raft/node:1: folder-size", structure.check_tree(self.root)[0])
+
+    def test_two_admission_plugins_in_one_file(self):
+        path = "api/admission/plugins/core/x.c"
+        self.expect(path, PLUGIN % "a" + "extern const struct tt_admission_plugin b;\n")
+        self.expect(path, PLUGIN % "a" + PLUGIN % "b", "plugin-file")
+
+    def test_an_admission_plugin_outside_an_area(self):
+        self.expect("tests/unit/x.c", PLUGIN % "a")
+        self.expect("api/admission/plugins/x.c", PLUGIN % "a", "plugin-file")
+        self.expect("api/admission/cost/x.c", PLUGIN % "a", "plugin-file", "plugin-file")
 
     def test_a_cycle_between_top_level_folders(self):
         self.write("tests/lint/layers.txt", "a/x:\nb: a/x\na/y: b\n")
