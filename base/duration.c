@@ -4,13 +4,16 @@
 #include "base/intmath.h"
 
 #define SECOND_NS ((int64_t)1000000000)
+#define DAY_NS    (86400 * SECOND_NS)
+/* Keeps a result far from overflow when a caller adds it to a time in milliseconds. */
+#define TOTAL_MAX_NS ((tt_i128)UINT32_MAX * DAY_NS)
 
 static const struct {
     const char *text; /* unit suffix */
     int64_t ns;       /* nanoseconds per unit */
 } units[] = {
     {"ns", 1},         {"us", 1000},          {"\xc2\xb5s", 1000},     {"ms", 1000000},
-    {"s", 1000000000}, {"m", 60 * SECOND_NS}, {"h", 3600 * SECOND_NS},
+    {"s", 1000000000}, {"m", 60 * SECOND_NS}, {"h", 3600 * SECOND_NS}, {"d", DAY_NS},
 };
 
 static size_t unit_length(struct tt_str text)
@@ -23,7 +26,7 @@ static size_t unit_length(struct tt_str text)
 }
 
 /* Consumes one "<number><unit>" from the start of *text and adds it to *total. */
-static bool parse_part(struct tt_str *text, tt_i128 *total)
+static bool parse_part(struct tt_str *text, bool allows_days, tt_i128 *total)
 {
     tt_i128 number = 0, divisor = 1;
     size_t i = 0, digits = 0;
@@ -46,10 +49,22 @@ static bool parse_part(struct tt_str *text, tt_i128 *total)
         if (tt_str_eq_c(tt_str_head(*text, len), units[k].text)) {
             *text = tt_str_skip(*text, len);
             *total += number * units[k].ns / divisor;
-            return *total <= INT64_MAX;
+            return *total <= TOTAL_MAX_NS && (allows_days || units[k].ns != DAY_NS);
         }
     }
     return false;
+}
+
+/* Adds every "<number><unit>" of `text` to *total, in nanoseconds. Returns false if a part is
+ * invalid. */
+static bool parse_parts(struct tt_str text, bool allows_days, tt_i128 *total)
+{
+    while (text.len > 0) {
+        if (!parse_part(&text, allows_days, total)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool tt_duration_parse(struct tt_str text, int64_t *ret_ns)
@@ -63,14 +78,39 @@ bool tt_duration_parse(struct tt_str text, int64_t *ret_ns)
         *ret_ns = 0;
         return true;
     }
-    if (text.len == 0) {
+    if (text.len == 0 || !parse_parts(text, false, &total) || total > INT64_MAX) {
         return false;
     }
-    while (text.len > 0) {
-        if (!parse_part(&text, &total)) {
-            return false;
-        }
-    }
     *ret_ns = (int64_t)(negative ? -total : total);
+    return true;
+}
+
+bool tt_duration_parse_seconds(struct tt_str text, uint64_t *ret_s)
+{
+    size_t end = text.len;
+    while (end > 0 && text.ptr[end - 1] >= '0' && text.ptr[end - 1] <= '9') {
+        end--;
+    }
+    uint64_t seconds = 0;
+    if (end < text.len &&
+        (!tt_str_to_u64(tt_str_skip(text, end), &seconds) || seconds > UINT32_MAX)) {
+        return false;
+    }
+    tt_i128 total = (tt_i128)seconds * SECOND_NS;
+    if (text.len == 0 || !parse_parts(tt_str_head(text, end), false, &total) ||
+        total % SECOND_NS != 0) {
+        return false;
+    }
+    *ret_s = (uint64_t)(total / SECOND_NS);
+    return true;
+}
+
+bool tt_duration_parse_age(struct tt_str text, uint64_t *ret_ms)
+{
+    tt_i128 total = 0;
+    if (text.len == 0 || !parse_parts(text, true, &total)) {
+        return false;
+    }
+    *ret_ms = (uint64_t)((total + 999999) / 1000000);
     return true;
 }
