@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/duration.h"
 #include "base/file.h"
 
 enum { DAEMON_WORDS_MAX = 64, FILE_OPTIONS_MAX = 64 };
@@ -43,23 +44,6 @@ static const struct tt_option *find_short(const struct tt_option *options, size_
     return NULL;
 }
 
-/* Parses a number of seconds, or a duration of whole hours, minutes and seconds ("1h30m"). */
-static bool parse_seconds(struct tt_str text, uint64_t *ret)
-{
-    uint64_t total = 0, number = 0;
-    bool is_valid = text.len > 0;
-    while (is_valid && text.len > 0) {
-        size_t digits = strspn(text.ptr, "0123456789");
-        char unit = digits < text.len ? text.ptr[digits] : 's';
-        is_valid = tt_str_to_u64(tt_str_head(text, digits), &number) && number <= UINT32_MAX &&
-                   strchr("hms", unit) != NULL;
-        total += number * (unit == 'h' ? 3600 : unit == 'm' ? 60 : 1);
-        text = tt_str_skip(text, digits + 1);
-    }
-    *ret = is_valid ? total : *ret;
-    return is_valid;
-}
-
 static int set_value(const struct tt_option *option, const char *value, struct tt_err *err)
 {
     if (option->kind == TT_OPTION_STRING) {
@@ -77,7 +61,7 @@ static int set_value(const struct tt_option *option, const char *value, struct t
     }
     TT_ASSERT(option->kind == TT_OPTION_U64);
     if (tt_str_eq_c(tt_str_c(option->metavar), "SECONDS")) {
-        return parse_seconds(tt_str_c(value), option->target)
+        return tt_duration_parse_seconds(tt_str_c(value), option->target)
                    ? TT_OK
                    : TT_FAIL(
                          err, TT_EBADREQUEST,

@@ -173,6 +173,21 @@ static void an_alias_sets_its_option_and_is_absent_from_help(void **state)
     assert_int_equal(help.len, 0);
 }
 
+static void seconds_option_accepts_a_duration(void **state)
+{
+    (void)state;
+    uint64_t ttl_s = 0;
+    const struct tt_option option = {"ttl", 0, TT_OPTION_U64, &ttl_s, "SECONDS", "a duration"};
+    const struct tt_option_set set = {&option, 1};
+    char hours[] = "--ttl=1.5h", fraction[] = "--ttl=500ms";
+    char *argv[] = {hours, fraction};
+    const char *words[1];
+    size_t count;
+    assert_int_equal(tt_options_parse(&set, 1, argv, words, &count, NULL), TT_OK);
+    assert_int_equal(tt_options_parse(&set, 1, argv + 1, words, &count, NULL), TT_EBADREQUEST);
+    assert_int_equal(ttl_s, 5400);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +198,7 @@ int main(void)
         cmocka_unit_test(an_alias_sets_its_option_and_is_absent_from_help),
         cmocka_unit_test(a_file_gives_options_and_the_command_line_wins),
         cmocka_unit_test(invalid_config_file_is_rejected),
+        cmocka_unit_test(seconds_option_accepts_a_duration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
