@@ -10,6 +10,7 @@
 #include "api/admission/object.h"
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
+#include "base/duration.h"
 #include "base/intmath.h"
 #include "lib/http/uri.h"
 #include "model/cost/report.h"
@@ -82,19 +83,17 @@ static int parse_grouping(struct tt_str by, struct tt_report_query *query, struc
                    query->is_savings ? "" : "namespace, stack, label:KEY, ");
 }
 
-/* Parses a date, a time or a number of hours or days before now. Keeps *ret_ms if it is absent. */
+/* Parses a date, an RFC 3339 time or an age. Keeps *ret_ms if the parameter is absent. */
 static int parse_time(const struct tt_query *parameters, const char *name, uint64_t now_ms,
                       uint64_t *ret_ms, struct tt_err *err)
 {
     struct tt_str text = parameter(parameters, name);
-    uint64_t count;
+    uint64_t age_ms;
     if (text.len == 0 || tt_price_date_parse(text, ret_ms) || tt_time_parse(text, ret_ms)) {
         return TT_OK;
     }
-    char unit = text.ptr[text.len - 1];
-    if ((unit == 'h' || unit == 'd') && text.len < 8 &&
-        tt_str_to_u64(tt_str_head(text, text.len - 1), &count)) {
-        *ret_ms = now_ms - tt_u64_min(now_ms, count * (unit == 'h' ? TT_HOUR_MS : TT_DAY_MS));
+    if (tt_duration_parse_age(text, &age_ms)) {
+        *ret_ms = now_ms - tt_u64_min(now_ms, age_ms);
         return TT_OK;
     }
     return TT_FAIL(err, TT_EBADREQUEST,

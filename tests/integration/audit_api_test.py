@@ -95,7 +95,9 @@ class Audit(unittest.TestCase):
             ("patch", ""), ("get", "response to a write")])
         self.assertEqual({(r["source"], r["authorizedBy"]) for r in records},
                          {("127.0.0.1", f"RoleBinding/{self.ns}/ann")})
-        self.assertEqual(len(self.records("--user", "ann", "--verb", "list", "--since", "1h")), 1)
+        for age in ("1h", "1h30m", "1.5d", "9999999d"):
+            records = self.records("--user", "ann", "--verb", "list", "--since", age)
+            self.assertEqual(len(records), 1, age)
         self.assertEqual(self.records("--user", "ann", "--until", "2001-01-01"), [])
         self.assertEqual(self.records("--user", "ann", "--since", "2999-01-01"), [])
 

@@ -138,6 +138,9 @@ class Cost(unittest.TestCase):
         hours = [row["start"] for row in self.report("savings", "--by", "hour")["groups"]]
         self.assertEqual(len(set(hours)), len(hours))
         self.assertIn(len(hours), (11, 12))
+        for age in ("30m", "1h30m", "1.5d", "999999d"):
+            self.assertTrue(self.report("savings", "--since", age)["groups"], age)
+        self.assertIn("or an age", self.ctl.run("cost", "--since=-1h", "-n", self.ns).stderr)
         self.assertRegex(self.ctl.ok("cost", "savings", "-n", self.ns),
                          r"Deployment/web +6h0.*% +ScalingBound/off")  # fmt: skip
         self.assertRegex(self.ctl.ok("cost", "--by", "label:team", "-n", self.ns),

@@ -7,6 +7,7 @@
  * its name. Failure: 400 for an invalid parameter, 403 without the permission. */
 #include "api/routes/audit/job.h"
 #include "api/routes/audit/render.h"
+#include "base/duration.h"
 #include "base/intmath.h"
 #include "lib/http/uri.h"
 #include "lib/json/find.h"
@@ -126,17 +127,14 @@ static struct tt_str parameter(const struct tt_query *parameters, const char *na
 static int parse_time(const struct tt_query *parameters, const char *name, uint64_t now_ms,
                       uint64_t *ret_ms, struct tt_err *err)
 {
-    static const char units[] = "smhd";
-    static const uint64_t unit_ms[] = {1000, 60000, 3600000, 86400000};
     struct tt_str text = parameter(parameters, name);
     char midnight[] = "YYYY-MM-DDT00:00:00Z";
-    uint64_t count;
+    uint64_t age_ms;
     if (text.len == 0) {
         return TT_OK;
     }
-    const char *unit = memchr(units, text.ptr[text.len - 1], sizeof units - 1);
-    if (unit != NULL && text.len < 9 && tt_str_to_u64(tt_str_head(text, text.len - 1), &count)) {
-        *ret_ms = now_ms - tt_u64_min(now_ms - 1, count * unit_ms[unit - units]);
+    if (tt_duration_parse_age(text, &age_ms)) {
+        *ret_ms = now_ms - tt_u64_min(now_ms - 1, age_ms);
         return TT_OK;
     }
     if (text.len == strlen("YYYY-MM-DD")) {
