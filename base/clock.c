@@ -64,7 +64,7 @@ struct tt_date tt_date_of_days(int64_t days)
     return civil;
 }
 
-static int64_t days_of_civil(struct tt_date civil)
+int64_t tt_date_to_days(struct tt_date civil)
 {
     uint64_t year = civil.month <= 2 ? civil.year - 1 : civil.year;
     uint64_t era = year / 400;
@@ -231,7 +231,7 @@ bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time)
         return false;
     }
     int64_t wall_s =
-        days_of_civil(civil) * day_s + (int64_t)((hour * 60 + minute) * 60 + second) - offset_s;
+        tt_date_to_days(civil) * day_s + (int64_t)((hour * 60 + minute) * 60 + second) - offset_s;
     if (wall_s < year_1_s || wall_s >= year_10000_s) {
         return false; /* an offset or a leap second has moved it out of the range of tt_time */
     }

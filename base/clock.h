@@ -40,6 +40,8 @@ struct tt_date {
 };
 /* Converts days since 1970-01-01 to a date, which must not be earlier than 0000-03-01. */
 struct tt_date tt_date_of_days(int64_t days);
+/* Converts a date, which must not be earlier than 0000-03-01, to days since 1970-01-01. */
+int64_t tt_date_to_days(struct tt_date civil);
 
 enum { TT_TIME_TEXT_SIZE = 40 };
 /* Formats Unix milliseconds as a NUL-terminated metav1.Time in UTC, such as "2026-01-02T03:04:05Z",

@@ -4,10 +4,9 @@
 #include "base/clock.h"
 
 #include <stdio.h>
-#include <time.h>
 
 enum { DAY_S = 86400, HORIZON_DAYS = 370, DATE_SIZE = 10, COMPACT_DATE_SIZE = 8 };
-enum { MARCH_0000_TO_1970_DAYS = 719468, YEARS_MAX = 1000 };
+enum { YEARS_MAX = 1000 };
 
 static const char *const weekdays[] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
 
@@ -16,20 +15,13 @@ static unsigned weekday_of(int64_t date)
     return (unsigned)((date % 7 + 10) % 7); /* 1970-01-01 was a Thursday */
 }
 
-static struct tm civil_of(int64_t date)
-{
-    struct tm civil = {0};
-    time_t instant = date * DAY_S;
-    (void)gmtime_r(&instant, &civil); /* four-digit years are in range */
-    return civil;
-}
-
 /* Returns the date of the first day of a month, from 1 to 13. */
 static int64_t month_start(int64_t year, int64_t month)
 {
-    /* Years start in March here, so that a leap day is last. */
-    int64_t y = month > 2 ? year : year - 1, m = month > 2 ? month - 3 : month + 9;
-    return y * 365 + y / 4 - y / 100 + y / 400 + (m * 153 + 2) / 5 - MARCH_0000_TO_1970_DAYS;
+    const struct tt_date first = {.year = (uint64_t)(year + (month - 1) / 12),
+                                  .month = (unsigned)((month - 1) % 12 + 1),
+                                  .day = 1};
+    return tt_date_to_days(first);
 }
 
 bool tt_schedule_parse_clock(struct tt_str text, int64_t *ret_seconds)
@@ -237,7 +229,7 @@ static bool read_rule_part(struct tt_holiday *holiday, struct tt_str name, struc
         return true;
     }
     if (tt_str_eq_c(name, "COUNT")) {
-        holiday->last = month_start(civil_of(holiday->first).tm_year + 1900 + number, 1) - 1;
+        holiday->last = month_start((int64_t)tt_date_of_days(holiday->first).year + number, 1) - 1;
         return true;
     }
     return tt_str_eq_c(name, "INTERVAL") && number == 1;
@@ -246,7 +238,7 @@ static bool read_rule_part(struct tt_holiday *holiday, struct tt_str name, struc
 /* Reads a rule that yields one date a year. Returns false for any other rule. */
 static bool read_rule(struct tt_holiday *holiday, struct tt_str rule)
 {
-    struct tm first = civil_of(holiday->first);
+    struct tt_date first = tt_date_of_days(holiday->first);
     struct tt_str part, name;
     bool is_valid = tt_str_find_str(rule, TT_STR("FREQ=YEARLY")) >= 0;
     holiday->last = INT64_MAX;
@@ -256,8 +248,8 @@ static bool read_rule(struct tt_holiday *holiday, struct tt_str rule)
     }
     is_valid = is_valid && (holiday->month > 0 ? holiday->day == 0 || holiday->week == 0
                                                : holiday->day == 0 && holiday->week == 0);
-    holiday->month = holiday->month > 0 ? holiday->month : first.tm_mon + 1;
-    holiday->day = holiday->day > 0 ? holiday->day : first.tm_mday;
+    holiday->month = holiday->month > 0 ? holiday->month : first.month;
+    holiday->day = holiday->day > 0 ? holiday->day : first.day;
     return is_valid;
 }
 
@@ -327,7 +319,7 @@ static bool recurs_on(const struct tt_holiday *holiday, int64_t year, int64_t da
 
 static bool is_holiday(const struct tt_calendar *calendar, int64_t date)
 {
-    int64_t year = civil_of(date).tm_year + 1900;
+    int64_t year = (int64_t)tt_date_of_days(date).year;
     for (size_t i = 0; i < calendar->holiday_count; i++) {
         const struct tt_holiday *holiday = &calendar->holidays[i];
         if ((date >= holiday->first && date < holiday->end) ||

@@ -100,6 +100,15 @@ static void the_monotonic_clock_does_not_go_back(void **state)
     }
 }
 
+static void dates_convert_to_days_and_back(void **state)
+{
+    (void)state;
+    assert_int_equal(tt_date_to_days((struct tt_date){2000, 2, 29}), 11016);
+    for (int64_t days = -1000; days < 50000; days++) {
+        assert_int_equal(tt_date_to_days(tt_date_of_days(days)), days);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -109,6 +118,7 @@ int main(void)
         cmocka_unit_test(offsets_and_fractions_are_understood),
         cmocka_unit_test(invalid_time_is_rejected_and_output_unchanged),
         cmocka_unit_test(the_monotonic_clock_does_not_go_back),
+        cmocka_unit_test(dates_convert_to_days_and_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
