@@ -13,3 +13,12 @@ uint64_t tt_fnv1a_str(uint64_t hash, struct tt_str text)
 {
     return tt_fnv1a(hash, text.ptr, text.len);
 }
+
+uint32_t tt_fnv1a32_str(struct tt_str text)
+{
+    uint32_t hash = 2166136261u;
+    for (size_t i = 0; i < text.len; i++) {
+        hash = (hash ^ (uint8_t)text.ptr[i]) * 16777619u;
+    }
+    return hash;
+}

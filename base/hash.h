@@ -1,4 +1,4 @@
-/* The 64-bit FNV-1a hash, for short and stable identifiers derived from content.
+/* The FNV-1a hash, for short and stable identifiers derived from content.
  *
  * Hash values are stored in objects, used in file names and exchanged between members, so they must
  * never change. FNV-1a is not collision resistant: do not use it where an attacker benefits from a
@@ -19,5 +19,7 @@
  * TT_FNV_OFFSET_BASIS. */
 uint64_t tt_fnv1a(uint64_t hash, const void *bytes, size_t size);
 uint64_t tt_fnv1a_str(uint64_t hash, struct tt_str text);
+/* Returns the 32-bit FNV-1a hash of `text`. */
+uint32_t tt_fnv1a32_str(struct tt_str text);
 
 #endif

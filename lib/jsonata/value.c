@@ -3,6 +3,8 @@
 
 #include <math.h>
 
+#include "base/hash.h"
+
 enum {
     NESTING_MAX = 256,
     SCANNED_PER_STEP = 32,    /* bytes */
@@ -246,11 +248,8 @@ static bool has_name(struct jn_run *run, struct jn_value object, size_t index, s
 static uint32_t *probe(struct jn_run *run, struct jn_value object, struct tt_str name)
 {
     const struct jn_container *c = object.container;
-    uint32_t hash = 2166136261u;
+    uint32_t hash = tt_fnv1a32_str(name);
     (void)jn_scan(run, name.len);
-    for (size_t i = 0; i < name.len; i++) {
-        hash = (hash ^ (uint8_t)name.ptr[i]) * 16777619u;
-    }
     size_t at = (hash ^ hash >> 16) & (c->index_count - 1);
     while (c->index[at] != 0 && !has_name(run, object, c->index[at] - 1, name) &&
            run->code == TT_OK) {

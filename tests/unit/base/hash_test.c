@@ -27,12 +27,20 @@ static void chunks_hash_like_the_whole_input(void **state)
     assert_int_equal(tt_fnv1a_str(head, TT_STR("bar")), 0x85944171f73967e8);
 }
 
+static void matches_the_32_bit_reference_vectors(void **state)
+{
+    (void)state;
+    assert_int_equal(tt_fnv1a32_str(TT_STR("")), 0x811c9dc5);
+    assert_int_equal(tt_fnv1a32_str(TT_STR("foobar")), 0xbf9cf968);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(matches_the_reference_vectors),
         cmocka_unit_test(hashes_nul_and_high_bytes_as_unsigned),
         cmocka_unit_test(chunks_hash_like_the_whole_input),
+        cmocka_unit_test(matches_the_32_bit_reference_vectors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
