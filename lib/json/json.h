@@ -99,6 +99,7 @@ struct tt_str tt_json_get_str(yyjson_val *root, const char *dotted);
 /* Returns the string at the path `dotted` (such as "metadata.name"), or an empty string (never a
  * NULL pointer) if there is none. */
 struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted);
+struct tt_str tt_json_get_text(yyjson_val *root, const char *dotted);
 /* Returns the integer at the path `dotted` (such as "spec.replicas"), or `fallback` if the value is
  * missing or is not an integer that fits in int64_t. */
 int64_t tt_json_mut_get_i64(yyjson_mut_val *root, const char *dotted, int64_t fallback);

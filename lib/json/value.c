@@ -244,6 +244,12 @@ struct tt_str tt_json_get_str(yyjson_val *root, const char *dotted)
     return tt_json_str_of(tt_json_get(root, dotted));
 }
 
+struct tt_str tt_json_get_text(yyjson_val *root, const char *dotted)
+{
+    struct tt_str text = tt_json_get_str(root, dotted);
+    return text.ptr != NULL ? text : TT_STR("");
+}
+
 struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted)
 {
     struct tt_str text = tt_json_mut_get_str(root, dotted);

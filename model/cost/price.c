@@ -133,28 +133,23 @@ void tt_prices_free(struct tt_prices *prices)
     }
 }
 
-static struct tt_str text_of(yyjson_val *val, const char *dotted)
-{
-    struct tt_str text = tt_json_get_str(val, dotted);
-    return text.len > 0 ? text : TT_STR("");
-}
-
 /* Indexes one row. Returns false if the index is full. */
 static bool add_row(struct tt_prices *prices, yyjson_val *val)
 {
-    struct tt_str sku = text_of(val, "sku"), start = text_of(val, "startDate");
-    struct tt_str provider = text_of(val, "provider"), region = text_of(val, "region");
+    struct tt_str sku = tt_json_get_text(val, "sku"), start = tt_json_get_text(val, "startDate");
+    struct tt_str provider = tt_json_get_text(val, "provider"),
+                  region = tt_json_get_text(val, "region");
     struct row row = {.next = tt_map_get(prices->by_sku, sku),
                       .divisor = 1,
                       .millicores = tt_amount_of(TT_CPU, val),
                       .memory_bytes = tt_amount_of(TT_MEMORY, val),
-                      .is_spot = tt_str_eq_c(text_of(val, "purchaseOption"), "Spot")};
+                      .is_spot = tt_str_eq_c(tt_json_get_text(val, "purchaseOption"), "Spot")};
     if (!tt_money_of(tt_json_get(val, "price"), &row.price) ||
         (start.len > 0 && !tt_price_date_parse(start, &row.start_ms))) {
         return true;
     }
     for (size_t i = 0; i < sizeof UNITS / sizeof UNITS[0]; i++) {
-        if (tt_str_eq_c(text_of(val, "unit"), UNITS[i].name)) {
+        if (tt_str_eq_c(tt_json_get_text(val, "unit"), UNITS[i].name)) {
             row.measure = UNITS[i].measure;
             row.divisor = UNITS[i].divisor;
         }
@@ -184,7 +179,7 @@ void tt_prices_add(struct tt_prices *prices, struct tt_str book)
         return;
     }
     yyjson_val *spec = tt_json_get(yyjson_doc_get_root(doc), "spec"), *row;
-    struct tt_str currency = text_of(spec, "currency");
+    struct tt_str currency = tt_json_get_text(spec, "currency");
     if (prices->currency[0] == '\0' && currency.len == 3) {
         memcpy(prices->currency, currency.ptr, 3);
     }
@@ -354,10 +349,10 @@ struct tt_price_query tt_price_query_of_server(yyjson_val *spec)
     yyjson_val *aws = tt_json_get(spec, "aws");
     yyjson_val *settings = aws != NULL ? aws : tt_json_get(spec, "settings");
     return (struct tt_price_query){
-        .provider = aws != NULL ? TT_STR("aws") : text_of(spec, "provider"),
+        .provider = aws != NULL ? TT_STR("aws") : tt_json_get_text(spec, "provider"),
         .region = FIRST_OF(settings, "region", "location"),
         .sku = FIRST_OF(settings, "instanceType", "size", "type", "flavor"),
-        .is_spot = tt_str_eq_c(text_of(spec, "purchaseOption"), "Spot"),
+        .is_spot = tt_str_eq_c(tt_json_get_text(spec, "purchaseOption"), "Spot"),
         .is_machine = true};
 }
 
@@ -391,7 +386,7 @@ static bool price_node(const struct tt_prices *prices, yyjson_val *node, uint64_
                                    .sku = FIRST_OF(labels, "node.kubernetes.io/instance-type"),
                                    .is_spot = has_spot_label(node),
                                    .is_machine = true};
-    struct tt_str id = text_of(node, "spec.providerID");
+    struct tt_str id = tt_json_get_text(node, "spec.providerID");
     if (query.provider.len == 0) {
         tt_str_cut(&id, ':', &query.provider);
     }
@@ -411,7 +406,8 @@ static bool price_volume(const struct tt_prices *prices, yyjson_val *object, uin
     size = size != NULL ? size : tt_json_get(object, "status.capacity.storage");
     size = size != NULL ? size : tt_json_get(object, "spec.resources.requests.storage");
     char sku[NAME_SIZE];
-    snprintf(sku, sizeof sku, "storage/%.*s", TT_STR_ARG(text_of(object, "spec.storageClassName")));
+    snprintf(sku, sizeof sku, "storage/%.*s",
+             TT_STR_ARG(tt_json_get_text(object, "spec.storageClassName")));
     const struct tt_price_query query = {.provider = TT_STR(TT_PRICE_CLUSTER),
                                          .sku = tt_str_c(sku),
                                          .measure = TT_PRICE_BYTES,
@@ -437,7 +433,7 @@ static struct tt_str region_of(yyjson_val *values)
 static bool price_provider_kind(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                                 int64_t *ret_rate)
 {
-    struct tt_str kind = text_of(object, "kind");
+    struct tt_str kind = tt_json_get_text(object, "kind");
     char provider[NAME_SIZE] = "", sku[NAME_SIZE];
     for (size_t i = 0; i < kind.len && i < NAME_SIZE - 1; i++) {
         if (i > 0 && isupper((unsigned char)kind.ptr[i])) {
@@ -467,7 +463,7 @@ static bool price_server(const struct tt_prices *prices, yyjson_val *object, uin
 {
     yyjson_val *spec = tt_json_get(object, "spec"), *member = tt_json_get(spec, "server");
     struct tt_price_query query = tt_price_query_of_server(member != NULL ? member : spec);
-    struct tt_str resized = text_of(object, "status.instanceType");
+    struct tt_str resized = tt_json_get_text(object, "status.instanceType");
     query.sku = resized.len > 0 ? resized : query.sku;
     query.is_spot |= has_spot_label(object);
     return tt_price(prices, &query, at_ms, ret_rate);
@@ -514,7 +510,8 @@ enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *objec
         {"terraform.tutti.dev/v1", NULL, price_provider_kind},
     };
     *ret_rate = 0;
-    struct tt_str api_version = text_of(object, "apiVersion"), kind = text_of(object, "kind");
+    struct tt_str api_version = tt_json_get_text(object, "apiVersion"),
+                  kind = tt_json_get_text(object, "kind");
     for (size_t i = 0; i < sizeof KINDS / sizeof KINDS[0]; i++) {
         if (tt_str_eq_c(api_version, KINDS[i].api_version) &&
             (KINDS[i].kind == NULL || tt_str_eq_c(kind, KINDS[i].kind))) {

@@ -11,12 +11,6 @@ enum { ARENA_MAX = 128 << 20, DOCUMENT_SIZE_MAX = 32 << 20 };
 
 /* ---- conversion ---- */
 
-static struct tt_str text_of(yyjson_val *object, const char *name)
-{
-    struct tt_str text = tt_json_get_str(object, name);
-    return text.len > 0 ? text : TT_STR("");
-}
-
 static yyjson_mut_val *strings_of(yyjson_mut_doc *doc, yyjson_val *resource, const char *name)
 {
     yyjson_mut_val *list = yyjson_mut_arr(doc);
@@ -31,8 +25,9 @@ static yyjson_mut_val *strings_of(yyjson_mut_doc *doc, yyjson_val *resource, con
 
 static yyjson_mut_val *kind_of(yyjson_mut_doc *doc, yyjson_val *resource)
 {
-    return TT_JSON_BUILD(doc, "{group: %, version: %, kind: %}", TT_IN(text_of(resource, "group")),
-                         TT_IN(text_of(resource, "version")), TT_IN(text_of(resource, "kind")));
+    return TT_JSON_BUILD(
+        doc, "{group: %, version: %, kind: %}", TT_IN(tt_json_get_text(resource, "group")),
+        TT_IN(tt_json_get_text(resource, "version")), TT_IN(tt_json_get_text(resource, "kind")));
 }
 
 /* `resource` is NULL for the parent of a subresource that is not itself served. */
@@ -45,8 +40,8 @@ static yyjson_mut_val *convert_resource(yyjson_mut_doc *doc, struct tt_str name,
         "shortNames: %, categories: %, subresources: %}",
         TT_IN(name), TT_IN(kind_of(doc, resource)),
         TT_IN(tt_str_c(is_namespaced ? "Namespaced" : "Cluster")),
-        TT_IN(text_of(resource, "singularName")), TT_IN(strings_of(doc, resource, "verbs")),
-        TT_IN(strings_of(doc, resource, "shortNames")),
+        TT_IN(tt_json_get_text(resource, "singularName")),
+        TT_IN(strings_of(doc, resource, "verbs")), TT_IN(strings_of(doc, resource, "shortNames")),
         TT_IN(strings_of(doc, resource, "categories")), TT_IN(yyjson_mut_arr(doc)));
 }
 
@@ -65,7 +60,7 @@ static bool add_resource(yyjson_mut_doc *doc, yyjson_mut_val *all, yyjson_val *r
                          bool is_sub)
 {
     enum { RESOURCES_MAX = 512 };
-    struct tt_str name = text_of(resource, "name");
+    struct tt_str name = tt_json_get_text(resource, "name");
     ptrdiff_t slash = tt_str_find(name, '/');
     bool is_namespaced = yyjson_is_true(yyjson_obj_get(resource, "namespaced"));
     if (name.len == 0 || (slash >= 0) != is_sub) {
@@ -136,9 +131,9 @@ static int by_priority(const void *left, const void *right)
 
 static void add_entry(struct merge *m, const struct tt_item *item, yyjson_val *root)
 {
-    struct entry entry = {text_of(root, "metadata.name"),
-                          text_of(root, "spec.group"),
-                          text_of(root, "spec.version"),
+    struct entry entry = {tt_json_get_text(root, "metadata.name"),
+                          tt_json_get_text(root, "spec.group"),
+                          tt_json_get_text(root, "spec.version"),
                           tt_json_get_i64(root, "spec.groupPriorityMinimum", 0),
                           tt_json_get_i64(root, "spec.versionPriority", 0),
                           tt_condition_is_true(root, "Available")};
