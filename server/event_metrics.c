@@ -4,6 +4,7 @@
 #include "base/metrics.h"
 #include "lib/json/find.h"
 #include "model/events/event.h"
+#include "model/object/condition.h"
 
 #define SUBSCRIPTIONS "o/" TT_EVENTS_GROUP "/subscriptions"
 
@@ -27,7 +28,7 @@ struct server_event_counts server_event_metrics_count(struct tt_version *version
         counts.lag += (uint64_t)tt_json_get_i64(status, "lag", 0);
         counts.retrying += (uint64_t)tt_json_get_i64(status, "retrying", 0);
         counts.dead_letters += (uint64_t)tt_json_get_i64(status, "deadLetters", 0);
-        yyjson_val *ready = yyjson_arr_get_first(yyjson_obj_get(status, "conditions"));
+        yyjson_val *ready = tt_condition_find_in_status(status, "Ready");
         counts.throttled += tt_str_eq_c(tt_json_get_str(ready, "reason"), "Throttled");
         if (tt_time_parse(tt_json_get_str(status, "oldestEventTime"), &time_ms) &&
             (counts.oldest_ms == 0 || time_ms < counts.oldest_ms)) {

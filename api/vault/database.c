@@ -9,6 +9,7 @@
 
 #include "api/vault/call.h"
 #include "base/intmath.h"
+#include "model/object/condition.h"
 
 #define GROUP     "/apis/secrets.tutti.dev/v1"
 #define ID_PREFIX "database/creds/"
@@ -82,15 +83,7 @@ static bool await_change(struct vault_call *call, void (*check)(struct vault_cal
 
 static yyjson_mut_val *ready_condition(yyjson_mut_val *object)
 {
-    yyjson_mut_val *conditions = tt_json_mut_get(object, "status.conditions"), *condition;
-    size_t i, count;
-    yyjson_mut_arr_foreach(conditions, i, count, condition)
-    {
-        if (tt_str_eq_c(tt_json_mut_get_text(condition, "type"), "Ready")) {
-            return condition;
-        }
-    }
-    return NULL;
+    return tt_object_condition(&(struct tt_object){.root = object}, "Ready");
 }
 
 static bool is_ready(yyjson_mut_val *object)

@@ -6,7 +6,12 @@
 
 yyjson_val *tt_condition_find(yyjson_val *root, const char *type)
 {
-    yyjson_val *conditions = tt_json_get(root, "status.conditions");
+    return tt_condition_find_in_status(yyjson_obj_get(root, "status"), type);
+}
+
+yyjson_val *tt_condition_find_in_status(yyjson_val *status, const char *type)
+{
+    yyjson_val *conditions = yyjson_obj_get(status, "conditions");
     yyjson_val *condition;
     size_t index, count;
     yyjson_arr_foreach(conditions, index, count, condition)

@@ -10,6 +10,8 @@
 
 /* Returns the entry of status.conditions with this type in a parsed object, or NULL. */
 yyjson_val *tt_condition_find(yyjson_val *root, const char *type);
+/* Returns the condition with this type in a status that was parsed without its object, or NULL. */
+yyjson_val *tt_condition_find_in_status(yyjson_val *status, const char *type);
 /* Returns the entry of status.conditions with this type if it has this status, otherwise NULL. */
 yyjson_val *tt_condition_with_status(yyjson_val *root, const char *type, const char *status);
 /* Reports whether a parsed object has a condition of this type with the status "True". */
