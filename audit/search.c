@@ -76,14 +76,14 @@ static bool match_index(const struct cursor *cursor, size_t count, uint8_t *rows
     const struct search *search = cursor->search;
     memset(rows, search->query.user.len == 0, count);
     for (size_t column = 0; column < AUDIT_COLUMN_COUNT; column++) {
-        uint16_t wanted = search->fingerprints[column];
+        uint16_t expected = search->fingerprints[column];
         if (search->values[column].len == 0) {
             continue;
         }
-        uint16_t or_else = allows_empty(search, column) ? audit_fingerprint(TT_STR_NONE) : wanted;
+        uint16_t or_else = allows_empty(search, column) ? audit_fingerprint(TT_STR_NONE) : expected;
         for (size_t row = 0; row < count; row++) {
             uint16_t found = audit_index_at(cursor->codec, count, column, row);
-            uint8_t is_equal = (found == wanted) | (found == or_else);
+            uint8_t is_equal = (found == expected) | (found == or_else);
             rows[row] = column < AUDIT_COLUMN_VERB ? rows[row] | is_equal : rows[row] & is_equal;
         }
     }

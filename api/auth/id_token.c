@@ -204,14 +204,14 @@ static bool has_audience(yyjson_mut_val *claims, const struct tt_id_token_check 
     yyjson_mut_val *audience = yyjson_mut_obj_get(claims, "aud"), *item;
     bool found = false;
     for (size_t i = 0; i < check->audience_count; i++) {
-        struct tt_str wanted = check->audiences[i];
+        struct tt_str expected = check->audiences[i];
         size_t index, count;
-        bool matches = tt_str_eq(tt_json_mut_str_of(audience), wanted);
+        bool matches = tt_str_eq(tt_json_mut_str_of(audience), expected);
         yyjson_mut_arr_foreach(audience, index, count, item)
         {
-            matches = matches || tt_str_eq(tt_json_mut_str_of(item), wanted);
+            matches = matches || tt_str_eq(tt_json_mut_str_of(item), expected);
         }
-        found = found || (matches && wanted.len > 0);
+        found = found || (matches && expected.len > 0);
     }
     return found;
 }

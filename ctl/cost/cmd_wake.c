@@ -157,19 +157,19 @@ static int apply_override(const struct override *override, const char *label, st
 
 static int override_instance(struct override *override, const char *word, struct tt_err *err)
 {
-    struct tt_instance_ref wanted;
+    struct tt_instance_ref requested;
     struct ctl_instance found;
-    if (!ctl_instance_parse(word, &wanted)) {
+    if (!ctl_instance_parse(word, &requested)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "%s is not an AWS instance; name objects in a separate command", word);
     }
-    int r = ctl_instance_find(override->session, wanted.kind, wanted.name, &found, err);
+    int r = ctl_instance_find(override->session, requested.kind, requested.name, &found, err);
     if (r == TT_OK) {
         TT_AUTO_FREE char *name =
             tt_xasprintf("%.*s.%.*s", TT_STR_ARG(found.ref.name), TT_STR_ARG(found.ref.region));
         override->target = found.ref;
         override->singular =
-            tt_str_c(tt_str_eq_c(wanted.kind, TT_INSTANCE_EC2) ? "ec2instance" : "rdsinstance");
+            tt_str_c(tt_str_eq_c(requested.kind, TT_INSTANCE_EC2) ? "ec2instance" : "rdsinstance");
         override->name = tt_str_c(name);
         override->object = found.schedule;
         r = apply_override(override, word, err);

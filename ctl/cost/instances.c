@@ -19,14 +19,14 @@ bool ctl_instance_parse(const char *word, struct tt_instance_ref *ret_ref)
     return false;
 }
 
-static int search(yyjson_val *schedule, const struct tt_instance_ref *wanted,
+static int search(yyjson_val *schedule, const struct tt_instance_ref *requested,
                   struct ctl_instance *found, struct tt_err *err)
 {
     yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(schedule, "status.instances"));
     for (yyjson_val *entry; (entry = yyjson_arr_iter_next(&all)) != NULL;) {
         const struct tt_instance_ref ref = tt_instance_ref_read(entry);
-        if (!tt_str_eq(ref.kind, wanted->kind) || !tt_str_eq(ref.name, wanted->name) ||
-            (wanted->region.len > 0 && !tt_str_eq(ref.region, wanted->region))) {
+        if (!tt_str_eq(ref.kind, requested->kind) || !tt_str_eq(ref.name, requested->name) ||
+            (requested->region.len > 0 && !tt_str_eq(ref.region, requested->region))) {
             continue;
         }
         if (found->entry != NULL && !tt_str_eq(ref.region, found->ref.region)) {
@@ -46,20 +46,20 @@ static int search(yyjson_val *schedule, const struct tt_instance_ref *wanted,
 int ctl_instance_find(struct ctl_session *session, struct tt_str kind, struct tt_str name,
                       struct ctl_instance *ret_instance, struct tt_err *err)
 {
-    struct tt_instance_ref wanted = {.kind = kind, .name = name};
+    struct tt_instance_ref requested = {.kind = kind, .name = name};
     struct tt_str ns = ctl_session_namespace(session);
     TT_AUTO_FREE char *path =
         tt_xasprintf("/apis/" TT_COST_VERSION "/namespaces/%.*s/schedules", TT_STR_ARG(ns));
     if (tt_instance_is_aws(kind)) {
-        wanted.region = name;
-        (void)tt_str_cut(&wanted.region, '.', &wanted.name); /* without a dot, it takes all */
+        requested.region = name;
+        (void)tt_str_cut(&requested.region, '.', &requested.name); /* without a dot, it takes all */
     }
     *ret_instance = (struct ctl_instance){.entry = NULL};
     int r = ctl_get(session, tt_str_c(path), &ret_instance->response, err);
     yyjson_arr_iter all = yyjson_arr_iter_with(
         yyjson_obj_get(yyjson_doc_get_root(ret_instance->response.doc), "items"));
     for (yyjson_val *schedule; r == TT_OK && (schedule = yyjson_arr_iter_next(&all)) != NULL;) {
-        r = search(schedule, &wanted, ret_instance, err);
+        r = search(schedule, &requested, ret_instance, err);
     }
     return r != TT_OK || ret_instance->entry != NULL
                ? r

@@ -182,13 +182,13 @@ static void write_scheduled(struct ctl_session *session, yyjson_val *id, struct 
 }
 
 /* Explains an EC2 or RDS instance, which has no object. */
-static int explain_instance(struct ctl_session *session, const struct tt_instance_ref *wanted,
+static int explain_instance(struct ctl_session *session, const struct tt_instance_ref *requested,
                             struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     struct ctl_instance found;
     tt_buf_init(&text, TEXT_SIZE_MAX);
-    int r = ctl_instance_find(session, wanted->kind, wanted->name, &found, err);
+    int r = ctl_instance_find(session, requested->kind, requested->name, &found, err);
     if (r == TT_OK) {
         tt_buf_printf(&text, "%.*s %.*s in %.*s: is selected by Schedule %.*s\n",
                       TT_STR_ARG(found.ref.kind), TT_STR_ARG(found.ref.name),

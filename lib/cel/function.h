@@ -71,9 +71,9 @@ int cel_time_calculate(struct cel_run *run, enum cel_op op, const struct tt_cel_
                        const struct tt_cel_value *b, struct tt_cel_value *ret) TT_MUST_USE;
 /* Implements 'text'.format([values]). */
 int cel_text_format(const struct cel_call *call, struct tt_cel_value *ret) TT_MUST_USE;
-/* Sets *ret_index to the first or last index of `wanted` in `list`, or to -1. */
+/* Sets *ret_index to the first or last index of `needle` in `list`, or to -1. */
 int cel_find_item(struct cel_run *run, const struct tt_cel_value *list,
-                  const struct tt_cel_value *wanted, bool is_last, int64_t *ret_index) TT_MUST_USE;
+                  const struct tt_cel_value *needle, bool is_last, int64_t *ret_index) TT_MUST_USE;
 /* Sorts the list `pairs` of alternating keys and items by key, and stores the list of items in
  * *ret. Fails if the keys are not mutually comparable. */
 int cel_sort_pairs(struct cel_run *run, struct tt_cel_value pairs,

@@ -62,7 +62,7 @@ static int fn_sum(const struct cel_call *call, struct tt_cel_value *ret)
 }
 
 int cel_find_item(struct cel_run *run, const struct tt_cel_value *list,
-                  const struct tt_cel_value *wanted, bool is_last, int64_t *ret_index)
+                  const struct tt_cel_value *needle, bool is_last, int64_t *ret_index)
 {
     struct cel_cursor cursor;
     struct tt_cel_value item;
@@ -71,7 +71,7 @@ int cel_find_item(struct cel_run *run, const struct tt_cel_value *list,
     cel_cursor_init(run, &cursor, list);
     while (r == TT_OK && (is_last || *ret_index < 0) && cel_next(&cursor, &item)) {
         bool is_equal = false;
-        r = cel_equal(run, &item, wanted, &is_equal);
+        r = cel_equal(run, &item, needle, &is_equal);
         *ret_index = is_equal ? (int64_t)cursor.index - 1 : *ret_index;
     }
     return r;

@@ -148,22 +148,22 @@ static bool fits_text(struct match *match, struct tt_str name, yyjson_mut_val *o
     if (yyjson_mut_is_obj(operand)) {
         (void)operator_of(operand, &operand);
     }
-    struct tt_str wanted = tt_json_mut_str_of(operand), text = tt_json_mut_str_of(value);
-    if (!yyjson_mut_is_str(value) || !spend(match, wanted.len)) {
+    struct tt_str expected = tt_json_mut_str_of(operand), text = tt_json_mut_str_of(value);
+    if (!yyjson_mut_is_str(value) || !spend(match, expected.len)) {
         return false;
     }
     if (tt_str_eq_c(name, "wildcard")) {
-        return fits_wildcard(match, wanted, text);
+        return fits_wildcard(match, expected, text);
     }
     if (tt_str_eq_c(name, "cidr")) {
-        return is_in_network(wanted, text);
+        return is_in_network(expected, text);
     }
     if (tt_str_eq_c(name, "prefix")) {
-        text = tt_str_head(text, wanted.len);
-    } else if (tt_str_eq_c(name, "suffix") && text.len > wanted.len) {
-        text = tt_str_skip(text, text.len - wanted.len);
+        text = tt_str_head(text, expected.len);
+    } else if (tt_str_eq_c(name, "suffix") && text.len > expected.len) {
+        text = tt_str_skip(text, text.len - expected.len);
     }
-    return ignores_case ? tt_str_eq_nocase(text, wanted) : tt_str_eq(text, wanted);
+    return ignores_case ? tt_str_eq_nocase(text, expected) : tt_str_eq(text, expected);
 }
 
 static bool is_excluded(struct match *match, yyjson_mut_val *operand, yyjson_mut_val *value)

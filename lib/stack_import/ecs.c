@@ -373,8 +373,8 @@ static void convert_service_connect(struct task *t, yyjson_mut_val *source)
     }
     for (it = conv_items(conv_get(source, "clientAliases")); conv_next(&it);) {
         const char *host = conv_text_at(c, it.val, "dnsName");
-        const char *wanted = *host != '\0' ? host : *name != '\0' ? name : port_name;
-        const char *label = conv_label(c, conv_copy(c, tt_str(wanted, strcspn(wanted, "."))));
+        const char *dns_name = *host != '\0' ? host : *name != '\0' ? name : port_name;
+        const char *label = conv_label(c, conv_copy(c, tt_str(dns_name, strcspn(dns_name, "."))));
         port.published = conv_number(c, it.val, "port", 0);
         conv_service_port(c, conv_service(&t->w, it.val, label, "ClusterIP"), port);
         if (strcmp(label, host) != 0) {
@@ -494,7 +494,7 @@ static yyjson_mut_val *definition_in(yyjson_mut_val *root)
 static void convert_service_of(struct conv *c, yyjson_mut_val *service, yyjson_mut_val **roots)
 {
     struct tt_str family = TT_STR_NONE;
-    int64_t wanted = parse_reference(conv_text_at(c, service, "taskDefinition"), &family);
+    int64_t requested = parse_reference(conv_text_at(c, service, "taskDefinition"), &family);
     int64_t best_revision = -1, other_revision = 0;
     yyjson_mut_val *best = NULL;
     for (size_t i = 0; i < c->request->file_count; i++) {
@@ -503,7 +503,7 @@ static void convert_service_of(struct conv *c, yyjson_mut_val *service, yyjson_m
             continue;
         }
         int64_t revision = revision_of(c, definition);
-        if (wanted > 0 && revision > 0 && revision != wanted) {
+        if (requested > 0 && revision > 0 && revision != requested) {
             other_revision = revision;
         } else if (revision > best_revision) {
             best = definition;
@@ -511,7 +511,8 @@ static void convert_service_of(struct conv *c, yyjson_mut_val *service, yyjson_m
         }
     }
     if (best != NULL) {
-        conv_warn(c, wanted > 0 && best_revision == 0 ? conv_get(service, "taskDefinition") : NULL,
+        conv_warn(c,
+                  requested > 0 && best_revision == 0 ? conv_get(service, "taskDefinition") : NULL,
                   "the task definition states no revision: check that it is this one");
         convert_task(c, best, service);
     } else if (other_revision > 0) {
@@ -520,7 +521,7 @@ static void convert_service_of(struct conv *c, yyjson_mut_val *service, yyjson_m
             conv_printf(
                 c,
                 "the service runs revision %lld, not %lld: pass the file with that task definition",
-                (long long)wanted, (long long)other_revision));
+                (long long)requested, (long long)other_revision));
     } else {
         conv_reject(c, service, "pass the file with the task definition of this service as well");
     }

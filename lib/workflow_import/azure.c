@@ -253,8 +253,8 @@ static void convert_switch(const struct action *a)
     yyjson_mut_obj_foreach(import_get(a->source, "cases"), i, count, key, branch)
     {
         struct import_exit *otherwise = NULL;
-        const char *wanted = import_code_of(b, import_get(branch, "case")).text;
-        (void)import_if(b, import_text(b, key), import_printf(b, "$%s = %s", value, wanted),
+        const char *case_value = import_code_of(b, import_get(branch, "case")).text;
+        (void)import_if(b, import_text(b, key), import_printf(b, "$%s = %s", value, case_value),
                         &otherwise);
         convert_scope(b, import_get(branch, "actions"));
         import_move(&done, &b->open);

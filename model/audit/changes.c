@@ -76,16 +76,16 @@ static bool next_entry(struct walk *walk, struct cursor *cursor, struct entry *r
     return true;
 }
 
-/* Returns the value of the entry that corresponds to `wanted`, or "" if there is none. */
+/* Returns the value of the entry that corresponds to `target`, or "" if there is none. */
 static struct tt_str find_entry(struct walk *walk, struct cursor *cursor,
-                                const struct entry *wanted)
+                                const struct entry *target)
 {
     struct cursor search = *cursor;
     struct entry entry;
     for (unsigned round = 0; round < 2; round++) {
         while ((round == 0 || search.at < cursor->at) && next_entry(walk, &search, &entry)) {
-            if (tt_str_eq(entry.name, wanted->name) &&
-                (entry.name.len > 0 || entry.index == wanted->index)) {
+            if (tt_str_eq(entry.name, target->name) &&
+                (entry.name.len > 0 || entry.index == target->index)) {
                 *cursor = search;
                 return entry.value;
             }

@@ -257,7 +257,7 @@ static enum tt_kpi_status status_of(const struct evaluator *self, const struct d
     return is_met ? TT_KPI_MET : TT_KPI_MISSED;
 }
 
-static void judge(struct evaluator *self, const struct declared *kpi)
+static void evaluate_target(struct evaluator *self, const struct declared *kpi)
 {
     struct tt_kpi_result *result = &self->result;
     /* Today's deployments may be yet to come, so until then the previous window stands. */
@@ -290,7 +290,7 @@ static void report(struct evaluator *self, enum tt_kpi_metric metric, const stru
     slide(self, metric, 1, tt_size_min(query->day_count, self->day_count), result->daily);
     slide(self, metric, result->window_days, self->day_count, result->windows);
     if (kpi != NULL) {
-        judge(self, kpi);
+        evaluate_target(self, kpi);
     }
     query->each(query->ctx, result);
 }

@@ -25,7 +25,7 @@ struct tt_view_list {
     struct tt_str api_version, plural;
     struct tt_str ns;             /* "": all namespaces; ignored for cluster-scoped kinds */
     struct tt_str labels, fields; /* selectors; "" selects all */
-    /* Optional text that the JSON of every wanted object contains, such as its owner's UID. The
+    /* Optional text that the JSON of every matching object contains, such as its owner's UID. The
      * reader may skip other objects without parsing them. */
     struct tt_str mentions;
 };

@@ -27,7 +27,7 @@ struct search {
 
 /* ---- on the pool ---- */
 
-static bool is_wanted(const struct search *self, const struct tt_audit_record *record)
+static bool is_included(const struct search *self, const struct tt_audit_record *record)
 {
     const struct tt_audit_event *event = &record->event;
     if (self->is_history) { /* an update without changed fields wrote only the status */
@@ -40,7 +40,7 @@ static bool is_wanted(const struct search *self, const struct tt_audit_record *r
 static void keep(void *ctx, const struct tt_audit_record *record)
 {
     struct search *self = ctx;
-    if (is_wanted(self, record)) {
+    if (is_included(self, record)) {
         size_t size = tt_audit_record_encode(record, self->record);
         tt_buf_append(&self->job.data, &size, sizeof size);
         tt_buf_append(&self->job.data, self->record, size);
@@ -48,7 +48,7 @@ static void keep(void *ctx, const struct tt_audit_record *record)
     }
 }
 
-/* Reads pages until enough records are wanted. The client continues if that takes too long. */
+/* Reads pages until enough records match. The client continues if that takes too long. */
 static int collect(struct audit_job *job, struct tt_audit_log *log, struct tt_err *err)
 {
     struct search *self = (struct search *)job;

@@ -47,9 +47,9 @@ export function makeAxis(spans: Span[], lastMs: number): Axis {
   const unit = [86400e3, 3600e3, 60e3, 1].find((size) => endMs >= 2.5 * size) ?? 1;
   const power = unit * 10 ** Math.max(0, Math.floor(Math.log10(endMs / unit / 4)));
   const step = [1, 2, 5, 10].map((n) => n * power).find((size) => endMs / size <= 4.5)!;
-  const wanted = folds.length ? folds.map(({ to }) => to) : [1, 2, 3, 4].map((n) => n * step);
+  const candidates = folds.length ? folds.map(({ to }) => to) : [1, 2, 3, 4].map((n) => n * step);
   const ticks = [0];
-  for (const ms of wanted) {
+  for (const ms of candidates) {
     if (ms < endMs && at(ms) - at(ticks[ticks.length - 1]) >= 20) ticks.push(ms);
   }
   return { at, folds, ticks };

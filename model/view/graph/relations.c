@@ -99,18 +99,18 @@ static void add_owned(struct graph_builder *builder, struct graph_node *node,
     }
 }
 
-/* Reports whether `labels` has every member of `wanted`, which is a Service's selector. */
-static bool has_labels(yyjson_val *wanted, yyjson_val *labels)
+/* Reports whether `labels` has every member of `selector`, which is a Service's selector. */
+static bool has_labels(yyjson_val *selector, yyjson_val *labels)
 {
     yyjson_val *key, *value;
     size_t i, n;
-    yyjson_obj_foreach(wanted, i, n, key, value)
+    yyjson_obj_foreach(selector, i, n, key, value)
     {
         if (!tt_json_iequal(value, yyjson_obj_get(labels, yyjson_get_str(key)))) {
             return false;
         }
     }
-    return yyjson_obj_size(wanted) > 0;
+    return yyjson_obj_size(selector) > 0;
 }
 
 /* Returns a parsed label selector, or NULL. */
@@ -127,12 +127,14 @@ static void add_selected(struct graph_builder *builder, struct graph_node *node,
                          const struct collection *row)
 {
     const struct tt_view_list list = list_of(row->api_version, row->plural, node->id.ns);
-    yyjson_val *wanted = tt_json_get(node->object, row->selector), *item;
+    yyjson_val *selector_json = tt_json_get(node->object, row->selector), *item;
     bool is_map = tt_str_eq_c(node->id.kind, "Service");
-    const struct tt_label_selector *selector = is_map ? NULL : parse_selector(builder, wanted);
-    yyjson_val *items = wanted != NULL ? graph_list(builder, &list) : NULL;
+    const struct tt_label_selector *selector =
+        is_map ? NULL : parse_selector(builder, selector_json);
+    yyjson_val *items = selector_json != NULL ? graph_list(builder, &list) : NULL;
     enum graph_role role = node->role == GRAPH_ROOT ? GRAPH_OWNED : GRAPH_RELATED;
-    size_t i, n, weight = wanted != NULL ? tt_value_size(wanted) / SELECTOR_STEP_SIZE : 0;
+    size_t i, n,
+        weight = selector_json != NULL ? tt_value_size(selector_json) / SELECTOR_STEP_SIZE : 0;
     yyjson_arr_foreach(items, i, n, item)
     {
         builder->steps += weight;
@@ -141,7 +143,7 @@ static void add_selected(struct graph_builder *builder, struct graph_node *node,
         }
         yyjson_val *labels = tt_json_get(item, "metadata.labels");
         if (selector != NULL ? tt_label_selector_imatch(selector, labels)
-                             : is_map && has_labels(wanted, labels)) {
+                             : is_map && has_labels(selector_json, labels)) {
             graph_link(builder, node, GRAPH_SELECTS, add_object(builder, item, role));
         }
     }

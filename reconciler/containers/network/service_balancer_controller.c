@@ -112,9 +112,9 @@ static int read_pool(void *ctx, const struct tt_view *pool, struct tt_err *err)
 static int read_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
-    bool is_wanted = tt_view_condition_true(node, "Ready", NULL) &&
-                     yyjson_obj_get(tt_json_get(node->root, "metadata.labels"),
-                                    TT_EXCLUDE_BALANCERS_LABEL) == NULL;
+    bool is_eligible = tt_view_condition_true(node, "Ready", NULL) &&
+                       yyjson_obj_get(tt_json_get(node->root, "metadata.labels"),
+                                      TT_EXCLUDE_BALANCERS_LABEL) == NULL;
     size_t index, count;
     yyjson_val *entry;
     yyjson_arr_foreach(tt_json_get(node->root, "status.addresses"), index, count, entry)
@@ -126,7 +126,7 @@ static int read_node(void *ctx, const struct tt_view *node, struct tt_err *err)
             continue;
         }
         (void)hold(rec, text, node); /* keeps a pool from assigning it */
-        if (!is_wanted) {
+        if (!is_eligible) {
             return TT_OK;
         }
         yyjson_mut_val *copy = yyjson_mut_strncpy(rec->doc, text.ptr, text.len);

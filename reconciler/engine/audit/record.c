@@ -164,9 +164,9 @@ static bool write_changes(const struct tt_pass *pass, const struct tt_pass_write
     struct tt_object_ref ref;
     input.hides_values =
         !tt_key_parse(write->key, &ref) || tt_strategy_of(ref.group, ref.resource)->is_encrypted;
-    bool is_wanted =
+    bool needs_diff =
         !input.hides_values || write->user.len > 0 || tt_str_starts(write->key, TT_STR(SECRETS));
-    if (!is_wanted || !tt_item_json(pass->seal, old, pass->arena, &input.before)) {
+    if (!needs_diff || !tt_item_json(pass->seal, old, pass->arena, &input.before)) {
         return false;
     }
     tt_changes_write(out, &input);

@@ -54,10 +54,10 @@ export function referencesTo(text: string, path: Path): Path[] {
   return fields.filter((field) => get(text, field) === path[path.length - 1]);
 }
 
-function unusedName(text: string, wanted: string): string {
+function unusedName(text: string, base: string): string {
   const paths = statePaths(text);
-  let name = wanted;
-  for (let n = 2; paths.has(name); n++) name = `${wanted} ${n}`;
+  let name = base;
+  for (let n = 2; paths.has(name); n++) name = `${base} ${n}`;
   return name;
 }
 
@@ -72,8 +72,8 @@ export function setTarget(text: string, field: Path, target: string): string {
   return set(remove(renamed, from), to, target || true);
 }
 
-function machineWith(text: string, wanted: string) {
-  const name = unusedName(text, wanted);
+function machineWith(text: string, base: string) {
+  const name = unusedName(text, base);
   return { StartAt: name, States: { [name]: { Type: 'Pass', End: true } } };
 }
 
