@@ -66,17 +66,17 @@ static size_t take_probe(struct tt_node *node, struct node_peer *peer, uint64_t 
             break;
         }
     }
-    /* A probe to a silent peer was probably dropped, so it is repeated once the peer responds. */
-    bool is_silent = !node_peer_recent(node, peer->id);
+    /* A probe to an unreachable peer was probably dropped, so it is repeated after a response. */
+    bool is_unreachable = !node_peer_recent(node, peer->id);
     bool is_repeated = (first == peer->window.probe_first || is_stalled(node, peer)) &&
-                       (is_silent || !peer->window.was_silent) &&
+                       (is_unreachable || !peer->window.was_unreachable) &&
                        node->now_ms - peer->window.probe_ms < node->config.election_timeout_ms;
     if (count > 0 || is_repeated || peer->reading) {
         return count;
     }
     peer->window.probe_first = first;
     peer->window.probe_ms = node->now_ms;
-    peer->window.was_silent = is_silent;
+    peer->window.was_unreachable = is_unreachable;
     return 1;
 }
 

@@ -15,7 +15,7 @@ struct node_window {
     size_t entry_size;    /* average size of those entries, in bytes */
     uint64_t probe_first; /* index of the last large entry that was sent as a probe */
     uint64_t probe_ms;    /* time of that probe */
-    bool was_silent;      /* the follower was not responding at that time */
+    bool was_unreachable; /* the follower was not responding at that time */
     uint64_t matched;     /* the follower's match index at progress_ms */
     uint64_t progress_ms; /* last time at which it advanced, was up to date or was silent */
 };
