@@ -55,7 +55,7 @@ struct audit_chain_view {
     size_t count;
     struct tt_buf tail;        /* empty: the last segment is a file, or was not requested */
     uint64_t start;            /* from the replicated state */
-    struct tt_audit_head head; /* likewise; the segments may extend beyond it */
+    struct tt_audit_head head; /* from the replicated state; the segments may extend beyond it */
 };
 struct audit_view {
     const char *dir;

@@ -91,7 +91,7 @@ bool audit_record_next(struct tt_str *rest, struct tt_str *ret) TT_MUST_USE;
 
 struct audit_codec {
     ZSTD_CCtx *compressor;   /* created on first use */
-    ZSTD_DCtx *decompressor; /* likewise */
+    ZSTD_DCtx *decompressor; /* created on first use */
     uint8_t index[AUDIT_COLUMN_COUNT * AUDIT_BLOCK_COUNT_MAX * 2];
     char records[AUDIT_BLOCK_SIZE_MAX];
 };

@@ -36,7 +36,7 @@ struct server_options {
     const char *provider_sandbox;      /* required or best-effort; parsed into `sandbox` */
     const char *controllers;           /* comma-separated: *, none, NAME or -NAME */
     const char *store_limit;           /* a size, or NULL; parsed into `store_limits` */
-    const char *namespace_store_limit; /* likewise */
+    const char *namespace_store_limit; /* a size, or NULL; parsed into `store_limits` */
     const char *audit_max_size;        /* a size, or NULL; parsed into `audit_size_max` */
     uint64_t audit_retention_days, audit_system_retention_days;
     const char *log_level;          /* parsed into `level` */

@@ -271,7 +271,7 @@ cluster_env() {
         printf 'export PATH=%q:"$PATH"\n' "$PROGRAMS"
         if [ "$AGENTS" -gt 0 ]; then
             echo "export NODE_IP=$(network_node_address 1)"
-            # shellcheck disable=SC2016 # likewise; a proxy cannot reach the cluster
+            # shellcheck disable=SC2016 # for the user's shell; a proxy cannot reach the cluster
             echo 'export no_proxy=${no_proxy:-${NO_PROXY:-localhost}},127.0.0.1,$NODE_IP'
             # shellcheck disable=SC2016
             echo 'export NO_PROXY=$no_proxy'

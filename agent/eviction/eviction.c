@@ -74,7 +74,7 @@ struct eviction {
     /* The scan: */
     uv_work_t work;
     struct usages scanned;        /* the pool thread's while `work` runs */
-    struct local_volumes volumes; /* likewise */
+    struct local_volumes volumes; /* the pool thread's while `work` runs */
     bool scans_all;               /* it began under disk pressure */
     uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */

@@ -164,7 +164,7 @@ static void write_accepts(struct section *section, size_t side, const char *chai
             }
             (void)yyjson_arr_iter_next(&pod); /* a larger step ends the loop */
         }
-        (void)yyjson_arr_iter_next(&peer); /* likewise */
+        (void)yyjson_arr_iter_next(&peer); /* a larger step ends the loop */
     }
 }
 

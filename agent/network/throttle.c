@@ -104,7 +104,7 @@ static void lock(struct throttle *throttle)
 
 static void unlock(struct throttle *throttle)
 {
-    (void)pthread_mutex_unlock(&throttle->lock); /* likewise */
+    (void)pthread_mutex_unlock(&throttle->lock); /* a default mutex cannot fail */
 }
 
 static struct tt_str key_of(const uint32_t *address)

@@ -41,7 +41,7 @@ struct image {
     char *home;       /* volumes/.images/NAME */
     char *file, *new_file, *mount, *data;
     DIR *lock;      /* `images`, while it is locked */
-    DIR *home_lock; /* `home`, likewise */
+    DIR *home_lock; /* `home`, while it is locked */
 };
 struct share {
     size_t count;

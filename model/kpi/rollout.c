@@ -195,7 +195,7 @@ static void restore(int64_t *tracker, int64_t at_ms, struct tt_kpi_outcome *outc
     }
 }
 
-/* Judges the spec that a new one replaces, and starts the new rollout. */
+/* Evaluates the spec that a new one replaces, and starts the new rollout. */
 static void replace(int64_t *tracker, const struct tt_kpi_observation *seen,
                     struct tt_kpi_outcome *outcome)
 {

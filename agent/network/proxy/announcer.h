@@ -15,7 +15,7 @@ struct announcer {
     struct tt_loop *loop;     /* borrowed */
     struct tt_map *addresses; /* owned; a key is an address in host byte order; NULL = none */
     uv_poll_t poll;           /* valid if is_open */
-    int fd;                   /* likewise */
+    int fd;                   /* valid if is_open */
     bool is_open;
 };
 enum { ANNOUNCER_ADDRESSES_MAX = 1 << 16 };

@@ -55,7 +55,7 @@ export default function Schedules() {
   const create = <LinkButton variant="primary" icon="plus" to={to}>New schedule</LinkButton>;
   const empty = (
     <Empty icon="clock" title="No schedules">
-      A schedule stops workloads and machines when nobody needs them. Running only during office
+      A schedule stops workloads and machines when they are not needed. Running only during office
       hours saves 70% of the running time. Select New schedule to see the amount.
     </Empty>
   );

@@ -40,7 +40,7 @@ struct balancer_controller {
 struct pool {
     yyjson_val *spec;
     size_t range;  /* where the search for a free address continues */
-    uint64_t next; /* likewise */
+    uint64_t next; /* the address in `range` where that search continues */
 };
 struct balancer_pass {
     struct balancer_controller *self;

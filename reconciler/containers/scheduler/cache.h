@@ -74,7 +74,7 @@ struct sched_cache {
     struct tt_list active;    /* pods not attempted since they changed */
     struct tt_list retry;     /* unschedulable pods to attempt again */
     struct tt_list promoted;  /* queued pods that need not wait for higher priorities */
-    struct tt_list uncounted; /* by in_uncounted; a bound pod that sched_cache_retry put back */
+    struct tt_list uncounted; /* by in_uncounted; a bound pod that sched_cache_retry requeued */
     struct tt_list waiting;   /* currently unschedulable pods */
     struct tt_list waiting_for_others; /* unschedulable pods that other pods may unblock */
     struct tt_list waiting_for_counts; /* pods for which no selector count is left */
@@ -155,7 +155,7 @@ void sched_cache_preempt(struct pod_info *victim);
 /* Puts an unschedulable pod from sched_cache_pop on a waiting list. It is queued again after a
  * change that may let it fit, such as a node update or the deletion of another pod. */
 void sched_cache_park(struct sched_cache *cache, struct pod_info *pod);
-/* Puts a pod from sched_cache_pop back after an unfinished attempt, or a failure that earlier pods
+/* Requeues a pod from sched_cache_pop after an unfinished attempt, or a failure that earlier pods
  * of the pass may have caused: a pending pod at the front of the queue, and a bound one on the
  * `uncounted` list. */
 void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod);
